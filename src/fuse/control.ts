@@ -15,6 +15,7 @@ import { openLogFile } from './log.ts';
 import {
   type DaemonStatus,
   DEVICE_FD,
+  type KeeperOrder,
   LOCKS_FD,
   type FuseSettings,
   SPARE_FD,
@@ -82,11 +83,11 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
  */
 export async function mountInBackground(settings: FuseSettings, logFile: string): Promise<number> {
   const logFd = openLogFile(logFile);
-  const fds = openFuseMount(settings);
+  const { fds, kernel } = openFuseMount(settings);
   const device = deviceAt(settings.mountpoint);
   const keeper = startRole('keeper', logFd, ...fds);
   for (const fd of [logFd, ...fds]) closeSync(fd);
-  keeper.send({ ...settings, logFile });
+  keeper.send({ ...settings, logFile, kernel });
   return new Promise<number>((ready, fail) => {
     keeper.once('error', fail).once('message', ({ error }: { error?: WireError }) => {
       if (error) fail(fromWireError(error));
@@ -108,12 +109,15 @@ export async function mountInBackground(settings: FuseSettings, logFile: string)
 }
 
 /** The other side of {@link mountInBackground}. */
-export async function runKeeper(settings: FuseSettings): Promise<void> {
+export async function runKeeper({ kernel, ...settings }: KeeperOrder): Promise<void> {
   const report = (message: object): void => {
     if (process.connected) process.send?.(message, () => undefined);
   };
   try {
-    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD, LOCKS_FD, SPARE_FD]);
+    await keep(settings, () => report({}), {
+      fds: [DEVICE_FD, TABLE_FD, LOCKS_FD, SPARE_FD],
+      kernel,
+    });
   } catch (thrown) {
     report({ error: toWireError(thrown) });
     throw thrown;

@@ -23,6 +23,7 @@ import {
   REQUEST_MAX_BYTES,
   responseHead,
   TRANSFER_MAX_BYTES,
+  whyUnfit,
 } from './kernel/protocol.ts';
 import { type DaemonOrder, type KernelFacts, type FuseSettings, poolSizeOf } from './settings.ts';
 import { LEAVE_MAX_MS, STOP_MAX_MS } from './settings.ts';
@@ -35,6 +36,7 @@ import {
   pipedWriteMaxBytes,
   stopBlocking,
   system,
+  unmountDevice,
   writeToKernel,
 } from './kernel/system.ts';
 import { holdsTable } from './nodes/table-file.ts';
@@ -46,8 +48,6 @@ const CHECK_MS = 100;
 const SILENCE_MIN_MS = 10_000;
 /** A new daemon first reads the table of nodes, and the host may be busy. */
 const START_MAX_MS = 60_000;
-/** Linux 5.1, which opens directories by itself. */
-const MINOR_MIN = 29;
 
 /** The arguments of Node that run the program again, in a role that has no command for people. */
 function wordsOfRole(role: 'keeper' | 'daemon' | 'watchdog'): string[] {
@@ -68,34 +68,47 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
 
 type FuseFds = readonly [deviceFd: number, tableFd: number, locksFd: number, spareFd: number];
 
+interface OpenMount {
+  readonly fds: FuseFds;
+  readonly kernel: KernelFacts;
+}
+
 /**
  * Mounts. The files are made first, since the mount may cover their folder.
  * @throws config_invalid if this host does not allow the mount
  */
-export function openFuseMount(settings: FuseSettings): FuseFds {
+export function openFuseMount(settings: FuseSettings): OpenMount {
   const inMemory = (): number => openInMemory() ?? openNameless(settings.stateDir);
   const files = [openNameless(settings.stateDir), inMemory(), inMemory()] as const;
-  return [mountDevice(settings), ...files];
+  const fds = [mountDevice(settings), ...files] as const;
+  try {
+    // Before anything else: in gVisor, even a read of the table of mounts waits for a response.
+    return { fds, kernel: handshake(fds[0], settings) };
+  } catch (thrown) {
+    for (const fd of fds) closeSync(fd);
+    unmountDevice(settings.mountpoint, true);
+    throw thrown;
+  }
 }
 
 /**
  * Mounts, and resolves when the file system was unmounted, by SIGINT or SIGTERM too.
  * @param onReady called once, when requests are served
- * @param fds of a mount that another process has just made
+ * @param mount one that another process has just made
  * @throws config_invalid if this host does not allow the mount
  */
 export async function keep(
   settings: FuseSettings,
   onReady: () => void,
-  fds = openFuseMount(settings),
+  mount = openFuseMount(settings),
 ): Promise<void> {
+  const { fds, kernel } = mount;
   const [deviceFd, tableFd] = fds;
   const device = deviceAt(settings.mountpoint);
   let logger: Logger | undefined;
   let lineFds: number[] = [];
   try {
     logger = mountLogger(settings);
-    const kernel = handshake(deviceFd, device, settings);
     if (settings.write && !/^ino:/m.test(readFileSync(`/proc/self/fdinfo/${tableFd}`, 'latin1'))) {
       const message = '--write needs Linux 5.14 or newer, which reports whose descriptor is closed';
       throw new RingloadError('config_invalid', message);
@@ -134,19 +147,20 @@ function openNameless(folder: string): number {
 }
 
 /** Responds to INIT, which the kernel has queued with the mount. */
-function handshake(fd: number, device: string | undefined, settings: FuseSettings): KernelFacts {
+function handshake(fd: number, settings: FuseSettings): KernelFacts {
   const request = Buffer.alloc(REQUEST_MAX_BYTES);
   system().read(fd, request, request.length);
   const writeMaxBytes = pipedWriteMaxBytes();
   const { response, kernel } = negotiate(request.subarray(IN_HEAD_BYTES), settings, writeMaxBytes);
-  if (kernel.minor < MINOR_MIN) {
-    const message = `a mount needs Linux 5.1 or newer: this kernel speaks FUSE 7.${kernel.minor}`;
-    throw new RingloadError('config_invalid', message);
-  }
+  const reason = whyUnfit(request.subarray(IN_HEAD_BYTES));
+  if (reason !== undefined) throw new RingloadError('config_invalid', reason);
   writevSync(fd, [responseHead(request.readBigUInt64LE(8), 0, response.length), response]);
   stopBlocking(fd);
   try {
-    writeFileSync(`/sys/class/bdi/${device ?? ''}/read_ahead_kb`, `${TRANSFER_MAX_BYTES / 1024}`);
+    writeFileSync(
+      `/sys/class/bdi/${deviceAt(settings.mountpoint) ?? ''}/read_ahead_kb`,
+      `${TRANSFER_MAX_BYTES / 1024}`,
+    );
   } catch {
     // Only root may. The kernel then asks for 128 KiB at a time.
   }

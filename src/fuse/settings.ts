@@ -185,3 +185,5 @@ export interface DaemonStatus {
 export const STOP_MAX_MS = 10_000;
 /** Longest wait for the last report of a daemon to its peer. */
 export const LEAVE_MAX_MS = 1000;
+
+export type KeeperOrder = FuseSettings & { readonly kernel: KernelFacts };

@@ -2,8 +2,9 @@
 import { once } from 'node:events';
 import { readerTable } from '../text/reader-text.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
-import { accessSync, constants, statfsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
+import { diskSpace } from '../../base/io/disk-space.ts';
+import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import {
@@ -14,7 +15,7 @@ import {
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';
-import type { DaemonOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
+import type { DaemonOrder, KeeperOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
 import {
@@ -111,7 +112,7 @@ async function settingsOf(
     dirMode: modeOf('--dir-mode', input.text('dirMode')),
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
-    write: writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
+    write: await writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
   };
 }
 
@@ -121,7 +122,10 @@ function modeOf(flag: string, typed: string | undefined): number | undefined {
   throw invalidArgument(`${flag} ${printable(typed)}: must be three octal digits, such as 755`);
 }
 
-function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings | undefined {
+async function writeSettingsOf(
+  input: CommandInput,
+  stateDir: string,
+): Promise<WriteSettings | undefined> {
   const [folder, bytes] = [input.text('spoolDir'), input.bytes('spoolSize')];
   const keepsWritten = input.flag('keepWritten');
   if (!input.flag('write')) {
@@ -132,8 +136,7 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
   const spoolDir = resolve(folder ?? stateDir);
   try {
     accessSync(`${spoolDir}/`, constants.W_OK);
-    const { bavail, bsize } = statfsSync(spoolDir);
-    const spoolBytes = bytes ?? Math.floor((bavail * bsize) / 2);
+    const spoolBytes = bytes ?? Math.floor((await diskSpace(spoolDir)).freeBytes / 2);
     return { spoolDir, spoolBytes, keepsWritten, isForAll: input.flag('anyWriter') };
   } catch (cause) {
     const message = `the spool: ${(cause as Error).message}; name another directory with --spool-dir`;
@@ -260,7 +263,7 @@ export async function runRole(role: string | undefined): Promise<void> {
   if (role === 'watchdog') return (await control()).runWatchdog();
   if (!process.send) throw new RingloadError('invalid_argument', 'use ringload fuse mount');
   const [order] = (await once(process, 'message')) as [unknown];
-  if (role === 'keeper') await (await control()).runKeeper(order as FuseSettings);
+  if (role === 'keeper') await (await control()).runKeeper(order as KeeperOrder);
   else {
     const { runDaemon } = await import('../../fuse/daemon.ts');
     await runDaemon(order as DaemonOrder, await packageVersion());

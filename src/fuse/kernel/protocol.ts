@@ -43,7 +43,7 @@ export const OPEN_FLAG = { KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
 const NOTIFY = { INVAL_INODE: 2, INVAL_ENTRY: 3, STORE: 4, RESEND: 7, INC_EPOCH: 8 } as const;
 
 /** The first minor versions with a feature. */
-export const MINOR = { EXPIRE_ONLY: 38, INC_EPOCH: 44 } as const;
+export const MINOR = { NO_OPENDIR: 29, EXPIRE_ONLY: 38, INC_EPOCH: 44 } as const;
 
 export const IN_HEAD_BYTES = 40;
 export const OUT_HEAD_BYTES = 16;
@@ -63,6 +63,12 @@ const FLAG = {
   ASYNC_DIO: 1 << 15,
   PARALLEL_DIROPS: 1 << 18,
   MAX_PAGES: 1 << 22,
+};
+/** A mount has no READDIR, and leaves the opening of files and directories to the kernel. */
+const NEEDED = {
+  READDIRPLUS: FLAG.DO_READDIRPLUS,
+  NO_OPEN_SUPPORT: 1 << 17,
+  NO_OPENDIR_SUPPORT: 1 << 24,
 };
 const FLOCK_LOCKS = 1 << 10;
 const INIT_EXT = 1 << 30;
@@ -137,6 +143,16 @@ export function responseHead(
   head.writeInt32LE(-errno, 4);
   head.writeBigUInt64LE(unique, 8);
   return head;
+}
+
+/** Why a mount cannot work with the kernel that has sent this INIT. */
+export function whyUnfit(body: Buffer): string | undefined {
+  const minor = body.readUInt32LE(4);
+  if (minor < MINOR.NO_OPENDIR)
+    return `a mount needs Linux 5.1 or newer: this kernel speaks FUSE 7.${minor}`;
+  const lacking = Object.entries(NEEDED).filter(([, flag]) => (body.readUInt32LE(12) & flag) === 0);
+  if (lacking.length === 0) return undefined;
+  return `the FUSE of this kernel lacks ${lacking.map(([name]) => name).join(', ')}, as in gVisor: mount outside the sandbox, or use the S3 port or the Python package`;
 }
 
 /** The response to INIT, and what that request says about the kernel. */
