@@ -127,6 +127,12 @@ const OTHER_PROGRAMS = {
     programs: ['disk-tools', 'faketime'],
     files: ['disk-failures', 'disk-frozen', 'disk-frozen-ends', 'disk-power-cut', 'scarce', 'time'],
   },
+  'five file systems, and gVisor': {
+    seconds: 240,
+    isAlone: true,
+    programs: ['disk-tools', 'file-systems', 'fuse'],
+    files: ['file-systems', 'gvisor'],
+  },
   'a slow store, link and disk in `ringload bench`': {
     seconds: 150,
     isAlone: true,
@@ -189,7 +195,7 @@ const ALONE = [
     name: 'all releases',
     programs: ['python-package', 'fuse'],
     suite: inFull('released'),
-    seconds: 700,
+    seconds: 850,
   },
   { name: 'crash points, every hit', command: npm('failpoints'), seconds: 750 },
   { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 1700 },

@@ -37,10 +37,19 @@ export function straceMissing(): string | undefined {
   return isAllowed ? undefined : 'the right to trace processes';
 }
 
+export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'overlay', 'tmpfs'] as const;
+export type FileSystem = (typeof FILE_SYSTEMS)[number];
+
+export function fileSystemsMissing(): string | undefined {
+  const isThere = has('mkfs.xfs', '-V') && has('mkfs.btrfs', '-V');
+  return isThere ? mountMissing() : 'XFS and Btrfs, see tests/extended/install-file-systems.sh';
+}
+
 /** A file system of its own, below a folder that goes with it. */
 export class Volume implements AsyncDisposable {
   readonly folder: string;
   readonly path: string;
+  #below: Volume | undefined;
 
   private constructor(folder: string) {
     this.folder = folder;
@@ -67,6 +76,28 @@ export class Volume implements AsyncDisposable {
     await run('truncate', ['-s', `${sizeMib}M`, volume.imagePath]);
     await run('mkfs.ext4', ['-q', '-F', '-E', 'lazy_itable_init=0', volume.imagePath]);
     await volume.mount();
+    return volume;
+  }
+
+  /** The overlay lies on Btrfs, whose ways it hides. */
+  static async with(system: FileSystem, sizeMib: number): Promise<Volume> {
+    if (system === 'tmpfs') return Volume.inMemory(`${sizeMib}m`);
+    if (system === 'overlay') return Volume.over(await Volume.with('btrfs', sizeMib));
+    const volume = await Volume.#create();
+    await run('truncate', ['-s', `${sizeMib}M`, volume.imagePath]);
+    await run(`mkfs.${system}`, ['-q', volume.imagePath]);
+    await run('mount', ['-o', 'loop', volume.imagePath, volume.path]);
+    return volume;
+  }
+
+  /** An overlay, as a container has it. The volume below goes with it. */
+  static async over(below: Volume): Promise<Volume> {
+    const volume = await Volume.#create();
+    const names = ['lowerdir', 'upperdir', 'workdir'];
+    for (const name of names) await mkdir(join(below.path, name));
+    const options = names.map((name) => `${name}=${join(below.path, name)}`).join();
+    await run('mount', ['-t', 'overlay', '-o', options, 'overlay', volume.path]);
+    volume.#below = below;
     return volume;
   }
 
@@ -119,6 +150,7 @@ export class Volume implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.unmount();
+    await this.#below?.[Symbol.asyncDispose]();
     await rm(this.folder, { recursive: true, force: true });
   }
 }

@@ -7,11 +7,12 @@
  *   await disk.holdCacheOf(peer);
  *   store.throttle(4 * MIB);    // or throttleLink(stage.cluster, peer, …), or await disk.throttle(…)
  */
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, rm, rmdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Cluster } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { Line, TcpProxy } from '../../support/tcp-proxy.ts';
@@ -74,31 +75,40 @@ export function slowDiskMissing(): string | undefined {
   return isThere ? mountMissing() : 'the blkio controller of control groups, version 1';
 }
 
+/** Restarts the peer with an empty cache on this volume. */
+export async function cacheOn(volume: Volume, peer: Peer): Promise<void> {
+  const [path, target] = [join(peer.dataDir, 'cache'), join(volume.path, 'cache')];
+  await peer.stop();
+  await rm(path, { recursive: true, force: true });
+  await mkdir(target);
+  await symlink(target, path);
+  await peer.start();
+  await peer.waitReady();
+}
+
 /** A loop device that the kernel throttles. Dispose of it after the processes that use it. */
 export class SlowDisk implements AsyncDisposable {
   readonly #volume: Volume;
+  readonly #device: string;
   readonly #group = join(GROUPS, `ringload-test-${randomUUID()}`);
 
-  private constructor(volume: Volume) {
+  private constructor(volume: Volume, device: string) {
+    this.#device = device;
     this.#volume = volume;
   }
 
-  static async create(sizeMib: number): Promise<SlowDisk> {
-    const disk = new SlowDisk(await Volume.inFile(sizeMib));
+  static async create(sizeMib: number, { hasOverlay = false } = {}): Promise<SlowDisk> {
+    const volume = await Volume.inFile(sizeMib);
+    const device = execFileSync('mountpoint', ['-d', volume.path]).toString().trim();
+    const disk = new SlowDisk(hasOverlay ? await Volume.over(volume) : volume, device);
     await mkdir(disk.#group);
     return disk;
   }
 
   /** Restarts the peer with an empty cache on this disk. */
   async holdCacheOf(peer: Peer): Promise<void> {
-    const [path, target] = [join(peer.dataDir, 'cache'), join(this.#volume.path, 'cache')];
-    await peer.stop();
-    await rm(path, { recursive: true, force: true });
-    await mkdir(target);
-    await symlink(target, path);
-    await peer.start();
+    await cacheOn(this.#volume, peer);
     await this.add(peer.pid);
-    await peer.waitReady();
   }
 
   /** The throttle also holds for this process, such as the daemon of a FUSE mount. */
@@ -106,12 +116,17 @@ export class SlowDisk implements AsyncDisposable {
     await writeFile(join(this.#group, 'cgroup.procs'), String(pid));
   }
 
+  /** Another program queues so many bytes at once, twice. Resolves when they are written. */
+  async keepBusy(bytes: number): Promise<void> {
+    const script = `echo $$ >"$0/cgroup.procs"; exec dd if=/dev/zero of="$1/other" bs=${bytes} count=2 oflag=direct`;
+    await promisify(execFile)('sh', ['-c', script, this.#group, this.#volume.path]);
+  }
+
   /** Limits reads and direct writes, each by itself. 0 ends the limit. */
   async throttle(bytesPerSecond: number): Promise<void> {
-    const device = execFileSync('mountpoint', ['-d', this.#volume.path]).toString().trim();
     for (const way of ['read', 'write']) {
       const file = join(this.#group, `blkio.throttle.${way}_bps_device`);
-      await writeFile(file, `${device} ${bytesPerSecond}`);
+      await writeFile(file, `${this.#device} ${bytesPerSecond}`);
     }
   }
 
