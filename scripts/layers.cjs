@@ -128,14 +128,17 @@ const BESIDE_CORE = ['base/tls', 'base/limits/process-limits.ts', 'stores/depend
 
 /** What the core gets injected. Only other io imports it, and `WIRING`. */
 const IO = ['**/io', 'stores/*', 'cluster/links'];
-/** The files are those that measure the disks of a peer, or start and end its process. */
+/** The files are those that measure disks, or start and end the process of a peer. */
 const WIRING = [
   'node',
   'client',
   'fuse',
   'admin/config/disk-shares.ts',
   'cli/commands/server.ts',
+  'cli/commands/fuse.ts',
+  'cli/run/cache.ts',
   'cli/run/services.ts',
+  'cli/run/workspace.ts',
 ];
 
 /** The io that a folder may use besides its own and that of `base`. */
