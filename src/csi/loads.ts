@@ -38,7 +38,7 @@ export interface LoadCall {
   /** An earlier load is enough unless bytes of it are missing. Default false. */
   readonly ifMissing?: boolean;
   /** With the volume's token. */
-  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf'>;
+  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf' | 'snapshots'>;
   /** By `performance.now()`. */
   readonly untilMs: number;
   readonly report: (event: PodEvent) => void;
@@ -132,6 +132,8 @@ export class Loads {
  * @throws a retryable error while the cluster restores the path
  */
 async function isCached({ load: { path }, client, untilMs, report }: LoadCall): Promise<boolean> {
+  // Readers of a snapshot would get nothing of a plain load.
+  if ((await client.snapshots.list(path)).snapshots.some(({ current }) => current)) return true;
   for (let count = 1; ; count++) {
     const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
     const { pathState = 'short', reason } = loads[0] ?? {};

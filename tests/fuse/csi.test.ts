@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import ava from 'ava';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { askMounter } from '../../src/csi/link.ts';
 import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
@@ -286,6 +286,22 @@ test('csi: a pod waits for one load across the calls of kubelet, and sees its pr
   t.is(await submitsOf(attributes.path), before);
   t.is((await node.devices()).length, 1);
   t.is(await node.unpublish(volume), 'OK');
+});
+
+test('csi: a snapshot is enough for a volume that loads what is missing', async (t) => {
+  const path = rootOf('frozen');
+  const { api: rest } = cluster.peers[0]!;
+  await mkdir(`${folder.path}/store/frozen`);
+  await writeFile(`${folder.path}/store/frozen/a`, 'bytes');
+  const { jobId } = await rest.json<{ jobId: string }>('POST', '/v1/jobs', {
+    path,
+    snapshot: true,
+  });
+  await cluster.waitForState(jobId, 'SUCCEEDED');
+  const volume = volumeOf('frozen', { attributes: { path, load: 'missing' } });
+  t.is(await node.publish(volume), 'OK');
+  t.is(await read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume)), 'bytes');
+  t.is((await rest.jobsOf(path)).length, 1);
 });
 
 test('csi: a volume keeps its path, and loads it only if bytes are missing', async (t) => {
