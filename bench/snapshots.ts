@@ -1,12 +1,12 @@
 /** What the steps in the life of a snapshot cost the peers and the store, by the number of its files. */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { FaultyOrigin } from '../tests/support/faulty-origin.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, untilAtRest } from './support/usage.ts';
+import type { ScheduleStatus } from '../src/contract/values.ts';
 
 export const question = 'Which costs of a snapshot grow with its files?';
 

@@ -1,12 +1,12 @@
 /** What a run of a schedule costs when nothing or one file has changed, beside the listing and a second load. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { median } from './support/pairs.ts';
 import { startOrigin } from './support/origin.ts';
 import { hostLine, printTable } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
+import type { ScheduleStatus } from '../src/contract/values.ts';
 
 export const question =
   'What does a run of a schedule cost in which nothing or one file has changed?';

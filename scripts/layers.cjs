@@ -45,8 +45,9 @@ const IMPORTS = {
     ...['cache', 'load', 'read', 'repair', 'retention', 'write'].map((folder) => `types:${folder}`),
   ],
   compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'peers'],
-  http: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
-  findings: ['stores', 'cluster/state', 'types:load/job/report', 'types:http/contract'],
+  auth: ['stores', 'read/rights'],
+  contract: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', ...REPORTS],
+  findings: ['stores', 'cluster/state', 'types:load/job/report', 'types:contract'],
   admin: [
     'findings',
     'types:cache',
@@ -59,10 +60,16 @@ const IMPORTS = {
     'retention',
     'write',
     'peers',
-    'http/auth',
-    'http/contract',
+    'auth',
+    'contract',
+  ],
+  http: [
+    ...['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
+    ...['auth', 'contract', 'types:admin'],
   ],
   node: [
+    'auth',
+    'contract',
     'raft',
     'cache',
     'stores',
@@ -80,12 +87,12 @@ const IMPORTS = {
     'findings',
     'admin',
   ],
-  client: ['ring', 'load/job/report', ...REPORT_TYPES, 'types:http', 'http/contract'],
-  fuse: ['cache', 'stores', 'cluster/state', 'http/contract', 'findings', 'client'],
+  client: ['ring', 'load/job/report', ...REPORT_TYPES, 'types:http', 'contract'],
+  fuse: ['cache', 'stores', 'cluster/state', 'contract', 'findings', 'client'],
   csi: [...JOB_FORMS, 'client'],
   cli: [
     ...['cache', 'stores', ...JOB_FORMS, 'read/rights', ...REPORT_TYPES, 'findings'],
-    ...['http/auth', 'http/contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],
+    ...['auth', 'contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],
   ],
 };
 
@@ -97,7 +104,7 @@ const WINGS = {
   read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
   repair: ['*', 'verify', 'snapshots'],
   write: ['changes', '*', 'renames'],
-  http: ['auth', 'contract', 's3', '*'],
+  http: ['s3', '*'],
   admin: ['*', 'config', 'obs', 'mounts', 'doctor', 'services'],
   cli: ['sample', '*'],
 };
@@ -122,7 +129,7 @@ const CORE = [
   'peers',
   'guests',
   'compat',
-  'http/auth',
+  'auth',
 ];
 const BESIDE_CORE = ['base/tls', 'base/limits/process-limits.ts', 'stores/dependencies.ts'];
 
@@ -175,11 +182,11 @@ const PACKAGES = {
     'stores/hub',
     'load/job/spec/spec-fields.ts',
     'load/job/spec/fields.ts',
-    'http/contract/requests.ts',
+    'contract/requests.ts',
     'http/rest',
     'admin/config',
   ],
-  yaml: ['http/auth', 'admin/config'],
+  yaml: ['auth', 'admin/config'],
   pino: ['admin/obs'],
   'prom-client': ['admin/obs'],
   '@grpc/grpc-js': ['csi'],

@@ -241,13 +241,13 @@ export interface ScanRequest {
 
 /** A repair can lose records, and so bring back those that they had replaced. */
 export interface CatalogRepairs {
-  /** Grows with each repair, and stays above 0 across restarts until {@link markChecked}. */
+  /** Grows with each repair, and stays above 0 across restarts until {@link noteChecked}. */
   readonly uncheckedCount: number;
   /** Called before the repaired catalogue is read. */
   onRepair: () => void;
   /** The last pass of which a checked repair may have lost records; 0 if there is none. */
   readonly lostUpTo: number;
-  markChecked(lostUpTo: number): Promise<void>;
+  noteChecked(lostUpTo: number): Promise<void>;
 }
 
 export interface FileCatalog {

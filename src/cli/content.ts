@@ -12,7 +12,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.
 import type { RingloadClient } from '../client/client.ts';
 import { discard, type PeerReply } from '../client/exchange.ts';
 import { addressOf } from '../client/peer-list.ts';
-import { entityTagOf } from '../http/contract/conditions.ts';
+import { entityTagOf } from '../contract/conditions.ts';
 import { systemWords } from './text/format.ts';
 
 export interface ByteRange {

@@ -2,7 +2,7 @@
 import type { RingloadClient } from '../client/client.ts';
 import { CLUSTER } from '../findings/check.ts';
 import { findingsOf, isUrgent, type Facts, type Finding } from '../findings/findings.ts';
-import type { ClusterView } from '../http/contract/services.ts';
+import type { ClusterView } from '../contract/values.ts';
 import { plural, printable } from './text/format.ts';
 
 export const HERE = 'here';

@@ -3,7 +3,7 @@
  * inside the chunks of HTTP/1.1 if the body has no length. No I/O.
  */
 import { invalidArgument } from '../base/errors.ts';
-import { FRAME_LENGTHS_BYTES } from '../http/contract/batch-formats.ts';
+import { FRAME_LENGTHS_BYTES } from '../contract/batch-formats.ts';
 
 /** A whole file, and the memory for it. */
 export interface WantedFile {

@@ -1,4 +1,4 @@
-/** What clients say of a response that a peer has marked. */
+/** What clients say of a response of which a peer is not sure. */
 import type { Logger } from '../base/logger.ts';
 
 export const MIXED_LISTING =
@@ -10,8 +10,8 @@ const UNSURE_VERSION =
 export function logCaveats(
   logger: Logger,
   path: string,
-  marks: { readonly isMixed?: boolean; readonly isUnsure?: boolean },
+  response: { readonly isMixed?: boolean; readonly isUnsure?: boolean },
 ): void {
-  if (marks.isMixed) logger.warn(MIXED_LISTING, { path });
-  if (marks.isUnsure) logger.warn(UNSURE_VERSION, { path });
+  if (response.isMixed) logger.warn(MIXED_LISTING, { path });
+  if (response.isUnsure) logger.warn(UNSURE_VERSION, { path });
 }

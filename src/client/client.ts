@@ -4,7 +4,7 @@
  */
 import type { SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import * as readers from '../http/contract/schemas/readers.ts';
+import * as readers from '../contract/schemas/readers.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type {
   CheckedFile,
@@ -12,10 +12,10 @@ import type {
   FreeReport,
   FreeStatus,
 } from '../retention/cache-report.ts';
-import { benchEvent, benchUse, type BenchEvent } from '../http/contract/schemas/bench.ts';
-import * as cluster from '../http/contract/schemas/cluster.ts';
-import * as files from '../http/contract/schemas/files.ts';
-import * as jobs from '../http/contract/schemas/jobs.ts';
+import { benchEvent, benchUse, type BenchEvent } from '../contract/schemas/bench.ts';
+import * as cluster from '../contract/schemas/cluster.ts';
+import * as files from '../contract/schemas/files.ts';
+import * as jobs from '../contract/schemas/jobs.ts';
 import type { ValueOf } from '../base/model/json-schema.ts';
 import type {
   AuditView,
@@ -28,7 +28,7 @@ import type {
   MountList,
   PeerReport,
   RemovedMount,
-} from '../http/contract/services.ts';
+} from '../contract/values.ts';
 import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 import type { VerifyProgress, VerifyReport } from '../repair/verify/verify-report.ts';
@@ -37,7 +37,7 @@ import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
-import { usage, type Usage } from '../http/contract/schemas/usage.ts';
+import { usage, type Usage } from '../contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
 import type { LookupBy } from '../base/http/lookup-by.ts';
 

@@ -9,9 +9,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { LATE, type SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { cluster } from '../http/contract/schemas/cluster.ts';
+import { cluster } from '../contract/schemas/cluster.ts';
 import type { Schema } from '../base/model/json-schema.ts';
-import type { ClusterView } from '../http/contract/services.ts';
+import type { ClusterView } from '../contract/values.ts';
 import { checked, MalformedResponse } from './responses.ts';
 import {
   Exchanger,

@@ -15,7 +15,7 @@ import type { Logger } from '../base/logger.ts';
 import { livePathOf } from '../base/model/snapshot-path.ts';
 import { Exchanger, transportError } from './exchange.ts';
 import { addressOf } from './peer-list.ts';
-import type { RingPeer } from '../http/contract/services.ts';
+import type { RingPeer } from '../contract/values.ts';
 import { placementKey } from '../ring/hash-points.ts';
 import { Ring } from '../ring/ring.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';

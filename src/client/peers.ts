@@ -4,7 +4,7 @@
  */
 import type { RingloadError } from '../base/errors.ts';
 import type { WaitMeter } from '../base/waits/wait-meter.ts';
-import { entityTagOf } from '../http/contract/conditions.ts';
+import { entityTagOf } from '../contract/conditions.ts';
 import type { WantedFile } from './batch-body.ts';
 import {
   type Peer,

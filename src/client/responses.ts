@@ -4,8 +4,8 @@
  * that a newer peer added stay in the JSON output.
  */
 import { toRingloadError } from '../base/errors.ts';
-import type { rule } from '../http/contract/schemas/files.ts';
-import type { jobAccepted } from '../http/contract/schemas/jobs.ts';
+import type { rule } from '../contract/schemas/files.ts';
+import type { jobAccepted } from '../contract/schemas/jobs.ts';
 import type { Schema, ValueOf } from '../base/model/json-schema.ts';
 
 export class MalformedResponse extends Error {}

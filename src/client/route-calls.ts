@@ -2,7 +2,7 @@
 import { RingloadError, type ErrorCode } from '../base/errors.ts';
 import type { MASTER_ROUTES } from '../http/alluxio/enterprise.ts';
 import type { API_ROUTES } from '../http/rest/api/openapi.ts';
-import * as files from '../http/contract/schemas/files.ts';
+import * as files from '../contract/schemas/files.ts';
 import type { Schema } from '../base/model/json-schema.ts';
 import { checked } from './responses.ts';
 import { discard, linesOf, type PeerRequest } from './exchange.ts';

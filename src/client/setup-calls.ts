@@ -1,13 +1,13 @@
 /** The client's calls about schedules, snapshots and the setup. */
 import { RingloadError } from '../base/errors.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
-import { placementChange } from '../http/contract/schemas/cluster.ts';
-import * as setup from '../http/contract/schemas/setup.ts';
-import * as snapshots from '../http/contract/schemas/snapshots.ts';
-import type { SetupEntry } from '../http/contract/setup-services.ts';
+import { placementChange } from '../contract/schemas/cluster.ts';
+import * as setup from '../contract/schemas/setup.ts';
+import * as snapshots from '../contract/schemas/snapshots.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { ifNotFound } from './responses.ts';
 import { call, send, sender, type Routes } from './route-calls.ts';
+import type { SetupEntry } from '../contract/values.ts';
 
 /** A check looks at every file, and each store of a setup waits for all peers. */
 const LONG = { timeoutMs: 600_000 };

@@ -2,8 +2,9 @@
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
-import type { CheckResult } from '../http/contract/services.ts';
+import type { CheckResult } from '../contract/values.ts';
 
+export const AFTER_FAILURE = 'remove that cause, and load it again';
 export const CLUSTER = 'cluster';
 export const BUSY_REMEDY =
   'give the peer more CPU time: CPUWeight= in its systemd unit, a CPU request in its pod';

@@ -2,9 +2,8 @@
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
 import { riskText } from '../base/model/snapshot-risk.ts';
-import type { CheckResult, ClusterView, MemberView } from '../http/contract/services.ts';
-import type { ScheduleStatus } from '../http/contract/setup-services.ts';
-import { CLUSTER, hint, note, ok, startOrRemove, wrong } from './check.ts';
+import type { CheckResult, ClusterView, MemberView, ScheduleStatus } from '../contract/values.ts';
+import { CLUSTER, hint, note, ok, startOrRemove, wrong, AFTER_FAILURE } from './check.ts';
 import { kindOf } from '../stores/table.ts';
 import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
@@ -51,6 +50,10 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkSnapshots(view),
     ...checkKeptPaths(view),
     ...checkLosses(view),
+    ...(view.failedLoads ?? []).map(({ path, text }) => ({
+      ...note('loads', text, AFTER_FAILURE),
+      path,
+    })),
     ...checkZones(view),
     ...checkClocks(offsets),
     ...checkVersions(view.members),

@@ -7,12 +7,7 @@
 import { groupBy } from '../base/collections/group-by.ts';
 import { sentenceEndOf } from '../base/waits/cause.ts';
 import { isWaiting, type ReaderRow } from '../base/waits/reader-rows.ts';
-import type {
-  CheckLevel,
-  CheckResult,
-  ClusterChecks,
-  ClusterView,
-} from '../http/contract/services.ts';
+import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../contract/values.ts';
 import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { PathLoad } from '../load/job/report/path-load.ts';
 import { CLUSTER, hint, note } from './check.ts';

@@ -26,6 +26,7 @@ import {
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
+import { AFTER_FAILURE } from './check.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 
 export type WantedLoad = LastingFilters & { readonly path: string };
@@ -90,6 +91,21 @@ export async function lackOf(load: PathRecord, facts: PathFacts): Promise<Reason
   return reason[0] === 'loading' || reason[0] === 'rule' ? undefined : reason;
 }
 
+/** Of snapshots and index files, whose failure no record of a path shows. A schedule has a finding of its own. */
+export function failedLoadsOf({ jobs }: ClusterState): { path: string; text: string }[] {
+  const byStart = [...jobs.values()].sort((a, b) => a.runStartedAtMs - b.runStartedAtMs);
+  const lastJobs = new Map(byStart.map((job) => [job.spec.path, job]));
+  return [...lastJobs].flatMap(([path, { spec, state, scheduleId, checkpoint, failure }]) => {
+    const kind = spec.snapshot ? 'a snapshot of' : spec.index !== undefined && 'the index file';
+    if (state !== 'FAILED' || !kind || scheduleId) return [];
+    const error = checkpoint?.failures[0] ?? failure;
+    return {
+      path,
+      text: `the last load of ${kind} ${path} has failed${error ? `: ${error.message}` : ''}`,
+    };
+  });
+}
+
 function lastLoadOf(state: ClusterState, path: string): PathRecord | undefined {
   return loadedPathsOf(state).findLast(
     ({ paths, isScattered }) => !isScattered && paths.some((root) => isWithin(root, path)),
@@ -126,7 +142,7 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
     if (lackedRoom(state, load)) return again(['room', `${text} for lack of room`]);
     const error = checkpoint?.failures[0] ?? failure;
     if (!error) return again(['not-loaded', text]);
-    return ['not-loaded', `${text}: ${error.message}`, 'remove that cause, and load it again'];
+    return ['not-loaded', `${text}: ${error.message}`, AFTER_FAILURE];
   }
   if (load.metadataOnly) return again(['not-loaded', `only the metadata of ${path} is loaded`]);
   const { part = WHOLE_PART } = load;
@@ -177,8 +193,20 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   const isTight =
     !plan && load?.proof && (quota ?? bytes + takenBytes > USABLE_SHARE * capacityBytes);
   const lacksRoom = Boolean(isTight) || (plan?.fits === false && plan.counters.listedBytes > 0);
-  if (asked.planOf && !plan?.counters.listedBytes && !plan?.complete && others[0] && !isTight)
-    return [cause, `${text}, and it is not known yet whether it has room beside other data`];
+  const isCrowded = takenBytes > CROWDED_SHARE * capacityBytes;
+  const [largest] = held.toSorted((a, b) => takenBytesOf(state, b) - takenBytesOf(state, a));
+  const crowded = `${text}, and other loaded or pinned data fills the caches`;
+  const crowding: Reason = [
+    'room',
+    largest?.paths[0] ? `${crowded}, above all ${largest.paths[0]}` : crowded,
+    MORE_ROOM,
+  ];
+  const hasSize = plan?.complete === true || (load?.proof && takesAllFiles(load));
+  if (asked.planOf && !hasSize && !lacksRoom && cause !== 'room') {
+    // With `--fit`, a load takes all files if they have room, and neither fails nor evicts if not.
+    const open = `${text}, and it is not known yet whether the caches have room for all of it`;
+    return isCrowded ? crowding : [cause, open, `${command} --fit`];
+  }
   if (!lacksRoom && (plan?.complete === true || cause !== 'room')) {
     const { ttlMs } = rules.effective(path);
     const evicted = plan?.evictions.filter((it) =>
@@ -187,10 +215,6 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
     const remarks = [
       ttlMs !== undefined && `a rule lets its files expire after ${ttlMs / 1000} s`,
       evicted?.[0] && `a load evicts ${formatSize(sumOf(evicted, 'bytes'))} of other loaded data`,
-      asked.planOf &&
-        !plan?.complete &&
-        !load &&
-        'if it is larger than the caches, its load needs --fit',
     ];
     const all = [text, ...remarks].filter(Boolean).join('; ');
     return [cause === 'room' ? 'not-loaded' : cause, all, command];
@@ -200,8 +224,7 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
     const remedy = `ringload cache rule ${shellWord(quota.path)} --quota none`;
     return ['room', `${text}, and ${small}`, remedy];
   }
-  if (takenBytes > CROWDED_SHARE * capacityBytes)
-    return ['room', `${text}, and other loaded or pinned data fills the caches`, MORE_ROOM];
+  if (isCrowded) return crowding;
   const wasFitted = load && (load.part ?? state.jobs.get(load.jobId)?.spec.fit) !== undefined;
   const beside =
     takenBytes > 0 ? ` beside ${formatSize(takenBytes)} of other loaded or pinned data` : '';

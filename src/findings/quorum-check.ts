@@ -1,7 +1,7 @@
 /** Whether the loss of one machine would take the quorum. */
 import { groupBy } from '../base/collections/group-by.ts';
 import { quorumOf } from '../base/model/quorum.ts';
-import type { CheckResult, ClusterView } from '../http/contract/services.ts';
+import type { CheckResult, ClusterView } from '../contract/values.ts';
 import { note } from './check.ts';
 
 /** @param machines by the address of each peer that has named its machine */

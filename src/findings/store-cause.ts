@@ -12,6 +12,8 @@ import type { Activity, Entry } from '../base/waits/activity.ts';
 import { unknown, type Reason, type Surroundings } from '../base/waits/cause.ts';
 
 export const EXPLAINING_SHARE = 0.5;
+/** A program that tries one absent name beside each file has a half. */
+const ABSENT_MIN_SHARE = 0.4;
 /** A store is slow if it is worse than both. */
 const SLOW_STORE = { requestMs: 300, bytesPerSecond: 20 * MIB };
 /** The figures may be so much older than their span. */
@@ -41,15 +43,23 @@ export async function lookupReason(
   if (checks[0] && isAtStore && !isMissed) return storeReason(checks[0], activity, around);
   const requestMs = quantileMs([entry], 0.5);
   const pace = requestMs === undefined ? 'without a response' : `${requestMs} ms a request`;
-  const text = `it ${subject === LISTING ? 'lists directories' : 'looks up names'} in ${directory || 'many paths'} (${pace})`;
+  const place = directory || 'many paths';
+  const text = `it ${subject === LISTING ? 'lists directories' : 'looks up names'} in ${place} (${pace})`;
   const { failsAt, setback } = around.storeOf?.(directory) ?? {};
   if (failsAt) return ['store', `${text}, and ${failsAt} cannot use the store`];
   if (setback) return ['store', `${text}, and the store ${setback}`];
   if (around.silent && !isAtStore)
-    return ['peer', `${text}, and ${around.silent} does not respond`];
+    return ['peer', `${around.silent} does not respond, while it waits for names in ${place}`];
   if (requestMs === undefined) return ['unknown', text];
   if (subject === LISTING)
     return ['metadata', text, 'list once and keep the names, or read a snapshot'];
+  const absentShare = Math.min(1, entry.amount / endedCountOf([entry]));
+  if (absentShare >= ABSENT_MIN_SHARE)
+    return [
+      'metadata',
+      `${text}, and ${Math.round(100 * absentShare)}% of these names do not exist`,
+      'list the directory once, and try only the names that it has',
+    ];
   return [
     'metadata',
     isMissed ? `${text}, and asks the store for names that are no files there` : text,

@@ -110,6 +110,7 @@ export function readingOperations(parts: ReadingParts): Operations {
           ? overlay.lookup(request, parent, name)
           : { entry: await tree.lookup(parent, name, request.deadlineMs) },
       );
+      if (!entry && !own) waits.meter.entryOf('lookup', `${parent.path}/`).amount++;
       // Writers on several hosts wait for each other, and then expect each other's files.
       const missingMs = overlay ? 0 : tree.missingValidMs(`${parent.path}/${name}`, stamp);
       const validMs = entry ? tree.entryValidMs(entry, stamp) : missingMs;

@@ -1,5 +1,5 @@
 /** What a mount is told and what it reports. Plain values: they pass between its processes. */
-import type { RingPeer } from '../http/contract/services.ts';
+import type { RingPeer } from '../contract/values.ts';
 import type { PeerStatus } from '../client/peer-choice.ts';
 
 export interface FuseSettings {

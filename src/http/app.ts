@@ -38,7 +38,7 @@ import { explainUnrouted } from './hub/errors.ts';
 import { hubRoutes } from './hub/routes.ts';
 import { RequestLimits } from './rest/request-limits.ts';
 import { methodAndPath, serve, type Route } from './rest/route.ts';
-import type { HttpServices } from './contract/services.ts';
+import type { HttpServices } from './rest/services.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;
@@ -61,9 +61,9 @@ export interface HttpAppOptions {
 /** Mount with `http.createServer(SERVER_OPTIONS, createHttpApp(…).callback())`. */
 export function createHttpApp(services: HttpServices, options: HttpAppOptions): Koa<HttpState> {
   const requestLimits = new RequestLimits(options.clock, services.limits.bodyMaxBytes);
-  const limited = (principal?: string): HttpServices => requestLimits.limited(services, principal);
   const deps: HttpDeps = {
     services,
+    loads: services.jobs,
     requestLimits,
     logger: options.logger,
     clock: options.clock,
@@ -72,9 +72,9 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   };
   const port = options.port ?? 'rest';
   const callers = options.callers ?? OPEN;
-  const admit = admission(limited, options.clock);
+  const admit = admission(services, deps);
   const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
-  for (const route of routeTable(deps, limited(), options)) {
+  for (const route of routeTable(deps, { files: requestLimits.limited(services.files) }, options)) {
     const [method, path] = methodAndPath(route);
     router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, async (ctx) => {
       if (!ctx.state.caller && route.granteeOf) admit(ctx, route.granteeOf(ctx));
@@ -107,7 +107,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
 /** All routes of a port. The first one that matches a request serves it. */
 export function routeTable(
   deps: HttpDeps,
-  services: HttpServices,
+  services: Pick<HttpServices, 'files'>,
   options: Pick<HttpAppOptions, 'port' | 'worker' | 'repositories' | 'callers'>,
 ): readonly Route[] {
   const { port = 'rest', worker, repositories, callers = OPEN } = options;

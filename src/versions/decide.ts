@@ -42,7 +42,7 @@ export type Decision =
   | 'serve'
   | 'refuse'
   | 'switch'
-  | 'mark'
+  | 'unsure'
   | 'confirm'
   | 'remember'
   | 'look up';
@@ -58,7 +58,7 @@ export function decide(facts: FileFacts): Decision {
   if (record === 'holds') return 'serve';
   if (away === 'other') return 'refuse';
   if (away === 'lost') return 'switch';
-  if (away === 'unknown') return 'mark';
+  if (away === 'unknown') return 'unsure';
   if (record === 'doubted') return 'confirm';
   return freshness === 'immutable' ? 'remember' : 'look up';
 }

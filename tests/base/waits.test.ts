@@ -221,6 +221,16 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'not-loaded',
     /version of each file.* ringload load/,
   ],
+  'absent names that the peers know of': [
+    {
+      mount: {
+        ...lookingUp(),
+        entries: lookingUp().entries.map((it) => ({ ...it, amount: 1000 })),
+      },
+    },
+    'metadata',
+    /100% of these names do not exist/,
+  ],
   'names that do not exist': [
     { mount: lookingUp(), around: checking(0) },
     'metadata',

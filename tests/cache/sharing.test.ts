@@ -203,7 +203,7 @@ for (const when of ['at a start', 'while the peer runs']) {
     inner.repairs.uncheckedCount++;
     if (when === 'at a start') peer.start();
     else inner.repairs.onRepair();
-    await peer.catalog.repairs!.markChecked(0);
+    await peer.catalog.repairs!.noteChecked(0);
     peer.start();
     t.deepEqual(await peer.shows(hit), ['r/b copied out 0']);
     t.deepEqual(await peer.shows(spared), ['s/a shared 0', 's/b copied out 0', 's/c handed 0']);

@@ -34,7 +34,7 @@ test.serial('start-up: --help loads neither undici nor koa nor zod', (t) => {
 test.serial('start-up: neither the client nor a serving thread has zod', (t) => {
   for (const bundle of ['index', 'lib/engine-thread']) {
     const map = readFileSync(new URL(`../../program/${bundle}.js.map`, import.meta.url), 'utf8');
-    t.true(map.includes('src/http/contract/'), 'the check sees what is bundled');
+    t.true(map.includes('src/contract/'), 'the check sees what is bundled');
     t.false(map.includes('node_modules/zod/'), bundle);
   }
 });

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { checked } from '../../src/client/responses.ts';
-import { cluster } from '../../src/http/contract/schemas/cluster.ts';
-import { fileList } from '../../src/http/contract/schemas/files.ts';
-import * as schemas from '../../src/http/contract/schemas/jobs.ts';
+import { cluster } from '../../src/contract/schemas/cluster.ts';
+import { fileList } from '../../src/contract/schemas/files.ts';
+import * as schemas from '../../src/contract/schemas/jobs.ts';
 import { statusOf } from '../cli/support/world.ts';
 
 type Json = Record<string, unknown>;

@@ -6,7 +6,7 @@ import test from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
-import { pathsOf } from '../../src/http/contract/buckets.ts';
+import { pathsOf } from '../../src/contract/buckets.ts';
 import { browseStore } from '../../src/stores/browse.ts';
 import type { BrowseRequest } from '../../src/stores/under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Page, Route } from 'playwright-core';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Stage } from '../fault/stage.ts';
 import { inCampaignWith } from '../support/campaign.ts';

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { rollTo } from '../fault/rolling.ts';
 import { Stage } from '../fault/stage.ts';

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { cleanEnvironment } from '../support/child.ts';
 import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';

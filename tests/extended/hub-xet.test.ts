@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { hf } from '../../src/admin/config/schema/data-options.ts';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { cleanEnvironment } from '../support/child.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';

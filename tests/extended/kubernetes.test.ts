@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { Kubelet, NO_NODE } from '../fuse/kubelet.ts';

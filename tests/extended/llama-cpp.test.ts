@@ -5,7 +5,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { Folder, lacks } from '../fuse/folder.ts';
 import { freePort } from '../support/free-port.ts';
 import { requires } from '../support/requires.ts';

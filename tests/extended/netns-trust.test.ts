@@ -6,8 +6,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { hashOf } from '../../src/http/auth/access-list.ts';
-import type { MountAnswer, MountList } from '../../src/http/contract/services.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
+import type { MountAnswer, MountList } from '../../src/contract/values.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { currentView } from '../fault/members.ts';
 import { expectBytesFromCache } from '../fault/expect.ts';

@@ -2,8 +2,8 @@
 import { createCipheriv, createHash } from 'node:crypto';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
-import type { SegmentPlacement } from '../../src/http/contract/services.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
+import type { SegmentPlacement } from '../../src/contract/values.ts';
 import { dataToken } from '../../src/load/fill/io/data-endpoint.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';

@@ -1,7 +1,7 @@
 /**
  * Who holds what was loaded: checked from outside, segment by segment, at those who should have it.
  */
-import type { FilePlacement } from '../../src/http/contract/services.ts';
+import type { FilePlacement } from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type Asserts, inTurns, metricOf, pathOf, segmentCountOf } from './expect.ts';

@@ -1,5 +1,5 @@
 /** What stories about members ask a stage: who votes, who is who, whether all copies are there. */
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { SteadyReader } from './steady-reader.ts';

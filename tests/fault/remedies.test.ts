@@ -235,3 +235,24 @@ inCampaign(
     await mend(t, DOCTOR, /s3:..other differs/, own);
   },
 );
+
+inCampaign('remedies: a snapshot whose load has failed', async (t) => {
+  const { path, keys } = await fresh();
+  stage.script({ key: keys[0]!, action: { kind: 'status', status: 403, code: 'AccessDenied' } });
+  t.not((await cli(stage, 'load', path, '--snapshot')).exitCode, 0);
+  const finding = /^the last load of a snapshot .* has failed: .*403/;
+  for (const words of [DOCTOR, STATUS, TOP]) await find(words, finding);
+  stage.calm();
+  await cli(stage, 'load', path, '--snapshot');
+  await find(STATUS, finding, false);
+});
+
+inCampaign('remedies: data of unknown size gets a load that cannot lack room', async (t) => {
+  await cli(stage, 'load', (await fresh()).path);
+  stage.script({ operation: 'list', action: { kind: 'delay', delayMs: 20_000 } }, FAR);
+  read(t, stage.addFiles({ count: 400, sizeBytes: 128 * KIB }));
+  const { remedy } = (await find(TOP, /is not loaded, and it is not known yet whether/))!;
+  stage.script(FAR);
+  await runPrinted(t, remedy!);
+  await find(TOP, /is not loaded/, false);
+});

@@ -1,7 +1,7 @@
 /** The runs of a schedule, and what they leave in the caches. */
 import type { Stage } from './stage.ts';
-import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { somePeer } from './commands.ts';
+import type { ScheduleStatus } from '../../src/contract/values.ts';
 
 export async function scheduleOf(stage: Stage, path: string): Promise<ScheduleStatus | undefined> {
   const { schedules } = await somePeer(stage).api.json<{ schedules: ScheduleStatus[] }>(

@@ -1,12 +1,12 @@
 /** What stories of snapshots share: versions of a data set in a directory, and a client's view of it. */
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { SnapshotStatus } from '../../src/http/contract/snapshot-services.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { Stage, type StageOptions } from './stage.ts';
 import { sendChange } from '../support/living-client.ts';
+import type { SnapshotStatus } from '../../src/contract/values.ts';
 
 /** Its keys at the S3 port are relative to the directory. */
 export const BUCKET = 'dir';

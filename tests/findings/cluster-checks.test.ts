@@ -1,6 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch, peerId, term } from '../../src/base/ids.ts';
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { checkCluster, leastOffset } from '../../src/findings/cluster-checks.ts';
 import { checkQuorum } from '../../src/findings/quorum-check.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { FAKE_READERS } from '../http/rest/fake-readers.ts';
 import { peerId } from '../../src/base/ids.ts';
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
 import { JOB_DEFAULTS } from '../../src/load/job/spec/spec.ts';
 import { isLeading } from '../../web/words/standing.ts';

@@ -23,7 +23,7 @@ import type { Piece } from '../../src/fuse/places/copies.ts';
 import { CopyThreads } from '../../src/fuse/places/copy-threads.ts';
 import { FetchThreads } from '../../src/fuse/reading/fetch-threads.ts';
 import { Counters } from '../../src/fuse/settings.ts';
-import { FRAMES } from '../../src/http/contract/batch-formats.ts';
+import { FRAMES } from '../../src/contract/batch-formats.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -1,7 +1,7 @@
 /** A mount of a peer that has an access file and a certificate. */
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';

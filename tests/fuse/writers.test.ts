@@ -1,7 +1,7 @@
 /** Mounts with `--write` whose daemon is replaced, or whose peer has tokens or another store. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { inCampaignWith } from '../support/campaign.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';

@@ -3,8 +3,7 @@ import { readdir, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KIB, MIB } from '../../src/base/units.ts';
-import type { MemberView } from '../../src/http/contract/services.ts';
-import type { SnapshotService } from '../../src/http/contract/snapshot-services.ts';
+import type { MemberView } from '../../src/contract/values.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
@@ -29,6 +28,7 @@ import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalo
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { FilePlacement } from '../../src/read/engine/door.ts';
 import type { RenameProgress } from '../../src/write/renames/renamer.ts';
+import type { HttpServices } from '../../src/http/rest/services.ts';
 
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
@@ -46,7 +46,7 @@ const FOR_RELOADS = {
 const stampOf = (etag: string | null = '', time: string | null = ''): string =>
   `${etag?.replaceAll(/"|&quot;|&#34;/g, '')} ${new Date(time ?? '').toUTCString()}`;
 
-type SnapshotList = Awaited<ReturnType<SnapshotService['list']>>;
+type SnapshotList = Awaited<ReturnType<HttpServices['snapshots']['list']>>;
 
 export class ProcessScene implements Scene, AsyncDisposable {
   readonly peerCount = 3;

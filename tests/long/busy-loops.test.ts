@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import test from 'ava';
-import type { ClusterChecks } from '../../src/http/contract/services.ts';
+import type { ClusterChecks } from '../../src/contract/values.ts';
 import { expectFewFetches, expectLoaded } from '../fault/expect.ts';
 import { currentView, suspicionsOf, waitForRoles } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { textFor } from '../../src/read/rights/principal.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { MIB } from '../../src/base/units.ts';

@@ -2,7 +2,7 @@
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { fileIdOf } from '../../src/http/alluxio/worker/file-id.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { SECRET, signed } from '../http/s3/support.ts';

@@ -9,7 +9,7 @@ import { PART } from '../../src/load/fill/io/lanes/lane-orders.ts';
 import { PageBuffers } from '../../src/load/fill/io/lanes/page-buffers.ts';
 import { TargetFiles } from '../../src/load/fill/io/lanes/target-files.ts';
 import { copyInto } from '../../src/load/fill/io/lanes/target-sink.ts';
-import { FRAMES } from '../../src/http/contract/batch-formats.ts';
+import { FRAMES } from '../../src/contract/batch-formats.ts';
 import { inPieces, oneOf, someOf } from '../support/mutations.ts';
 import { drawnBytes, type Parser } from './parser.ts';
 import { paddedBytesOf } from '../../src/cache/regions/layout.ts';

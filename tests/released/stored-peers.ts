@@ -22,7 +22,7 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { KIB } from '../../src/base/units.ts';
-import type { ClusterService, MountList } from '../../src/http/contract/services.ts';
+import type { MountList, SelfView } from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sha256Of } from '../support/sample-objects.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
@@ -629,7 +629,7 @@ async function answersOf(peers: readonly Peer[]): Promise<Settled> {
 }
 
 async function segmentCount({ api }: Peer): Promise<number> {
-  const { usage } = await api.json<ReturnType<ClusterService['self']>>('GET', '/v1/self');
+  const { usage } = await api.json<SelfView>('GET', '/v1/self');
   return usage.segmentCount;
 }
 

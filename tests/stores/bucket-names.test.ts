@@ -1,6 +1,6 @@
 import test from 'ava';
 import { parseMount } from '../../src/admin/config/schema/list-items.ts';
-import { bucketsOf } from '../../src/http/contract/buckets.ts';
+import { bucketsOf } from '../../src/contract/buckets.ts';
 import { nameMounts } from '../../src/stores/bucket-names.ts';
 import type { MountConfig } from '../../src/stores/mounts.ts';
 

@@ -2,7 +2,7 @@
 import { workerData } from 'node:worker_threads';
 import { WaitMeter } from '../../src/base/waits/wait-meter.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { bucketsOf } from '../../src/http/contract/buckets.ts';
+import { bucketsOf } from '../../src/contract/buckets.ts';
 import { orderedBody, type BodyOrder } from '../../src/http/rest/doors/ordered-body.ts';
 import { Authenticator, type S3Clients } from '../../src/http/s3/authenticator.ts';
 import { ObjectDoor } from '../../src/http/s3/object-door.ts';

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { compareUtf8 } from '../../src/base/text/utf8-order.ts';
 import { etagOf, type ObjectSet } from '../../src/cli/sample/object-set.ts';
 import type { SampleRequest } from '../../src/cli/sample/s3-request.ts';
-import { listingXml } from '../../src/http/contract/s3-xml.ts';
+import { listingXml } from '../../src/contract/s3-xml.ts';
 import type { FaultRule } from './faulty-origin.ts';
 
 export interface OwnOrder {

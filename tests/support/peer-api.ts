@@ -3,11 +3,11 @@ import { type IncomingHttpHeaders, request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import { urlToHttpOptions } from 'node:url';
 import type {
-  ClusterService,
   ClusterView,
   FileService,
   SubmitOutcome,
-} from '../../src/http/contract/services.ts';
+  SelfView,
+} from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { SUITE_HEADERS } from './suite-token.ts';
 import { isPauseRefusal } from './living-client.ts';
@@ -116,7 +116,7 @@ export class PeerApi {
     return this.json('GET', `/v1/files/placement?path=${encodeURIComponent(path)}`);
   }
 
-  self(): Promise<Pick<ReturnType<ClusterService['self']>, 'id'>> {
+  self(): Promise<Pick<SelfView, 'id'>> {
     return this.json('GET', '/v1/self');
   }
 

@@ -4,7 +4,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
+import { hashOf } from '../../src/auth/access-list.ts';
 
 export const SUITE_TOKEN =
   process.env['FAULT_TOKENS'] === 'on' ? 'the-token-of-this-suite' : undefined;

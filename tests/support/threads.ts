@@ -5,7 +5,6 @@ import { silentLogger } from '../../src/base/logger.ts';
 import type { ThreadCalls } from '../../src/load/fill/io/store-thread/thread-calls.ts';
 import { handleRanges } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
 import type { PortRole } from '../../src/http/rest/context.ts';
-import type { HttpServices } from '../../src/http/contract/services.ts';
 import { fileHandlers } from '../../src/node/ports/file-calls.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { handleSources, type MainSources } from '../../src/node/ports/source-calls.ts';
@@ -22,6 +21,7 @@ import {
 import { Handover, httpReaderOf } from '../../src/read/server/io/handover.ts';
 import type { ClientThreadData } from './client-thread.ts';
 import { DEFAULT_TIMERS } from '../../src/base/short-timers.ts';
+import type { HttpServices } from '../../src/http/rest/services.ts';
 
 const share = () => ({ data: {} });
 export const DATA_THREAD = { file: new URL('data-thread.js', import.meta.url), share };

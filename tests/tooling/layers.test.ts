@@ -41,7 +41,7 @@ const PLANTED: readonly Planted[] = [
   ['repair/verify', 'value load/job', 'layer-repair-types-only'],
   ['http/rest', 'value load/job/spec'],
   ['http/rest', 'value load/job', 'layer-http'],
-  ['client', 'value http/contract'],
+  ['client', 'value contract'],
   ['client', 'value http/rest', 'layer-client-types-only'],
   ['client', 'value cli', 'layer-client'],
   ['fuse', 'value cli', 'layer-fuse'],
@@ -55,7 +55,7 @@ const PLANTED: readonly Planted[] = [
   ['load/fill', 'type load/job', 'wings-load'],
   ['cluster/state', 'value cluster/membership', 'wings-cluster'],
   ['base', 'value base/net', 'wings-base'],
-  ['http/contract', 'value http/rest', 'wings-http'],
+  ['http/s3', 'value http/rest', 'wings-http'],
   ['cli/sample', 'value cli', 'wings-cli'],
 
   // io.
@@ -74,7 +74,7 @@ const PLANTED: readonly Planted[] = [
   // Purity.
   ['load/job', "import 'node:fs';", 'pure-core'],
   ['raft', "import 'node:timers/promises';", 'pure-core'],
-  ['http/auth', "import 'node:fs';", 'pure-core'],
+  ['auth', "import 'node:fs';", 'pure-core'],
   ['stores', "import 'undici';", 'pure-core'],
   ['cache', "import type { Dispatcher } from 'undici'; export type X = Dispatcher;", 'pure-core'],
   ['cluster/state', "import 'no-such-package';", 'no-unresolvable'],

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { peerId } from '../../src/base/ids.ts';
-import type { ClusterHistory } from '../../src/http/contract/services.ts';
+import type { ClusterHistory } from '../../src/contract/values.ts';
 import { seriesOf } from '../../web/words/series.ts';
 
 /** A peer that has kept `values` last, in an hour of 360 steps. */

@@ -5,7 +5,7 @@ import { Guests } from '../parts/guests.tsx';
 import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/base/units.ts';
 import { plural } from '../../src/cli/text/format.ts';
-import type { ClusterView } from '../../src/http/contract/services.ts';
+import type { ClusterView } from '../../src/contract/values.ts';
 import { Loaded } from '../parts/loaded.tsx';
 import { Members } from '../parts/members.tsx';
 import { Problem } from '../parts/problem.tsx';

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatCount, formatPercent, formatSize } from '../../src/cli/text/format.ts';
-import type { ClusterHistory } from '../../src/http/contract/services.ts';
+import type { ClusterHistory } from '../../src/contract/values.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Waiting } from '../parts/waiting.tsx';

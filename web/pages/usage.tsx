@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { formatSize } from '../../src/cli/text/format.ts';
 import { figuresOf, limitsOf, pinnedText } from '../../src/cli/text/usage-text.ts';
-import type { OwnerUsage, PathUsage } from '../../src/http/contract/schemas/usage.ts';
+import type { OwnerUsage, PathUsage } from '../../src/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
 import { useCell } from '../state/cell.ts';
 import { usage } from '../state/polled.ts';

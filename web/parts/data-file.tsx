@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import { explainFile, type CachedExtent } from '../../src/cli/text/explain.ts';
 import { formatCopies, formatSize, plural } from '../../src/cli/text/format.ts';
-import type { ClusterView, FilePlacement } from '../../src/http/contract/services.ts';
+import type { ClusterView, FilePlacement } from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 import { sentenceOf } from '../words/sentence.ts';

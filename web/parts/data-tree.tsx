@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { CheckReport } from '../../src/retention/cache-report.ts';
-import type { ChildrenPage } from '../../src/http/contract/services.ts';
+import type { ChildrenPage } from '../../src/contract/values.ts';
 import { isOwnFile, kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
 import { useChildren } from '../state/children.ts';

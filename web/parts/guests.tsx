@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { groupBy } from '../../src/base/collections/group-by.ts';
 import { isSelected } from '../../src/base/model/copies.ts';
 import { formatSize } from '../../src/base/units.ts';
-import type { ClusterView } from '../../src/http/contract/services.ts';
+import type { ClusterView } from '../../src/contract/values.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { byAddress, namesOf } from '../words/names.ts';

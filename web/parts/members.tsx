@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatPercent, formatSize, plural } from '../../src/cli/text/format.ts';
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { shortNames } from '../words/names.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
 import { isLeading, type Standing } from '../words/standing.ts';

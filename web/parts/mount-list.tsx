@@ -1,7 +1,7 @@
 /** All mounts: whether the peers reach their stores, and what is cached of them. */
 import type { JSX } from 'preact';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
-import type { MountView } from '../../src/http/contract/services.ts';
+import type { MountView } from '../../src/contract/values.ts';
 import { isAtOrBelow } from '../../src/stores/path.ts';
 import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';

@@ -10,7 +10,7 @@ import {
   servingMembers,
   WHOLE_HUB,
 } from '../../src/cli/text/reader-addresses.ts';
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 

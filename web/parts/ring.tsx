@@ -3,7 +3,7 @@
  * arc is how full its cache is. Where bytes come in, lines run from the middle to the arc.
  */
 import type { JSX } from 'preact';
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { formatPercent, formatSize } from '../../src/cli/text/format.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
 import { isLeading, type Standing } from '../words/standing.ts';

@@ -1,7 +1,6 @@
 /** The loads that the cluster repeats, each with its last success and a button that ends it. */
 import type { JSX } from 'preact';
 import { plural } from '../../src/cli/text/format.ts';
-import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
 import { schedules } from '../state/polled.ts';
@@ -9,6 +8,7 @@ import { to } from '../state/route.ts';
 import { useDeed } from '../state/use-answer.ts';
 import { ago, lasting } from '../words/time.ts';
 import { Problem } from './problem.tsx';
+import type { ScheduleStatus } from '../../src/contract/values.ts';
 
 export function Schedules(): JSX.Element | null {
   const all = useCell(schedules).value?.schedules ?? [];

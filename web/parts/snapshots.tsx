@@ -1,11 +1,11 @@
 /** The snapshots that a directory is in, newest first, with who holds them and a button to go back. */
 import type { JSX } from 'preact';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
-import type { SnapshotStatus } from '../../src/http/contract/snapshot-services.ts';
 import { ask, query } from '../state/api.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { ago } from '../words/time.ts';
 import { Problem } from './problem.tsx';
+import type { SnapshotStatus } from '../../src/contract/values.ts';
 
 export function Snapshots({
   path,

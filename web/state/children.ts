@@ -1,6 +1,6 @@
 /** What lies in directories of the under store, remembered while the page is open. */
 import { useEffect, useState } from 'preact/hooks';
-import type { ChildrenPage } from '../../src/http/contract/services.ts';
+import type { ChildrenPage } from '../../src/contract/values.ts';
 import { ask, query, Refusal } from './api.ts';
 
 const known = new Map<string, Promise<ChildrenPage>>();

@@ -1,5 +1,5 @@
 /** The last hour, as the peers have kept it. */
-import type { ClusterHistory } from '../../src/http/contract/services.ts';
+import type { ClusterHistory } from '../../src/contract/values.ts';
 import { ask } from './api.ts';
 import { Polled } from './polled.ts';
 

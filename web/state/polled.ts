@@ -1,8 +1,12 @@
 /** Answers that are asked for again and again, while a component watches them and the page is visible. */
-import type { Usage } from '../../src/http/contract/schemas/usage.ts';
-import type { CheckResult, ClusterView, MountList } from '../../src/http/contract/services.ts';
-import type { Readers } from '../../src/http/contract/schemas/readers.ts';
-import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
+import type { Usage } from '../../src/contract/schemas/usage.ts';
+import type {
+  CheckResult,
+  ClusterView,
+  MountList,
+  ScheduleStatus,
+} from '../../src/contract/values.ts';
+import type { Readers } from '../../src/contract/schemas/readers.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { ask, Refusal } from './api.ts';
 import { onEvent } from './book.ts';

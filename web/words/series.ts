@@ -1,5 +1,5 @@
 /** Series of the last hour, summed over peers. */
-import type { ClusterHistory, HistorySeries } from '../../src/http/contract/services.ts';
+import type { ClusterHistory, HistorySeries } from '../../src/contract/values.ts';
 
 /** Amounts of each step, newest last; null where no peer knows. */
 export type Series = ClusterHistory['peers'][number]['series'];

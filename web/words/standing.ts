@@ -1,5 +1,5 @@
 /** How a member stands, seen from the peer that answers. */
-import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 
 export type Standing = MemberView['state'] | 'unreachable';
 

@@ -1,8 +1,8 @@
 /** The secrets of a peer. They come from the environment or from files that the configuration names. */
 import { textOf } from '../../base/text/saved-text.ts';
-import type { AccessList } from '../../http/auth/access-list.ts';
+import type { AccessList } from '../../auth/access-list.ts';
 import { configInvalid, lowerFirst } from './sources/layer.ts';
-import { KEY_PAIR, parseAccessList } from '../../http/auth/access-file.ts';
+import { KEY_PAIR, parseAccessList } from '../../auth/access-file.ts';
 import { readPrivateFile, readSecretFile } from './sources/files.ts';
 import { configSchema, type ParsedConfig } from './schema/schema.ts';
 

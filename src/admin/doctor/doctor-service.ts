@@ -7,10 +7,9 @@ import { isPresent, presentIds } from '../../cluster/state/records/member.ts';
 import type {
   CheckResult,
   ClusterChecks,
-  ClusterService,
-  DoctorService,
-} from '../../http/contract/services.ts';
-import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
+  ScheduleStatus,
+  ClusterView,
+} from '../../contract/values.ts';
 import { inTime } from '../../findings/check.ts';
 import { checkCluster, checkSchedules, leastOffset } from '../../findings/cluster-checks.ts';
 import { checkQuorum } from '../../findings/quorum-check.ts';
@@ -39,7 +38,7 @@ export interface DoctorOptions extends Pick<
   ClusterParts,
   'self' | 'announcement' | 'network' | 'calls' | 'state' | 'leader'
 > {
-  readonly cluster: Pick<ClusterService, 'view'>;
+  readonly cluster: { view(): Promise<ClusterView> };
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
   readonly schedules: () => readonly ScheduleStatus[];
@@ -50,7 +49,7 @@ export interface DoctorOptions extends Pick<
   readonly clock: Clock;
 }
 
-export class NodeDoctorService implements DoctorService {
+export class DoctorService {
   readonly #options: DoctorOptions;
   /** One run serves all that ask meanwhile. */
   readonly #runs: SharedResults<DoctorReport>;
@@ -68,12 +67,14 @@ export class NodeDoctorService implements DoctorService {
     });
   }
 
+  /** Takes 10 seconds at most. Each peer reads and writes some MiB at its disks and stores. */
   async run(): Promise<ClusterChecks> {
     const checks = await this.#run(null);
     this.#faults.dropIf(this.#situation, () => true);
     return checks;
   }
 
+  /** What {@link run} finds wrong, up to half a minute ago. It measures no speeds. */
   faults(): Promise<readonly CheckResult[]> {
     const { size } = this.#options.state.current.members;
     const keptMs = Math.min(size * FAULTS_KEPT.memberMs, FAULTS_KEPT.maxMs);

@@ -1,6 +1,6 @@
 /** Checks that guests reach the data ports of the members, and their listings. Each member asks the guests that follow it. */
 import { gather } from '../../base/calls/peer-call.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { note, wrong } from '../../findings/check.ts';
 import { checkReach } from './peer-checks.ts';

@@ -3,7 +3,7 @@
  * so it does not blame the disk, the store or the network for a check that was slow.
  */
 import { STALLS_KEPT_MS, type StallWatch } from '../../base/stall-watch.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import { BUSY_REMEDY, type TimedCheck, note } from '../../findings/check.ts';
 
 /** @param startedMs when the checks began */

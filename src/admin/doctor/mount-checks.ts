@@ -3,7 +3,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts';
 import { type ErrorCode, type RingloadError, toRingloadError } from '../../base/errors.ts';
 import { formatSize, MIB } from '../../base/units.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { haveExpired } from '../../load/job/retry-policy.ts';
 import type { MountInForce } from '../mounts/live-mounts.ts';
@@ -31,6 +31,8 @@ export interface MountOptions {
   readonly stores: UnderStores;
   /** Why the store of a mount could not be used lately; undefined if it could. */
   readonly knownReason: (mount: string) => string | undefined;
+  /** What the store has done to requests in the last milliseconds. */
+  readonly setbackOf?: MountHealth['setbackOf'];
   /** With their settings. `ringload mount` does not change those of this peer's configuration. */
   readonly inForce: readonly MountInForce[];
   readonly clock: Clock;
@@ -78,6 +80,9 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const { read } = progress;
     if (isLate && read && clock.nowMs() - read.lastMs < STALL_MS) return [slowStore(path, read)];
     const known = isLate ? knownReason(path) : undefined;
+    const setback = isLate && known === undefined && options.setbackOf?.(path, MOUNT_MAX_MS);
+    if (setback)
+      return [wrong(MOUNT, `${path}: cannot ${progress.step} it in time: the store ${setback}`)];
     const isStalled = isLate && progress.step === 'read';
     const reason = isStalled
       ? 'it lists its files, but a read stalls or is very slow'

@@ -10,7 +10,7 @@ import type { LoadedConfig } from '../config/load.ts';
 import { addressSpaceLimit, memoryLimit } from '../../base/limits/process-limits.ts';
 import { openFileLimit } from '../config/system-limits.ts';
 import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/trust.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import { REFUSALS, type RefusalReason } from '../../cluster/refusal.ts';
 import type { LinkStatus, PeerNetwork } from '../../cluster/peer-network.ts';
 import { TOO_OLD_REMEDY } from '../../cluster/membership/old-peers.ts';

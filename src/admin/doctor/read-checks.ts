@@ -1,5 +1,5 @@
 /** Checks that the listings which readers get are of one state. */
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import { note, wrong } from '../../findings/check.ts';
 import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
 import { shellWord } from '../../base/text/shell-word.ts';

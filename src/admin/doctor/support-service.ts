@@ -1,12 +1,12 @@
 /** Responds with the log, metrics, settings and state of any peer, without secrets. */
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { readFile } from 'node:fs/promises';
-import type { AccessList } from '../../http/auth/access-list.ts';
+import type { AccessList } from '../../auth/access-list.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { CacheUsage } from '../../cache/segment-cache.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import type { Environment } from '../config/sources/text-sources.ts';
-import type { PeerReport, SupportService } from '../../http/contract/services.ts';
+import type { PeerReport } from '../../contract/values.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import { withoutSecrets } from '../obs/redact.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -31,7 +31,7 @@ export interface SupportOptions extends Pick<
   readonly env: (mounts: readonly MountConfig[]) => Environment;
 }
 
-export class NodeSupportService implements SupportService {
+export class SupportService {
   readonly #options: SupportOptions;
 
   constructor(options: SupportOptions) {
@@ -39,6 +39,10 @@ export class NodeSupportService implements SupportService {
     options.calls.supportFiles.handle(() => this.#own());
   }
 
+  /**
+   * @param peer default: the peer that is asked
+   * @throws not_found, peer_unreachable, deadline_exceeded
+   */
   async report(peer = this.#options.self): Promise<PeerReport> {
     const { calls, state } = this.#options;
     const member = state.current.members.get(peer);

@@ -1,7 +1,7 @@
 /** Checks that no principal can take the whole cluster from the others. */
 import type { Principal } from '../../read/rights/principal.ts';
 import type { PinRecord } from '../../cluster/state/records/pin-record.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import { note, ok } from '../../findings/check.ts';
 
 const TEAMS = 'teams';

@@ -8,11 +8,10 @@ import { checkClusterMountPath, checkMountSettings } from '../config/cluster-mou
 import type {
   MountAnswer,
   MountList,
-  MountService,
   MountView,
   RemovedMount,
   SentSettings,
-} from '../../http/contract/services.ts';
+} from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
@@ -30,7 +29,7 @@ interface Expected {
   readonly mount: MountRecord | null;
 }
 
-export class NodeMountService implements MountService {
+export class MountService {
   readonly #options: MountServiceOptions;
 
   constructor(options: MountServiceOptions) {
@@ -57,12 +56,19 @@ export class NodeMountService implements MountService {
     };
   }
 
+  /**
+   * Resolves when the mount is in force on all peers that respond. Adding the same mount again changes
+   * nothing.
+   * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
+   *   too old; no_leader
+   */
   async add(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
     const mount = { path: pathOf(path) };
     const changes = checkMountSettings(mount.path, settings);
     return this.#change(attempt, { kind: 'mount.add', mount: changedMount(mount, changes) });
   }
 
+  /** Changes the settings that are named. @throws as `add`; not_found */
   async set(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
     const mountPath = pathOf(path);
     const known = this.#options.state().mounts.get(mountPath);
@@ -70,6 +76,7 @@ export class NodeMountService implements MountService {
     return this.#change(attempt, { kind: 'mount.set', path: mountPath, changes });
   }
 
+  /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
   async remove(text: string, attempt = NO_CLIENT): Promise<RemovedMount> {
     const { proposer, calls, clock } = this.#options;
     const path = pathOf(text);

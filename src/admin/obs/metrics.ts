@@ -130,7 +130,6 @@ const COMMON_PROCESS_METRICS = new RegExp(
   `^(?:# (?:HELP|TYPE) )?${METRIC_PREFIX}process_(?:cpu_seconds_total|resident_memory_bytes|start_time_seconds|open_fds) `,
 );
 
-/** Implements the `MetricsService` of the routes. */
 export class Metrics {
   readonly #registry = new Registry();
   readonly #sources: Partial<MetricSources> = {};

@@ -26,7 +26,7 @@ import type {
 } from '../../retention/cache-report.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
-import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
+import type { CheckRequest } from '../../contract/values.ts';
 import { FreeExecutor } from '../../retention/free-executor.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
@@ -61,7 +61,7 @@ export interface CachedPathOptions extends Pick<
   readonly logger: Logger;
 }
 
-export class NodeCacheService implements CacheService {
+export class CacheService {
   readonly #options: CachedPathOptions;
   readonly #frees: SubmittedFrees;
   readonly #duty: FreeExecutor;
@@ -91,7 +91,7 @@ export class NodeCacheService implements CacheService {
   }
 
   /** @throws path_not_mounted */
-  free(request: FreeRequest, signal: AbortSignal, attempt = NO_CLIENT): AsyncGenerator<FreeEvent> {
+  free(request: FreeRequest, signal: AbortSignal, attempt = NO_CLIENT): AsyncIterable<FreeEvent> {
     const { ring, state } = this.#options;
     this.#requireFreeable(request.path);
     const parts = {
@@ -134,7 +134,7 @@ export class NodeCacheService implements CacheService {
   }
 
   /** @throws path_not_mounted */
-  check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
+  check(request: CheckRequest, signal: AbortSignal): AsyncIterable<CheckEvent> {
     const { stores, ring, segmentSizeBytes, jobOrder, files } = this.#options;
     const store = stores.storeOf(request.path);
     const roots = snapshotPlaceOf(request.path)
@@ -166,10 +166,12 @@ export class NodeCacheService implements CacheService {
     return listed(request, events);
   }
 
+  /** All rules that this peer knows, including the rules of the mounts. */
   rules(): readonly PathRule[] {
     return this.#options.rules.book.rules;
   }
 
+  /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */
   async setRule(
     path: string,
     changes: RuleChanges,
@@ -186,6 +188,7 @@ export class NodeCacheService implements CacheService {
     });
   }
 
+  /** Ends the pin that a load of the principal has set. @returns undefined if there is no such pin */
   async endPin(
     path: string,
     owner: string,
@@ -198,6 +201,7 @@ export class NodeCacheService implements CacheService {
     return this.#changeRule(attempt, { kind: 'pin.end', path, owner });
   }
 
+  /** Pins the path for at least this time. */
   async keep(
     path: string,
     keepMs: number,

@@ -9,7 +9,7 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isActiveState, rootsOf } from '../../cluster/state/records/job-record.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { RuleBook } from '../../cluster/state/rule-book.ts';
-import type { ChangeService, FileChanges } from '../../http/contract/services.ts';
+import type { FileChanges } from '../../contract/values.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
@@ -36,7 +36,7 @@ const HEARTBEAT_MS = 1000;
 /** A client with more unsent paths is told that all of its directory has changed. */
 const UNSENT_MAX_COUNT = 1000;
 
-export class ChangeFeed implements ChangeService {
+export class ChangeFeed {
   readonly #options: ChangeFeedOptions;
   readonly #followers = new Set<Follower>();
   readonly #unsubscribe: () => void;
@@ -70,7 +70,7 @@ export class ChangeFeed implements ChangeService {
   }
 
   /** @throws no_leader while this peer refuses reads, so that the client follows another one */
-  follow(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
+  follow(root: string, signal: AbortSignal): AsyncIterable<FileChanges> {
     if (this.#options.currency.isRefusing) throw cutOffError();
     return this.#lines(root, signal);
   }

@@ -13,20 +13,21 @@ import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent, isSlow, presentIds, type Member } from '../../cluster/state/records/member.ts';
 import type {
-  ClusterService,
   ClusterView,
   MemberView,
   PlacementChange,
   RecoveryPlan,
   RepairView,
   DifferenceView,
-} from '../../http/contract/services.ts';
+  SelfView,
+} from '../../contract/values.ts';
 import { forceOut, checkLeave } from '../../cluster/membership/leaving.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import { changePlacement, expectedMoves } from './placement-change.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
 import type { GuestRoll } from '../../cluster/membership/guests/guest-roll.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
+import { failedLoadsOf } from '../../findings/path-cause.ts';
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
@@ -41,7 +42,9 @@ export interface ClusterServiceOptions extends Pick<
   readonly timers: ShortTimers;
 }
 
-export class NodeClusterService implements ClusterService {
+const FAILED_MAX_COUNT = 8;
+
+export class ClusterService {
   readonly #options: ClusterServiceOptions;
   #catalogCount = 0;
 
@@ -84,6 +87,7 @@ export class NodeClusterService implements ClusterService {
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
     const losses = reports.flatMap(([, report]) => report.losses ?? []);
     const keptPaths = reports.flatMap(([, report]) => report.keptPaths ?? []);
+    const failedLoads = failedLoadsOf(current).slice(-FAILED_MAX_COUNT);
     const fullDisks = reports.flatMap(([id, report]) =>
       (report.fullDisks ?? []).map((disk) => ({ id, ...disk })),
     );
@@ -115,6 +119,7 @@ export class NodeClusterService implements ClusterService {
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
       ...(keptPaths.length > 0 && { keptPaths }),
+      ...(failedLoads.length > 0 && { failedLoads }),
       ...(losses.length > 0 && { losses }),
       ...(reports.some(([, report]) => report.lossesUncounted) && { lossesUncounted: true }),
       differences: differencesOf(facts),
@@ -127,7 +132,8 @@ export class NodeClusterService implements ClusterService {
     };
   }
 
-  self(): ReturnType<ClusterService['self']> {
+  /** Facts about this peer. Needs no quorum. */
+  self(): SelfView {
     const { self, announcement, state, cache, catalog } = this.#options;
     void catalog.count().then(
       (count) => (this.#catalogCount = count),
@@ -145,6 +151,7 @@ export class NodeClusterService implements ClusterService {
     if (from !== to) await calls.transferLeadership.ask(from, { to });
   }
 
+  /** Drains and removes a member. `force` removes a dead member without a drain. */
   async remove(
     id: PeerId,
     options: { readonly force: boolean },
@@ -166,6 +173,7 @@ export class NodeClusterService implements ClusterService {
     await attempt.commit(proposer, { kind: 'member.drain', id, atMs: clock.wallMs() });
   }
 
+  /** Changes how owners are chosen, and tells what will move. @throws conflict, no_leader */
   async place(
     placement: PlacementKind,
     dryRun: boolean,
@@ -175,6 +183,7 @@ export class NodeClusterService implements ClusterService {
     return changePlacement(this.#options, placement, dryRun, attempt);
   }
 
+  /** Makes a cluster of the survivors. Without `lost` it only returns the plan. @throws conflict */
   recover(lost?: readonly PeerId[]): Promise<RecoveryPlan> {
     return this.#options.recovery.run(lost);
   }

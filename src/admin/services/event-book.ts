@@ -2,7 +2,7 @@
 import type { LogIndex } from '../../base/ids.ts';
 import { type ClusterEvent, eventsBetween, eventsOf } from '../../cluster/state/cluster-events.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import type { EventPage, EventService } from '../../http/contract/services.ts';
+import type { EventPage } from '../../contract/values.ts';
 import type {
   ReplicatedState,
   StateChange,
@@ -11,7 +11,7 @@ import type {
 /** Some 2 MB at most. A client that is further behind gets the whole state. */
 const KEPT_MAX_COUNT = 2_000;
 
-export class EventBook implements EventService {
+export class EventBook {
   readonly #unsubscribe: () => void;
   readonly #wakes = new Set<() => void>();
   #state: ClusterState;
@@ -30,6 +30,7 @@ export class EventBook implements EventService {
     });
   }
 
+  /** @param after absent: from what there is now on */
   since(after: LogIndex | undefined): EventPage {
     const isKnown = after !== undefined && after >= this.#completeAfter && after <= this.#number;
     const events = isKnown

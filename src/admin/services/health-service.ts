@@ -4,7 +4,6 @@ import { type PeerId, type RaftId, isGuestId } from '../../base/ids.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent, type Member } from '../../cluster/state/records/member.ts';
-import type { HealthService } from '../../http/contract/services.ts';
 import { CUT_OFF, type Currency } from '../../versions/leases/currency.ts';
 
 export interface HealthOptions {
@@ -27,13 +26,14 @@ export interface HealthOptions {
   readonly lag?: () => string | undefined;
 }
 
-export class NodeHealthService implements HealthService {
+export class HealthService {
   readonly #options: HealthOptions;
 
   constructor(options: HealthOptions) {
     this.#options = options;
   }
 
+  /** Empty if the peer is ready. `reads` checks only what reads of cached files need. */
   notReadyReasons(purpose: 'loads' | 'reads', isSyncNeeded = false): readonly string[] {
     const { self, state, leader, cache, obstacle, clusterObstacle } = this.#options;
     const reasons: string[] = [];
@@ -58,14 +58,17 @@ export class NodeHealthService implements HealthService {
     return reasons;
   }
 
+  /** Undefined if this peer has all loaded files of the path on its own disk. */
   lackOf(path: string): Promise<string | undefined> {
     return this.#options.lackOf?.(path) ?? Promise.resolve(`this peer does not have ${path}`);
   }
 
+  /** @returns whether the peer was cut off at any moment since this call */
   watchCutOff(): () => boolean {
     return this.#options.currency?.watch() ?? (() => false);
   }
 
+  /** Troubles with which the peer still works, such as a disk that is too full. */
   warnings(): readonly string[] {
     const { self, state, cache, ailments, troubles, currency } = this.#options;
     const address = state().members.get(self)?.address ?? self;

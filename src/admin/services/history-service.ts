@@ -1,11 +1,7 @@
 /** The last hour of all peers. Each member keeps its own, with the reads of its guests; the one that is asked gathers them. */
 import type { Clock } from '../../base/clock.ts';
-import { HISTORY_SERIES } from '../../http/contract/schemas/cluster.ts';
-import type {
-  ClusterHistory,
-  HistorySeries,
-  HistoryService,
-} from '../../http/contract/services.ts';
+import { HISTORY_SERIES } from '../../contract/schemas/cluster.ts';
+import type { ClusterHistory, HistorySeries } from '../../contract/values.ts';
 import { History, type HistoryView, STEP_MS } from '../obs/history.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -19,7 +15,7 @@ export interface HistoryServiceOptions extends Pick<ClusterParts, 'self' | 'call
   readonly clock: Clock;
 }
 
-export class NodeHistoryService implements HistoryService {
+export class HistoryService {
   readonly #options: HistoryServiceOptions;
   readonly #own: History<HistorySeries>;
   readonly #ofGuests = new Map<string, number>();
@@ -31,6 +27,7 @@ export class NodeHistoryService implements HistoryService {
     calls.history.handle(({ count }) => this.#own.view(count));
   }
 
+  /** @param count the newest steps, 1 to {@link HISTORY_MAX_COUNT} */
   async view(count: number): Promise<ClusterHistory> {
     const { self, calls, state, clock } = this.#options;
     const { members } = state.current;

@@ -10,12 +10,7 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
 import { refText, type JobRecord, isActiveState } from '../../cluster/state/records/job-record.ts';
-import type {
-  JobRef,
-  JobService,
-  JobWaitService,
-  Submitted,
-} from '../../http/contract/services.ts';
+import type { JobRef, Submitted } from '../../contract/values.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { viewJob } from '../../load/job/leader/progress/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
@@ -60,6 +55,7 @@ export interface JobServiceOptions
   readonly refuseOversized?: (spec: JobSpec) => Promise<void>;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
   readonly untilNumbered?: (spec: RecordedSpec) => Promise<void>;
+  readonly onJob?: (spec: JobSpec) => void;
   /** Returns a new, unique id. */
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
@@ -70,7 +66,7 @@ export interface JobServiceOptions
 /** In a full cache, most of the older loads are short. */
 const LACK_MAX_COUNT = 8;
 
-export class NodeJobService implements JobService {
+export class JobService {
   readonly #options: JobServiceOptions;
   readonly #preflight: JobPreflight;
 
@@ -83,6 +79,11 @@ export class NodeJobService implements JobService {
     );
   }
 
+  /**
+   * Resolves when the job is committed. If an active job loads the same, returns that job.
+   * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
+   * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
+   */
   async submit(
     spec: JobSpec,
     mayLoad?: (path: string) => void,
@@ -93,6 +94,7 @@ export class NodeJobService implements JobService {
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
+    this.#options.onJob?.(spec);
     if (result.outcome !== 'already-running') return result;
     // From the leader, because this peer may not know the job yet.
     const joined = await this.status({ id: result.jobId });
@@ -139,6 +141,7 @@ export class NodeJobService implements JobService {
     }
   }
 
+  /** Undefined if the job does not exist. */
   status(ref: JobRef): Promise<JobStatus | undefined> {
     return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
       const job = jobOf(this.#options.state(), ref);
@@ -152,6 +155,7 @@ export class NodeJobService implements JobService {
     return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
   }
 
+  /** Resolves after the stop is committed. False if the job was not running. @param by the principal */
   async stop(ref: JobRef, attempt = NO_CLIENT, by?: string): Promise<boolean> {
     return (await attempt.once(() => this.#stop(ref, attempt, by))).stopped;
   }
@@ -166,6 +170,11 @@ export class NodeJobService implements JobService {
     return result;
   }
 
+  /**
+   * Loads the failed files again.
+   * @param mayLoad as for {@link submit}
+   * @throws not_found; conflict if the job runs or no file failed
+   */
   retry(
     ref: JobRef,
     mayLoad?: (path: string) => void,
@@ -191,6 +200,10 @@ export class NodeJobService implements JobService {
     return (await attempt.commit(proposer, command)) as { jobId: JobId };
   }
 
+  /**
+   * Recomputes the job's certificate from the disks. With `repair`, restores missing and damaged copies.
+   * @throws not_found; conflict if the job has no certificate; overloaded
+   */
   async verify(
     ref: JobRef,
     options: { readonly repair: boolean },
@@ -206,6 +219,7 @@ export class NodeJobService implements JobService {
     return unfinishedLoadAt(this.#options.state(), path);
   }
 
+  /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
   async loadsOf(path?: string): Promise<PathLoad[]> {
     const { state, leader, calls, clock } = this.#options;
     const all = loadedPathsOf(state()).filter(({ isScattered }) => !isScattered);
@@ -349,7 +363,7 @@ export interface JobWaitsOptions {
 }
 
 /** Waits for the ends of jobs, which this peer learns when it applies their verdicts. */
-export class JobWaits implements JobWaitService {
+export class JobWaits {
   readonly #options: JobWaitsOptions;
   readonly #unsubscribe: () => void;
   readonly #waiting = new Map<JobId, Set<() => void>>();
@@ -362,7 +376,7 @@ export class JobWaits implements JobWaitService {
     });
   }
 
-  /** As `JobWaitService` says; it also resolves when the peer closes. */
+  /** Also resolves after `maxMs`, on the signal, and when the peer closes. An unknown job counts as running. */
   async untilEnded(jobId: JobId, maxMs: number, signal: AbortSignal): Promise<void> {
     if (this.#isOver(jobId) || signal.aborted) return;
     const wakes = this.#waiting.get(jobId) ?? new Set();

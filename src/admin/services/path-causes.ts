@@ -6,10 +6,10 @@ import type { Need, Reason } from '../../base/waits/cause.ts';
 import { loadedPathsOf, type PathRecord } from '../../cluster/state/records/loaded-paths.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { pathCauseOf, type WantedLoad } from '../../findings/path-cause.ts';
-import type { PlanService } from '../../http/contract/services.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import { JOB_DEFAULTS } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import type { PlanService } from './plan-service.ts';
 
 export interface PathCauseOptions {
   readonly cluster: Pick<ClusterParts, 'state' | 'calls' | 'leader'>;

@@ -8,7 +8,7 @@ import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
-import type { PlacementChange } from '../../http/contract/services.ts';
+import type { PlacementChange } from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { expectedCopies, type Amount } from '../../repair/repair-progress.ts';
 import { pagesOf } from '../../repair/catalogue-pages.ts';

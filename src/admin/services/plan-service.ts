@@ -6,7 +6,6 @@ import type { Random } from '../../base/random.ts';
 import type { ExpectedFiles } from '../../cache/index/eviction-order.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { type ClusterState, newestJobOf } from '../../cluster/state/cluster-state.ts';
-import type { PlanService } from '../../http/contract/services.ts';
 import type { Caches } from '../../load/job/leader/deleted-files.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
 import type { PlannedTasks } from '../../load/job/owner/planned-tasks.ts';
@@ -34,7 +33,7 @@ export interface PlanServiceOptions
   readonly logger: Logger;
 }
 
-export class NodePlanService implements PlanService {
+export class PlanService {
   readonly #options: PlanServiceOptions;
   readonly #preflight: JobPreflight;
 
@@ -49,6 +48,12 @@ export class NodePlanService implements PlanService {
     calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
   }
 
+  /**
+   * Tells what a submit of this load would do, and does nothing of it.
+   * @param withinMs after this time the response covers the part of the listing that came so far
+   * @param mayLoad as for {@link JobService.submit}
+   * @throws as a submit, and the reason of the signal once it is aborted
+   */
   async plan(
     asked: JobSpec,
     withinMs: number,

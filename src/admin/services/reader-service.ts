@@ -12,9 +12,8 @@ import { entriesOf, joined, sumOf, type Activity } from '../../base/waits/activi
 import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
 import { byUrgency, headlineOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
 import type { WaitBook } from '../../base/waits/wait-book.ts';
-import type { Readers } from '../../http/contract/schemas/readers.ts';
-import type { FuseReport } from '../../http/contract/requests.ts';
-import type { ReaderService } from '../../http/contract/services.ts';
+import type { Readers } from '../../contract/schemas/readers.ts';
+import type { FuseReport } from '../../contract/requests.ts';
 import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';
 import { rowOf } from '../../findings/reader-row.ts';
@@ -71,7 +70,8 @@ type Kept = FuseReport & {
   readonly charCount: number;
 };
 
-export class NodeReaderService implements ReaderService {
+/** A principal sees the reads of its own paths. */
+export class ReaderService {
   readonly #options: ReaderServiceOptions;
   readonly #shared: SharedResults<readonly Told[]>;
   readonly #reports = new BoundedMap<string, Kept>(REPORTS_MAX_CHARS, {
@@ -109,6 +109,7 @@ export class NodeReaderService implements ReaderService {
     this.#reports.set(`${by.name} ${report.name}`, kept);
   }
 
+  /** The parameters are those of the schema `WaitQuestion`. */
   async explain(viewer: Principal, fuse?: FuseReport, runMs?: number): Promise<ReaderRow> {
     const { self, book } = this.#options;
     const span = runMs === undefined ? 'recent' : 'total';

@@ -2,7 +2,7 @@
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isWithin, reachOf } from '../../cluster/state/records/guests.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
-import type { Refetch } from '../../http/contract/services.ts';
+import type { Refetch } from '../../contract/values.ts';
 
 type State = Pick<ClusterState, 'jobs' | 'frees'>;
 

@@ -4,11 +4,6 @@ import { mayUse } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ScheduleResult } from '../../cluster/state/commands.ts';
 import { isBehind, type ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
-import type {
-  ScheduleRequest,
-  ScheduleService,
-  ScheduleStatus,
-} from '../../http/contract/setup-services.ts';
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
@@ -19,6 +14,7 @@ import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
+import type { ScheduleRequest, ScheduleStatus, Submitted } from '../../contract/values.ts';
 
 export interface ScheduleServiceOptions
   extends
@@ -33,7 +29,7 @@ export interface ScheduleServiceOptions
   readonly untilNumbered?: (spec: RecordedSpec) => Promise<void>;
 }
 
-export class NodeScheduleService implements ScheduleService {
+export class ScheduleService {
   readonly #options: ScheduleServiceOptions;
   readonly #preflight: JobPreflight;
   readonly #scheduler: Scheduler;
@@ -53,7 +49,14 @@ export class NodeScheduleService implements ScheduleService {
     this.#scheduler.follow();
   }
 
-  async set(settings: ScheduleRequest, attempt = NO_CLIENT): ReturnType<ScheduleService['set']> {
+  /**
+   * Adds or changes the schedule, and starts a run unless a job loads the same.
+   * @throws as a submit; conflict if a member is too old
+   */
+  async set(
+    settings: ScheduleRequest,
+    attempt = NO_CLIENT,
+  ): Promise<Submitted & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
     let { spec } = settings;
     const { schedule, job } = (await attempt.once(async () => {
@@ -73,7 +76,8 @@ export class NodeScheduleService implements ScheduleService {
     return { schedule: this.#statusOf(schedule), ...job, ...(shortfall && { shortfall }) };
   }
 
-  async list(): ReturnType<ScheduleService['list']> {
+  /** Works without a quorum, and is stale then. */
+  async list(): Promise<{ schedules: readonly ScheduleStatus[]; stale: boolean }> {
     const stale = !(await catchUp(this.#options));
     return { schedules: this.known(), stale };
   }
@@ -83,6 +87,7 @@ export class NodeScheduleService implements ScheduleService {
     return [...this.#options.state().schedules.values()].map((each) => this.#statusOf(each));
   }
 
+  /** False if there is no such schedule. */
   async remove(id: string, attempt = NO_CLIENT): Promise<boolean> {
     const result = await attempt.commit(this.#options.proposer, { kind: 'schedule.remove', id });
     return (result as { readonly removed: boolean }).removed;

@@ -10,7 +10,6 @@ import {
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
-import type { SnapshotService, SnapshotStatus } from '../../http/contract/snapshot-services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -18,6 +17,7 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
+import type { SnapshotStatus, SnapshotList } from '../../contract/values.ts';
 
 export interface SnapshotServiceOptions
   extends CatchUpOptions, Pick<ClusterParts, 'proposer' | 'state'> {
@@ -31,7 +31,9 @@ const TICK_MS = 500;
 /** A step that was announced and has not come within this time is withdrawn, and refused if it comes. */
 const STEP_MAX_MS = 30_000;
 
-export class NodeSnapshotService implements SnapshotService {
+type Holder = Pick<SnapshotStatus['holders'][number], 'name' | 'by'>;
+
+export class SnapshotService {
   readonly #options: SnapshotServiceOptions;
   /** When this leader saw each hold and step first, by the command that ends it. */
   #sinceMs = new Map<string, number>();
@@ -48,18 +50,24 @@ export class NodeSnapshotService implements SnapshotService {
     follow();
   }
 
-  async list(path: string | undefined): ReturnType<SnapshotService['list']> {
+  /**
+   * The snapshots of the root at or above the path, oldest first. Works without a quorum, and is stale then.
+   * @param path undefined: of all roots
+   */
+  async list(path: string | undefined): Promise<SnapshotList> {
     const stale = !(await catchUp(this.#options));
     const snapshots = this.known().filter(({ root }) => isAtOrBelow(root, path ?? root));
     return { snapshots, stale };
   }
 
+  /** All snapshots, as this peer knows them. */
   known(): SnapshotStatus[] {
     const sets = [...this.#options.state.current.snapshots.values()];
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
   }
 
-  async missing({ root, id }: SnapshotStatus): ReturnType<SnapshotService['missing']> {
+  /** Looks for every file of the snapshot on the reachable peers. */
+  async missing({ root, id }: SnapshotStatus): Promise<NonNullable<SnapshotStatus['missing']>> {
     const { state, risks } = this.#options;
     const snapshot = state.current.snapshots.get(root)?.snapshots.find((each) => each.id === id);
     if (!snapshot) throw new RingloadError('not_found', `${root} has no snapshot ${id}`);
@@ -76,6 +84,7 @@ export class NodeSnapshotService implements SnapshotService {
     });
   }
 
+  /** @param id undefined: all, with the loads and the schedule that would make more @throws conflict */
   async remove(
     root: string,
     id: string | undefined,
@@ -93,16 +102,16 @@ export class NodeSnapshotService implements SnapshotService {
   }
 
   async hold(
-    ...[{ root, id }, given, attempt = NO_CLIENT]: Parameters<SnapshotService['hold']>
+    { root, id }: SnapshotStatus,
+    given: Holder & { readonly leaseMs: number },
+    attempt = NO_CLIENT,
   ): Promise<void> {
     const { proposer, clock } = this.#options;
     const holder = { ...given, renewedAtMs: clock.wallMs() };
     await attempt.commit(proposer, { kind: 'snapshot.hold', root, id, holder });
   }
 
-  async release(
-    ...[{ root, id }, holder, attempt = NO_CLIENT]: Parameters<SnapshotService['release']>
-  ): Promise<void> {
+  async release({ root, id }: SnapshotStatus, holder: Holder, attempt = NO_CLIENT): Promise<void> {
     await attempt.commit(this.#options.proposer, { kind: 'snapshot.release', root, id, ...holder });
   }
 

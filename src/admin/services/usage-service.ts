@@ -15,8 +15,7 @@ import { presentIds } from '../../cluster/state/records/member.ts';
 import { activeJobsOf, schedulesOf } from '../../cluster/state/apply/owner-limits.ts';
 import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
 import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
-import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
-import type { UsageService } from '../../http/contract/services.ts';
+import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
@@ -29,7 +28,7 @@ export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state
   readonly limitsOf: LimitsOf;
 }
 
-export class NodeUsageService implements UsageService {
+export class UsageService {
   readonly #options: UsageServiceOptions;
 
   constructor(options: UsageServiceOptions) {
@@ -42,6 +41,7 @@ export class NodeUsageService implements UsageService {
     }));
   }
 
+  /** An admin sees all principals, any other principal itself. */
   async view(viewer: Principal): Promise<Usage> {
     const { calls, state, principals } = this.#options;
     const { members } = state.current;

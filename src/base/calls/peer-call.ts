@@ -81,7 +81,7 @@ export interface Message<Payload> {
 }
 
 /** A row of the table. */
-interface Row<Bound> {
+export interface Row<Bound> {
   /** On the wire. It never changes after a release. */
   readonly name: string;
   bind(self: PeerId, transport: CallTransport, tree: RelayTree | undefined): Bound;

@@ -1,6 +1,6 @@
 /**
  * How a response says that it has the store's state of a file, while members that may have another loaded
- * version do not respond: the decision `mark` of `versions/decide.ts`.
+ * version do not respond: the decision `unsure` of `versions/decide.ts`.
  */
 import { RingloadError } from '../errors.ts';
 

@@ -3,7 +3,8 @@ import { groupBy } from '../collections/group-by.ts';
 
 /**
  * - `read`: requests of readers, while it is Ringload's turn. The amount is the files that they began.
- * - `store`, `lookup`, `peer`, `disk`: requests to these sources. The amount is bytes, where it is known.
+ * - `store`, `lookup`, `peer`, `disk`: requests to these sources. The amount is bytes, where it is known;
+ *   for `lookup` it is the names that did not exist.
  * - `hit`, `remote`, `miss`: the amount is bytes from this host, from another one, and from the store.
  * - `check`: questions to the store for the version of a file. The amount is the files that it had.
  * - `write`: requests of writers.

@@ -161,10 +161,10 @@ function repairsOver(inner: CatalogRepairs, snapshots: SnapshotRecords): Catalog
       return inner.lostUpTo;
     },
     onRepair: () => undefined,
-    markChecked: async (lostUpTo) => {
+    noteChecked: async (lostUpTo) => {
       const count = inner.uncheckedCount;
       await snapshots.checked();
-      if (count === inner.uncheckedCount) await inner.markChecked(lostUpTo);
+      if (count === inner.uncheckedCount) await inner.noteChecked(lostUpTo);
     },
   };
   inner.onRepair = () => {

@@ -1,6 +1,6 @@
 /** The output of `ringload bench`: plain text that says by itself where it was measured. */
 import { groupBy } from '../../base/collections/group-by.ts';
-import type { BenchPlan, BenchReport } from '../../http/contract/schemas/bench.ts';
+import type { BenchPlan, BenchReport } from '../../contract/schemas/bench.ts';
 import {
   formatCount,
   formatDuration,

@@ -6,13 +6,13 @@ import { MIB } from '../../base/units.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { Reads } from '../../client/readers/reader-thread.ts';
 import { Readers, type ReadStep } from '../../client/readers/readers.ts';
-import { entityTagOf } from '../../http/contract/conditions.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import {
   BENCH_STEP_COUNT,
   isFromMemory,
   type BenchFigure,
   type BenchReport,
-} from '../../http/contract/schemas/bench.ts';
+} from '../../contract/schemas/bench.ts';
 import { canonicalLoadPath } from '../../load/job/spec/canonical-path.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { parseTimeoutMs, type CliContext, type ClusterAccess } from '../context.ts';

@@ -4,7 +4,7 @@
  * Every host has its share of each load and of each epoch, so the limit is the part that gives some host the
  * lowest rate. Reads pass through disks and links, so they are named only when they are far below both.
  */
-import type { BenchFigure, BenchRow } from '../../http/contract/schemas/bench.ts';
+import type { BenchFigure, BenchRow } from '../../contract/schemas/bench.ts';
 import { formatRate } from '../text/format.ts';
 
 export interface Row extends Omit<BenchRow, 'part'> {

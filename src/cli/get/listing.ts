@@ -2,7 +2,7 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { ChildrenPage, FileChanges } from '../../http/contract/services.ts';
+import type { ChildrenPage, FileChanges } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { ON_SELECTED, type PlacedFile } from '../../client/peer-choice.ts';

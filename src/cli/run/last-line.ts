@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { since } from '../../base/waits/activity.ts';
 import { byUrgency, isWaiting } from '../../base/waits/reader-rows.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import type { FuseReport } from '../../http/contract/requests.ts';
+import type { FuseReport } from '../../contract/requests.ts';
 import type { Folder } from './plan.ts';
 import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
 

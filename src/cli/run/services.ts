@@ -4,7 +4,7 @@ import { unlessAborted } from '../../base/stop-signal.ts';
 import { lastLineOf, reportsOf } from './last-line.ts';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../http/auth/access-list.ts';
+import { hashOf } from '../../auth/access-list.ts';
 import {
   fromWireError,
   RingloadError,
@@ -29,7 +29,7 @@ import { TETHER } from './signals.ts';
 import { whyTooFull } from './workspace.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 import { listenHostOf } from './place.ts';
-import type { FuseReport } from '../../http/contract/requests.ts';
+import type { FuseReport } from '../../contract/requests.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;

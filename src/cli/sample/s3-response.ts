@@ -10,7 +10,7 @@ import {
   errorXml,
   listingXml,
   locationXml,
-} from '../../http/contract/s3-xml.ts';
+} from '../../contract/s3-xml.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { etagOf, type ObjectSource, type VirtualObject } from './object-set.ts';
 import type { SampleRequest } from './s3-request.ts';

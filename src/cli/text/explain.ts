@@ -6,7 +6,7 @@ import { unmatchedText, type Copies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { isCorrupt } from '../../cache/file-catalog.ts';
-import type { ClusterView, FilePlacement, SegmentPlacement } from '../../http/contract/services.ts';
+import type { ClusterView, FilePlacement, SegmentPlacement } from '../../contract/values.ts';
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { RuleAnswer } from '../../client/responses.ts';

@@ -3,7 +3,7 @@ import { hasSeveralCopies } from '../../base/model/copies.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { cachedBytesOf } from '../../load/job/report/warnings.ts';
-import { bucketsOf } from '../../http/contract/buckets.ts';
+import { bucketsOf } from '../../contract/buckets.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import {
   type Field,

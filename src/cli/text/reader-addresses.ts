@@ -1,5 +1,5 @@
 /** Where clients read what is cached. The end of a load and the console both show it. */
-import type { ClusterView, MemberView } from '../../http/contract/services.ts';
+import type { ClusterView, MemberView } from '../../contract/values.ts';
 import { HUB } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 

@@ -1,5 +1,5 @@
 /** The cells that `cache usage` and the console have in common. */
-import type { OwnerUsage, PathUsage } from '../../http/contract/schemas/usage.ts';
+import type { OwnerUsage, PathUsage } from '../../contract/schemas/usage.ts';
 import { formatCount, formatPercent, formatSize } from './format.ts';
 
 /** Hits, and bytes from the store. */

@@ -7,7 +7,7 @@ import { WorkerPool } from '../../base/io/worker-pool.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
-import { joinedUse, type BenchUse } from '../../http/contract/schemas/bench.ts';
+import { joinedUse, type BenchUse } from '../../contract/schemas/bench.ts';
 import type { ReadOrder, Reads, ReadTally } from './reader-thread.ts';
 
 export interface ReadStep {

@@ -15,7 +15,7 @@ import { parseFreshness } from '../../base/model/path-rule.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import type { FileChanges } from '../../http/contract/services.ts';
+import type { FileChanges } from '../../contract/values.ts';
 import type { Channel } from '../kernel/channel.ts';
 import { shownName } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';

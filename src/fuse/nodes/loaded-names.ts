@@ -8,7 +8,7 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { NameIndex } from './name-index.ts';
 import { NamePager } from './name-pager.ts';
 import { type Node, directoryFacts, nameOf, type NodeTable } from './node-table.ts';
-import type { ChildrenPage } from '../../http/contract/services.ts';
+import type { ChildrenPage } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { ChangedPaths } from './changed-paths.ts';
 import type { NameClient } from './name-search.ts';

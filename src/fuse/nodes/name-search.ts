@@ -1,7 +1,7 @@
 /** Asks the peers whether a path is a file, a directory or neither. */
 import { type ErrorCode, type RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import type { FileStat } from '../../http/contract/services.ts';
+import type { FileStat } from '../../contract/values.ts';
 
 export type NameClient = Pick<RingloadClient, 'lookUp' | 'children' | 'listFiles'>;
 type Found = FileStat | 'directory' | undefined;

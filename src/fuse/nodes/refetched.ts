@@ -6,7 +6,7 @@
  * grows, so the place of that record divides older nodes from newer ones, also for the next daemon.
  */
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
-import type { Refetch } from '../../http/contract/services.ts';
+import type { Refetch } from '../../contract/values.ts';
 import { STATUS_NAME } from '../settings.ts';
 import { directoryFacts, type Node, type NodeTable } from './node-table.ts';
 

@@ -24,7 +24,7 @@ import type { Logger } from '../../base/logger.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import type { FileStat } from '../../http/contract/services.ts';
+import type { FileStat } from '../../contract/values.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
 import { isAlias } from './names.ts';

@@ -10,7 +10,7 @@
 import type { WantedFile } from '../../client/batch-body.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
-import type { RingPeer } from '../../http/contract/services.ts';
+import type { RingPeer } from '../../contract/values.ts';
 import type { Grants } from '../grants/grants.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';

@@ -9,7 +9,7 @@ import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { STEP_MS, WaitBook } from '../../base/waits/wait-book.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { PeerStatus } from '../../client/peer-choice.ts';
-import type { FuseReport } from '../../http/contract/requests.ts';
+import type { FuseReport } from '../../contract/requests.ts';
 import { LEAVE_MAX_MS, type FuseSettings } from '../settings.ts';
 import { READ_KINDS, type Activity } from '../../base/waits/activity.ts';
 import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';

@@ -18,7 +18,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../http/contract/conditions.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { FuseSettings } from '../settings.ts';

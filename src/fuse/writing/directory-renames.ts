@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type ErrorCode, errorFields, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../http/contract/conditions.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { ERRNO, type FuseRequest, type Operation, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';

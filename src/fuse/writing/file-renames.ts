@@ -13,7 +13,7 @@
 import { randomUUID } from 'node:crypto';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { retried } from '../../client/retried.ts';
-import { entityTagOf } from '../../http/contract/conditions.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import { ERRNO, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';

@@ -10,7 +10,7 @@ import { KEEP_HEADER } from '../../base/http/write-headers.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import type { Logger } from '../../base/logger.ts';
 import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
-import type { WriteOutcome } from '../../http/contract/services.ts';
+import type { WriteOutcome } from '../../contract/values.ts';
 import type { Peers } from '../../client/peers.ts';
 import { retried } from '../../client/retried.ts';
 import type { FuseSettings } from '../settings.ts';

@@ -14,7 +14,7 @@ import type { HttpContext, HttpDeps } from '../rest/context.ts';
 import type { Query } from '../rest/query.ts';
 import { clientGone, JSON_TYPE, replyJson, replyText } from '../rest/reply.ts';
 import { foreignRoute } from '../rest/route.ts';
-import type { JsonObject } from '../contract/strict-json.ts';
+import type { JsonObject } from '../../contract/strict-json.ts';
 import {
   formatOf,
   loadName,

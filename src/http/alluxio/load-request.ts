@@ -9,7 +9,7 @@ import { canonicalPaths } from '../../load/job/spec/path-list.ts';
 import { SPEC_SPELLINGS, specFieldOf } from '../../load/job/spec/spec-fields.ts';
 import type { HttpState } from '../rest/context.ts';
 import type { Query } from '../rest/query.ts';
-import { type JsonObject, isJsonObject } from '../contract/strict-json.ts';
+import { type JsonObject, isJsonObject } from '../../contract/strict-json.ts';
 import { withoutClientPrefix } from './worker/file-id.ts';
 
 type State = Pick<HttpState, 'query' | 'pathOfBucket'>;

@@ -25,8 +25,8 @@ import type { HttpContext, HttpDeps, PortRole } from '../rest/context.ts';
 import { problemOf, RefusedRequest } from '../rest/problem.ts';
 import { replyJson, replyText } from '../rest/reply.ts';
 import type { Route } from '../rest/route.ts';
-import type { SubmitOutcome } from '../contract/services.ts';
-import type { JsonObject } from '../contract/strict-json.ts';
+import type { SubmitOutcome } from '../../contract/values.ts';
+import type { JsonObject } from '../../contract/strict-json.ts';
 import {
   formatOf,
   loadName,

@@ -8,7 +8,7 @@ import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { isWhole } from '../../read/engine/permitted-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
-import type { FileService } from '../contract/services.ts';
+import type { FileService } from '../../contract/values.ts';
 
 export const PAGE_MAX_COUNT = 1_000;
 

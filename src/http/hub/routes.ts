@@ -22,7 +22,7 @@ import { leaveToThread, threadOf } from '../rest/doors/send.ts';
 import { RESOLVE, type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
 import { routeOf } from '../rest/middleware.ts';
 import type { Route, RouteContext, RouteName } from '../rest/route.ts';
-import { parseJsonObject } from '../contract/strict-json.ts';
+import { parseJsonObject } from '../../contract/strict-json.ts';
 import { folderOf, isCommit, type OpenRepository } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';
 import { API_PATHS, findFile, hubRoute, missing, nameIn, opened, originOf } from './request.ts';

@@ -7,7 +7,7 @@ import { RefusedRequest } from './problem.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import type { HttpContext, HttpDeps } from './context.ts';
 import { refusal } from './request-limits.ts';
-import { parseJsonObject, type JsonObject } from '../contract/strict-json.ts';
+import { parseJsonObject, type JsonObject } from '../../contract/strict-json.ts';
 
 /** Enough for a body of 1 MiB over a slow network. */
 export const BODY_TIMEOUT_MS = 10_000;

@@ -5,11 +5,11 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Query } from './query.ts';
 import type { RequestLimits } from './request-limits.ts';
-import type { HttpServices } from '../contract/services.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
 import type { Use } from './access/use.ts';
 import type { CallerJobs } from './access/caller-jobs.ts';
 import type { PermittedFiles } from '../../read/engine/permitted-files.ts';
+import type { HttpServices } from './services.ts';
 
 export interface HttpState {
   /** From X-Request-Id, or new. Safe to use in headers and logs. */
@@ -41,6 +41,7 @@ export type PortRole = 'rest' | 'worker';
 export interface HttpDeps {
   /** Services that no caller's rights limit. `ctx.state.services` has the others. */
   readonly services: Omit<HttpServices, keyof HttpState['services']>;
+  readonly loads: Pick<HttpServices['jobs'], 'loadsOf' | 'unfinishedAt'>;
   readonly requestLimits: RequestLimits;
   readonly logger: Logger;
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** Middleware for every request: request id, log line, error handler, and checks of URL and origin. */
 import { randomUUID } from 'node:crypto';
 import type { Middleware } from 'koa';
-import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
+import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth/foreign-page.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { CUT_OFF_FIELD } from '../../base/http/cut-off.ts';

@@ -9,7 +9,7 @@ import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import { OVERLOADED, WorkLimit } from '../../base/limits/work-limit.ts';
 import { RefusedRequest } from './problem.ts';
-import type { FileService, HttpServices, JobService } from '../contract/services.ts';
+import type { FileService } from '../../contract/values.ts';
 
 /** A response costs about 1 MB of memory while it is built. */
 const RESPONSE_MAX_COUNT = 8;
@@ -51,32 +51,23 @@ export class RequestLimits {
     this.#jobs = new WorkLimit(clock, { runningMaxCount: RESPONSE_MAX_COUNT, refusal });
   }
 
-  /** The same services. Their calls with large results wait for their turn, and may be refused. */
-  limited(services: HttpServices, principal?: string): HttpServices {
-    const { files, jobs } = services;
-    const run = async <T>(limit: WorkLimit, work: () => Promise<T>): Promise<T> => {
-      if (this.held.isFullFor(principal)) throw refusal();
-      return limit.run(work, principal);
-    };
+  /** Runs a call with a large result when its turn has come. @throws overloaded */
+  async inTurn<T>(
+    of: 'files' | 'jobs',
+    principal: string | undefined,
+    work: () => Promise<T>,
+  ): Promise<T> {
+    if (this.held.isFullFor(principal)) throw refusal();
+    return (of === 'files' ? this.#files : this.#jobs).run(work, principal);
+  }
+
+  limited(files: FileService, principal?: string): FileService {
     return {
-      ...services,
-      files: {
-        browse: (request) => files.browse(request),
-        find: (path) => files.find(path),
-        open: (...read) => files.open(...read),
-        placement: (path, from) => run(this.#files, () => files.placement(path, from)),
-        list: ({ by: _, ...request }) => run(this.#files, () => files.list(request)),
-      } satisfies FileService,
-      jobs: {
-        submit: (...given) => jobs.submit(...given),
-        stop: (...given) => jobs.stop(...given),
-        retry: (...given) => jobs.retry(...given),
-        verify: (ref, options, signal) => jobs.verify(ref, options, signal),
-        status: (ref) => run(this.#jobs, () => jobs.status(ref)),
-        list: (filter) => run(this.#jobs, () => jobs.list(filter)),
-        unfinishedAt: (path) => jobs.unfinishedAt(path),
-        loadsOf: (path) => jobs.loadsOf(path),
-      } satisfies JobService,
+      browse: (request) => files.browse(request),
+      find: (path) => files.find(path),
+      open: (...read) => files.open(...read),
+      placement: (path, from) => this.inTurn('files', principal, () => files.placement(path, from)),
+      list: ({ by: _, ...request }) => this.inTurn('files', principal, () => files.list(request)),
     };
   }
 }

@@ -19,7 +19,7 @@ import { readJsonObject } from './body.ts';
 import type { HttpContext, HttpDeps, HttpState } from './context.ts';
 import { JSON_TYPE, LINES_TYPE, replyJson, streamLines, type Lines } from './reply.ts';
 import type { Schema } from '../../base/model/json-schema.ts';
-import type { JsonObject } from '../contract/strict-json.ts';
+import type { JsonObject } from '../../contract/strict-json.ts';
 import { parseField } from '../../load/job/spec/fields.ts';
 import { requireRight, type Right, type RouteRole, type Use } from './access/use.ts';
 

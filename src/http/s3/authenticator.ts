@@ -2,7 +2,7 @@
  * Finds out who sent a request: a client that signed it with one of the cluster's key pairs (in the
  * Authorization header or in a presigned URL), or an anonymous client if those are allowed.
  */
-import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
+import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth/foreign-page.ts';
 import { ANYONE, type Principal } from '../../read/rights/principal.ts';
 import type { HeaderMap } from '../../base/http/header-map.ts';
 import { S3Error } from './s3-error.ts';

@@ -13,16 +13,16 @@ import {
   type NameLevel,
 } from '../../read/engine/door.ts';
 import { cursorOf, type PermittedNames } from '../../read/engine/permitted-files.ts';
-import { entityTagOf } from '../contract/conditions.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import { isOwnFile, kindOf } from '../../stores/table.ts';
 import { groupOf } from '../../stores/browse.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { BrowsedObject } from '../../stores/under-store.ts';
-import type { Bucket, BucketMount } from '../contract/buckets.ts';
+import type { Bucket, BucketMount } from '../../contract/buckets.ts';
 import { xmlResponse, type S3Response } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
-import { listingXml, type ListedObject, type Owner } from '../contract/s3-xml.ts';
+import { listingXml, type ListedObject, type Owner } from '../../contract/s3-xml.ts';
 import { asSeenFrom } from '../../base/model/snapshot-path.ts';
 import { UNSURE_FIELD } from '../../base/http/unsure.ts';
 import { MIXED_FIELD } from '../../base/http/mixed-source.ts';

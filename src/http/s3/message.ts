@@ -8,7 +8,7 @@ import { announcedWaitMs, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import { toS3Error } from './s3-error.ts';
-import { errorXml } from '../contract/s3-xml.ts';
+import { errorXml } from '../../contract/s3-xml.ts';
 
 export interface S3Request {
   readonly method: string;

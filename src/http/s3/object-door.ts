@@ -13,7 +13,7 @@ import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';
 import { mayUse, NOBODY, type Principal } from '../../read/rights/principal.ts';
-import { bucketFor, pathOf, type Bucket } from '../contract/buckets.ts';
+import { bucketFor, pathOf, type Bucket } from '../../contract/buckets.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { refuseUnknownConditions } from './conditions.ts';
 import { listObjects } from './listing.ts';

@@ -9,7 +9,7 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../contract/conditions.ts';
+} from '../../contract/conditions.ts';
 import { linesOfFields, type Field, type HeaderMap } from '../../base/http/header-map.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';

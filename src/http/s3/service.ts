@@ -15,7 +15,7 @@ import type { NameSource } from '../../read/engine/door.ts';
 import { PermittedNames } from '../../read/engine/permitted-files.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { principalOf, type Authenticator, type Call } from './authenticator.ts';
-import { bucketFor, bucketsOf, type Bucket } from '../contract/buckets.ts';
+import { bucketFor, bucketsOf, type Bucket } from '../../contract/buckets.ts';
 import { refuseUnknownConditions } from './conditions.ts';
 import { listObjects, OWNER } from './listing.ts';
 import { commonHeaders, refusalResponse, xmlResponse } from './message.ts';
@@ -26,7 +26,7 @@ import { getTagging } from './tagging.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import { respondToWrite } from './writes/write-door.ts';
 import type { Writes } from '../../write/objects/writes.ts';
-import { bucketsXml, locationXml, XML_HEAD } from '../contract/s3-xml.ts';
+import { bucketsXml, locationXml, XML_HEAD } from '../../contract/s3-xml.ts';
 import { arrivedAt } from '../../write/objects/arrived-writes.ts';
 
 export interface S3ServiceOptions {

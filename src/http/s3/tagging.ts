@@ -3,8 +3,8 @@
  * takes. Tags change without a new version, and neither the caches nor snapshots have them.
  */
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { pathOf, type Bucket } from '../contract/buckets.ts';
-import { taggingXml } from '../contract/s3-xml.ts';
+import { pathOf, type Bucket } from '../../contract/buckets.ts';
+import { taggingXml } from '../../contract/s3-xml.ts';
 import { principalOf, type Call } from './authenticator.ts';
 import { xmlResponse, type S3Response } from './message.ts';
 import { checkVersionId } from './objects.ts';

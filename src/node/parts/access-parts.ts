@@ -1,12 +1,12 @@
 /** Connects the access file and the settings with the ports: who may use each. */
-import type { AccessList } from '../../http/auth/access-list.ts';
+import type { AccessList } from '../../auth/access-list.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { LoadedConfig } from '../../admin/config/load.ts';
 import { readAccess } from '../../admin/config/secrets.ts';
 import { isRestOpen, allowsAnonymousS3, isLoopback } from '../../admin/config/trust.ts';
 import type { Callers } from '../../http/rest/access/guard.ts';
 import type { S3Clients } from '../../http/s3/authenticator.ts';
-import { AccessWatch } from '../../http/auth/io/access-watch.ts';
+import { AccessWatch } from '../../auth/io/access-watch.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { ownNames } from '../ports/listen.ts';

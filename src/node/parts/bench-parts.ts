@@ -3,11 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { release } from 'node:os';
 import { BENCH_CALLS } from '../../admin/doctor/bench/bench-calls.ts';
 import { BenchHost } from '../../admin/doctor/bench/bench-host.ts';
-import { NodeBenchService } from '../../admin/doctor/bench/bench-service.ts';
+import { BenchService } from '../../admin/doctor/bench/bench-service.ts';
 import { watchProcess } from '../../base/io/thread-times.ts';
 import { memoryLimit, usableCpuCount } from '../../base/limits/process-limits.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
-import type { BenchService } from '../../http/contract/schemas/bench.ts';
 import type { NameSource } from '../../read/engine/door.ts';
 import { NodeBenchCache } from './caches/bench-cache.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
@@ -36,7 +35,7 @@ export function openBench(
     onFetched: (bytes) => metrics.count('ufs_bytes_total', {}, bytes),
   });
   closer.own('bench', host);
-  return new NodeBenchService({
+  return new BenchService({
     calls,
     holds: cluster.calls.holds,
     loadedFiles: async (root, limit) =>

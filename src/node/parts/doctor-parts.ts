@@ -1,12 +1,7 @@
 /** Gives the service behind `ringload doctor` the checks of this peer. */
 import { hostname } from 'node:os';
 import { isLoopback } from '../../admin/config/trust.ts';
-import type {
-  CheckResult,
-  ClusterService,
-  DoctorService,
-  HealthService,
-} from '../../http/contract/services.ts';
+import type { CheckResult } from '../../contract/values.ts';
 import { isDiskAilment } from '../../base/ailments.ts';
 import { wrong } from '../../findings/check.ts';
 import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
@@ -18,11 +13,13 @@ import {
 } from '../../admin/doctor/guest-checks.ts';
 import { checkMounts, checkSetbacks } from '../../admin/doctor/mount-checks.ts';
 import { checkListings } from '../../admin/doctor/read-checks.ts';
-import { NodeDoctorService } from '../../admin/doctor/doctor-service.ts';
-import type { NodeScheduleService } from '../../admin/services/schedule-service.ts';
+import { DoctorService } from '../../admin/doctor/doctor-service.ts';
+import type { ScheduleService } from '../../admin/services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
+import type { ClusterService } from '../../admin/services/cluster-service.ts';
+import type { HealthService } from '../../admin/services/health-service.ts';
 
 interface Context extends Wiring {
   /** Of the access file and the certificate. */
@@ -31,7 +28,7 @@ interface Context extends Wiring {
   readonly services: {
     readonly cluster: ClusterService;
     readonly health: HealthService;
-    readonly schedules: Pick<NodeScheduleService, 'known'>;
+    readonly schedules: Pick<ScheduleService, 'known'>;
   };
 }
 
@@ -60,7 +57,7 @@ export function openDoctor({
   ];
   cluster.calls.guestReach.handle(() => checkOwnReach(cluster));
   cluster.calls.guestListings.handle((isLight) => checkListings(listings, isLight));
-  return new NodeDoctorService({
+  return new DoctorService({
     ...cluster,
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
@@ -91,6 +88,7 @@ export function openDoctor({
             isLight,
             stores,
             clock,
+            setbackOf: (path, ms) => health.setbackOf(path, ms),
             knownReason: (mount) => health.stateOf(mount)?.reason,
             inForce: mounted.inForce,
           }),

@@ -8,41 +8,39 @@ import { linkResolver } from '../../read/rights/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
-import { NodeSupportService } from '../../admin/doctor/support-service.ts';
+import { SupportService } from '../../admin/doctor/support-service.ts';
 import { createHttpApp } from '../../http/app.ts';
-import type { HttpServices } from '../../http/contract/services.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import type { Caches } from '../../load/job/leader/deleted-files.ts';
 import type { OwnerTransport } from '../../load/job/protocol.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import { NodeScheduleService } from '../../admin/services/schedule-service.ts';
-import { NodeSetupService } from '../../admin/services/setup/setup-service.ts';
+import { ScheduleService } from '../../admin/services/schedule-service.ts';
+import { SetupService } from '../../admin/services/setup/setup-service.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import { failureListPath } from '../../load/job/leader/io/failure-file.ts';
 import { Revisions } from '../../read/engine/records/revisions.ts';
 import { HubRepositories } from '../../http/hub/repositories.ts';
-import { overriding } from '../../stores/wrap-stores.ts';
 import { PlannedTasks } from '../../load/job/owner/planned-tasks.ts';
-import { AuditTrail } from '../../http/auth/io/audit-trail.ts';
-import { NodeCacheService } from '../../admin/services/cache-service.ts';
-import { NodePlanService } from '../../admin/services/plan-service.ts';
-import { NodeClusterService } from '../../admin/services/cluster-service.ts';
+import { AuditTrail } from '../../auth/io/audit-trail.ts';
+import { CacheService } from '../../admin/services/cache-service.ts';
+import { PlanService } from '../../admin/services/plan-service.ts';
+import { ClusterService } from '../../admin/services/cluster-service.ts';
 import { runLimits } from '../limits.ts';
 import { restCallers } from './access-parts.ts';
 import { openBench } from './bench-parts.ts';
 import { openDoctor } from './doctor-parts.ts';
 import {
-  NodeHealthService,
+  HealthService,
   membersSeen,
   type LocalView,
   votersSeen,
 } from '../../admin/services/health-service.ts';
-import { NodeJobService, JobWaits } from '../../admin/services/job-service.ts';
+import { JobService, JobWaits } from '../../admin/services/job-service.ts';
 import { resolve } from 'node:path';
 import { ChangeFeed } from '../../admin/services/change-feed.ts';
 import { EventBook } from '../../admin/services/event-book.ts';
-import { NodeHistoryService } from '../../admin/services/history-service.ts';
-import { NodeMountService } from '../../admin/mounts/mount-service.ts';
+import { HistoryService } from '../../admin/services/history-service.ts';
+import { MountService } from '../../admin/mounts/mount-service.ts';
 import { RetentionKeeper } from '../../retention/retention-keeper.ts';
 import type { Attempts } from '../../write/once/attempt.ts';
 import type { RenameParts } from './write/rename-parts.ts';
@@ -54,10 +52,10 @@ import type { Rooms } from '../../load/job/room/rooms.ts';
 import { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { VerifyService } from '../../admin/services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';
-import { pathsOf } from '../../http/contract/buckets.ts';
+import { pathsOf } from '../../contract/buckets.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
-import { NodeSnapshotService } from '../../admin/services/snapshot-service.ts';
+import { SnapshotService } from '../../admin/services/snapshot-service.ts';
 import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { openGuestUse, openUsage } from './caches/usage-parts.ts';
@@ -68,6 +66,7 @@ import { provenRevision } from '../proven-revision.ts';
 import { connectMountPoints } from './mount-signs.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { PinMeter, bytesByRuleOf } from '../../retention/usage/pin-meter.ts';
+import type { HttpServices } from '../../http/rest/services.ts';
 
 interface Context extends Wiring {
   readonly rooms: Rooms;
@@ -157,11 +156,11 @@ export function openServices(context: Context): Services {
       guest: follower && cluster.announcement.address,
     }),
   );
-  const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
+  const history = closer.own('history', new HistoryService({ ...parts, state }));
   openGuestUse(context, reads.readBook, history);
   const members = () => presentIds(state.current.members);
   const audit = closer.own('audit', new AuditTrail({ calls, members, dataDir, logger }));
-  const clusterService = new NodeClusterService(parts);
+  const clusterService = new ClusterService(parts);
   const readiness = new PathReadiness({
     files,
     stores: local.stores,
@@ -182,7 +181,7 @@ export function openServices(context: Context): Services {
     revision: provenRevision(peer, logger),
     patienceMs: context.loaded.config.liveness.downAfterMs,
   });
-  const health = new NodeHealthService({
+  const health = new HealthService({
     ...parts,
     currency,
     // No member waits for a guest.
@@ -190,13 +189,7 @@ export function openServices(context: Context): Services {
     lackOf: (path) => readiness.lackOf(path),
     clusterObstacle: () => cluster.second.obstacle() ?? cluster.oldPeers.obstacle(),
   });
-  const jobs = new NodeJobService({
-    ...parts,
-    verifier: new VerifyService({ ...parts, state }),
-    refuseOversized: (spec) => refuseOversized(spec, ring.placement(false), parts),
-    failureListOf: (jobId) => failureListPath(dataDir, jobId),
-  });
-  const plans = new NodePlanService({
+  const plans = new PlanService({
     ...parts,
     tasks: closer.own(
       'plans',
@@ -208,7 +201,7 @@ export function openServices(context: Context): Services {
       }),
     ),
   });
-  const cacheService = new NodeCacheService({
+  const cacheService = new CacheService({
     ...parts,
     state,
     rules,
@@ -234,25 +227,26 @@ export function openServices(context: Context): Services {
   });
   const onJob = ({ path, paths }: JobSpec): void =>
     void repositories.keepIndexes(services.files, paths ?? [path]);
-  const schedules = new NodeScheduleService({
+  const jobs = new JobService({
+    ...parts,
+    onJob,
+    verifier: new VerifyService({ ...parts, state }),
+    refuseOversized: (spec) => refuseOversized(spec, ring.placement(false), parts),
+    failureListOf: (jobId) => failureListPath(dataDir, jobId),
+  });
+  const schedules = new ScheduleService({
     ...parts,
     isLeading: () => coordinator.isLeading,
     onChange: (listener) => state.onChange(listener),
     onJob,
   });
-  const mounts = new NodeMountService(parts);
+  const mounts = new MountService(parts);
   const services: HttpServices = {
-    jobs: overriding<HttpServices['jobs']>(jobs, (inner) => ({
-      submit: async (spec, ...rest) => {
-        const submitted = await inner.submit(spec, ...rest);
-        onJob(spec);
-        return submitted;
-      },
-    })),
+    jobs,
     schedules: closer.own('schedules', schedules),
     snapshots: closer.own(
       'holds of snapshots',
-      new NodeSnapshotService({ ...parts, state, risks: repair.risks, newId: randomUUID }),
+      new SnapshotService({ ...parts, state, risks: repair.risks, newId: randomUUID }),
     ),
     plans,
     waits,
@@ -271,9 +265,9 @@ export function openServices(context: Context): Services {
       services: { cluster: clusterService, health, schedules },
     }),
     bench: openBench(context, files, parts.isSkipped),
-    support: new NodeSupportService({ ...parts, state, usage: () => segmentCache.usage() }),
+    support: new SupportService({ ...parts, state, usage: () => segmentCache.usage() }),
     mounts,
-    setup: new NodeSetupService({
+    setup: new SetupService({
       ...parts,
       mounts,
       configured: () => local.mounted.inForce.filter(({ source }) => source === 'configuration'),

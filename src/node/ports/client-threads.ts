@@ -18,14 +18,13 @@ import type { ServedRecords } from '../../read/engine/records/served-records.ts'
 import { Authenticator } from '../../http/s3/authenticator.ts';
 import { newRequestId, refusalResponse } from '../../http/s3/message.ts';
 import { S3Error } from '../../http/s3/s3-error.ts';
-import { isInBucket } from '../../http/contract/buckets.ts';
+import { isInBucket } from '../../contract/buckets.ts';
 import { S3Service } from '../../http/s3/service.ts';
 import { unframeChunks } from '../../http/s3/writes/request-body.ts';
 import { newRunningSum } from '../../write/objects/io/running-sums.ts';
 import { handleSnapshotReads } from '../../write/objects/io/thread-snapshots.ts';
 import { writesOver } from '../../write/objects/io/thread-writes.ts';
 import type { Writes } from '../../write/objects/writes.ts';
-import type { WriteService } from '../../http/contract/services.ts';
 import { s3Clients } from '../parts/access-parts.ts';
 import { threadCounts } from './thread-counts.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
@@ -41,6 +40,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { withShares } from '../../write/objects/shared-writes.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
 import { meteredWrites } from './metered-sources.ts';
+import type { WriteService } from '../../http/rest/services.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** Clients may have so many serving threads also under low limits of files and memory. */

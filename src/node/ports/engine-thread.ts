@@ -24,7 +24,7 @@ import { checkFilePath } from '../../load/job/spec/canonical-path.ts';
 import type { RingNews } from '../../cluster/membership/ring-view.ts';
 import { ThreadRing } from '../../cluster/membership/thread-ring.ts';
 import { Authenticator, type S3Clients } from '../../http/s3/authenticator.ts';
-import { bucketsOf } from '../../http/contract/buckets.ts';
+import { bucketsOf } from '../../contract/buckets.ts';
 import { ObjectDoor } from '../../http/s3/object-door.ts';
 import {
   mainThreadCalls,

@@ -1,9 +1,8 @@
 /** Opens the port for Alluxio's Python clients. */
 import { readFile } from 'node:fs/promises';
 import { createHttpApp } from '../../http/app.ts';
-import type { HttpServices } from '../../http/contract/services.ts';
 import type { UfsInfo, WorkerServices } from '../../http/alluxio/worker/directory.ts';
-import { pathsOf } from '../../http/contract/buckets.ts';
+import { pathsOf } from '../../contract/buckets.ts';
 import type { ClientServer } from '../../read/server/io/client-server.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 import { restCallers } from '../parts/access-parts.ts';
@@ -14,6 +13,7 @@ import { S3 } from '../../stores/s3/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
+import type { HttpServices } from '../../http/rest/services.ts';
 
 interface Context extends Wiring {
   readonly threads: ClientServer;

@@ -72,7 +72,7 @@ export class RepairedCatalog {
       const table = this.#marks();
       const lastPass = (this.#lastPass ??= table.marks.at(-1)?.number ?? 0);
       await run(table);
-      if (count === repairs.uncheckedCount) await repairs.markChecked(lastPass);
+      if (count === repairs.uncheckedCount) await repairs.noteChecked(lastPass);
     }
   }
 

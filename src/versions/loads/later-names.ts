@@ -20,7 +20,7 @@ export interface LaterNames {
   /** The files that need no record to be listed, in order: the written ones, and those that the load left out. */
   readonly unrecorded: readonly UfsObject[];
   /** Directories in which any file may have been written. */
-  readonly marks: readonly ChangeMark[];
+  readonly directories: readonly ChangeMark[];
   /** Number of the newest change of files within the load's paths. */
   readonly lastChange: number;
 }
@@ -49,7 +49,7 @@ function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
     written,
     replaced: new Set(writes.flatMap(([path, [first]]) => (first?.result?.wasLoaded ? path : []))),
     unrecorded: unrecorded.sort((a, b) => comparePaths(a.path, b.path)),
-    marks: marks.filter(isLater),
+    directories: marks.filter(isLater),
     lastChange: [...marks, ...changes].reduce((last, { number }) => Math.max(last, number), 0),
   };
 }

@@ -71,7 +71,7 @@ export async function wholenessOf(
   isOver?: () => boolean,
 ): Promise<Wholeness> {
   const { paths, proof } = load;
-  const { written, replaced, marks } = laterNamesOf(load, state.changes);
+  const { written, replaced, directories } = laterNamesOf(load, state.changes);
   const leftOut = new Set(proof.leftOut?.map(({ path }) => path));
   // Any other file could hide a lost one.
   const counts = ({ path, loadedBy }: FileRecord): boolean =>
@@ -97,7 +97,7 @@ export async function wholenessOf(
   const missingCount = wantedCount - found.fileCount;
   const lackingCount = missingCount - (isRemovalUnfinished ? 0 : proof.removedCount);
   // A write does not always learn that it has met a loaded file.
-  if (marks.length > 0 || lackingCount <= written.size - replaced.size) return UNPROVED;
+  if (directories.length > 0 || lackingCount <= written.size - replaced.size) return UNPROVED;
   const short = (cause: Cause): Wholeness => ({ state: 'short', lackingCount, cause });
   if (absent.flatMap((id) => state.members.get(id) ?? []).some(isOnRing)) return short('silence');
   const mayRemove = (path: string): boolean =>

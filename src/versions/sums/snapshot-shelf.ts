@@ -112,13 +112,13 @@ export class SnapshotShelf {
       const isRecord = of !== undefined && !of.isNote;
       if (of) isFirstKeeper = isRecord && role.is === 'first';
       for (let word = 0; word < PLACE; word++) hash[word] = words[at + word] ?? 0;
-      const isLeased = segments?.has(hash, space as JobId) === true;
-      if (isLeased && role.is === 'none') counts.spareCount += 1;
+      const isProtected = segments?.has(hash, space as JobId) === true;
+      if (isProtected && role.is === 'none') counts.spareCount += 1;
       let weight = 0;
       if (isRecord)
-        weight = countRecord(counts, role, isLeased || !segments || (flags & IS_EMPTY) > 0);
+        weight = countRecord(counts, role, isProtected || !segments || (flags & IS_EMPTY) > 0);
       else if (!of && segments)
-        weight = countSegment(counts, role, isFirstKeeper, isLeased && hash);
+        weight = countSegment(counts, role, isFirstKeeper, isProtected && hash);
       sum.isOdd ||= Number.isNaN(weight);
       for (const word of [0, 1] as const)
         sum.balance[word] = (sum.balance[word] + Math.imul(factor * weight, hash[word] ?? 0)) | 0;

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { allowsAnonymousS3, isRestOpen, mayOpenS3 } from '../../../src/admin/config/trust.ts';
 import { load, refused, temporaryFolder } from './support.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { readYamlLayer, YAML_MAX_LENGTH } from '../../../src/admin/config/sources/yaml-source.ts';
 import { SetupFile } from '../../../src/admin/config/sources/setup-file.ts';
-import { parseAccessFile } from '../../../src/http/auth/access-file.ts';
+import { parseAccessFile } from '../../../src/auth/access-file.ts';
 import { load, refused } from './support.ts';
 
 for (const [title, yaml] of [

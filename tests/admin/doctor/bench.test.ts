@@ -2,7 +2,7 @@
 import test from 'ava';
 import { BENCH_CALLS } from '../../../src/admin/doctor/bench/bench-calls.ts';
 import { BenchHost, HOLD_MS } from '../../../src/admin/doctor/bench/bench-host.ts';
-import { NodeBenchService } from '../../../src/admin/doctor/bench/bench-service.ts';
+import { BenchService } from '../../../src/admin/doctor/bench/bench-service.ts';
 import { findLoaded } from '../../../src/admin/doctor/bench/loaded-pieces.ts';
 import { rangesOf } from '../../../src/admin/doctor/bench/sample.ts';
 import {
@@ -16,7 +16,7 @@ import { peerId } from '../../../src/base/ids.ts';
 import { unlessAborted } from '../../../src/base/stop-signal.ts';
 import { GIB, MIB } from '../../../src/base/units.ts';
 import { limitOf } from '../../../src/cli/bench/limit.ts';
-import type { BenchReport } from '../../../src/http/contract/schemas/bench.ts';
+import type { BenchReport } from '../../../src/contract/schemas/bench.ts';
 import type { DataPlane, FillResult } from '../../../src/load/fill/data-plane.ts';
 import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
@@ -121,7 +121,7 @@ function open(count: number, rates: Record<string, number> = {}) {
         keep: () => Promise.resolve({ pieces: [], bytes: 0 }),
       },
     });
-    return new NodeBenchService({
+    return new BenchService({
       ...{ calls, clock, holds: {} as never, loadedFiles: () => Promise.resolve([]) },
       peers: () => [self, ...peers.filter((it) => it !== self)],
       newId: () => String(++world.runCount),

@@ -97,3 +97,17 @@ test('reach checks: members that are down or replaced are left to the checks of 
   t.is(await countWith({ state: 'suspect' }), 1);
   t.is(await countWith({ state: 'down' }, { refusal: 'wrong_secret' }), 1);
 });
+
+test('mount checks: a store that throttles the probe gets no advice on its address', async (t) => {
+  const store = refusingStore(() => new RingloadError('deadline_exceeded', 'late'));
+  const checks = await checkMounts({
+    stores: { mounts: ['s3://b'], storeOf: () => store },
+    knownReason: () => undefined,
+    setbackOf: () => 'limits requests',
+    inForce: [],
+    clock: systemClock,
+  });
+  t.like(checks, [
+    { text: 's3://b: cannot list it in time: the store limits requests', remedy: undefined },
+  ]);
+});

@@ -1,12 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import type { MetricsService } from '../../../src/http/contract/services.ts';
 import type { CacheUsage } from '../../../src/cache/segment-cache.ts';
 import { JOB_STATES } from '../../../src/load/job/report/job-status.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';
 import { METRIC_TABLE, metricRow, type MetricName } from '../../../src/admin/obs/metric-table.ts';
 import { Metrics, type MetricSources } from '../../../src/admin/obs/metrics.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 function open(t: ExecutionContext): Metrics {
   const metrics = new Metrics('1.2.3');
@@ -48,7 +48,7 @@ test('metrics: names and help follow the conventions', (t) => {
 
 test('metrics: implement the service that the routes use', async (t) => {
   const metrics = open(t);
-  const service: MetricsService = metrics;
+  const service: HttpServices['metrics'] = metrics;
   t.regex(service.contentType, /^text\/plain; version=0\.0\.4/);
   t.regex(await service.render(), /ringload_build_info\{version="1\.2\.3",node="v\d+/);
 });

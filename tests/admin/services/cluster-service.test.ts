@@ -8,9 +8,9 @@ import type { RepairReport } from '../../../src/peers/peer-calls.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
+import { ClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { ForcedRemovals } from '../../../src/cluster/membership/leaving.ts';
-import { NodeHealthService } from '../../../src/admin/services/health-service.ts';
+import { HealthService } from '../../../src/admin/services/health-service.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
@@ -57,7 +57,7 @@ async function world() {
         return Promise.resolve({ epoch: 2 });
       },
     };
-    const service = new NodeClusterService({
+    const service = new ClusterService({
       self: id,
       timers: DEFAULT_TIMERS,
       guests: { roll: { list: () => Promise.resolve([]) } },
@@ -243,7 +243,7 @@ test('self: tells this peer’s own facts without asking anybody', async (t) => 
 test('health: a disk that is too full is a warning that names peer, directory and room', (t) => {
   const shortage = { freeBytes: 2048, neededBytes: 64 * 1024 };
   const usage = { directories: [{ path: '/1', state: 'ok', shortage }] };
-  const health = new NodeHealthService({
+  const health = new HealthService({
     self: idOf('a'),
     state: () => stateOf([memberOf('a')]),
     leader: () => idOf('a'),
@@ -274,7 +274,7 @@ function reasons(
     ],
   };
   const members = state === 'none' ? [] : [memberOf('a', { state })];
-  const health = new NodeHealthService({
+  const health = new HealthService({
     self: idOf('a'),
     state: () => stateOf(members),
     leader: () => (leader ? idOf('a') : undefined),

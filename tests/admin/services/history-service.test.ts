@@ -1,9 +1,9 @@
 import test from 'ava';
 import type { PeerId } from '../../../src/base/ids.ts';
-import { HISTORY_SERIES } from '../../../src/http/contract/schemas/cluster.ts';
+import { HISTORY_SERIES } from '../../../src/contract/schemas/cluster.ts';
 import {
   type HistoryServiceOptions,
-  NodeHistoryService,
+  HistoryService,
 } from '../../../src/admin/services/history-service.ts';
 import type { HistoryView } from '../../../src/admin/obs/history.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
@@ -24,7 +24,7 @@ async function ask(responses: Readonly<Record<string, Pick<HistoryView<string>, 
       return Promise.resolve({ ...responses[name], series });
     },
   };
-  const service = new NodeHistoryService({
+  const service = new HistoryService({
     self: idOf('a'),
     state: { current: stateOf(['a', 'b', 'c', 'd', 'e'].map((name) => memberOf(name))) },
     calls: peerCalls(idOf('a'), network as unknown as CallTransport),

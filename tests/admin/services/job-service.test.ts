@@ -6,7 +6,7 @@ import type { Command } from '../../../src/cluster/state/commands.ts';
 import type { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { NodeJobService } from '../../../src/admin/services/job-service.ts';
+import { JobService } from '../../../src/admin/services/job-service.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
@@ -46,7 +46,7 @@ async function world() {
       queueOf: (state) => queueOf(state, 2),
     };
     const times: { elapsedMs: number } = { elapsedMs: 0 };
-    const service = new NodeJobService({
+    const service = new JobService({
       proposer: proposer as Proposer,
       times: {
         elapsedOf: () => times.elapsedMs,

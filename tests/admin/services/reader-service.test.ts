@@ -1,5 +1,5 @@
 import test from 'ava';
-import { NodeReaderService, READER_CALLS } from '../../../src/admin/services/reader-service.ts';
+import { ReaderService, READER_CALLS } from '../../../src/admin/services/reader-service.ts';
 import {
   callBinder,
   type CallTransport,
@@ -26,7 +26,7 @@ function clusterOf(
   const clock = new ManualClock();
   const handlers = new Map<string, RequestHandler>();
   const asked: string[] = [];
-  const open = (name: string): NodeReaderService => {
+  const open = (name: string): ReaderService => {
     const transport: Pick<CallTransport, 'request' | 'onRequest'> = {
       onRequest: (type, handler) => handlers.set(`${name} ${type}`, handler),
       request: (to, type, payload) => {
@@ -37,7 +37,7 @@ function clusterOf(
       },
     };
     const activity = (): Activity => activities[name] ?? activityOf([]);
-    return new NodeReaderService({
+    return new ReaderService({
       silentGuests: () => (name === 'host' ? ['vanished'] : []),
       troubles: () => ({}),
       self: { ...addressed(name), kind: members.includes(name) ? 'member' : 'guest' },

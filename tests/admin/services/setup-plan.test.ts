@@ -6,9 +6,9 @@ import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
 import { formatSetupFile, SetupFile } from '../../../src/admin/config/sources/setup-file.ts';
 import { requireAdminOrHost } from '../../../src/http/rest/access/use.ts';
-import type { SetupEntry } from '../../../src/http/contract/setup-services.ts';
 import { planSetup, setupOf } from '../../../src/admin/services/setup/setup-plan.ts';
 import { World } from '../../cluster/state/support.ts';
+import type { SetupEntry } from '../../../src/contract/values.ts';
 
 const OPTIONS = {
   configured: [{ path: 'file:///mnt' }],

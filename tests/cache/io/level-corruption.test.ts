@@ -132,6 +132,6 @@ test('level catalog: a repair that brings back an old record is remembered acros
   const tables = (await readdir(folder.path)).filter((name) => name.endsWith('.ldb')).sort();
   await writeFile(join(folder.path, tables.at(-1)!), Buffer.alloc(100));
   t.deepEqual(await inOneStart(), ['old', true, 0]);
-  t.deepEqual(await inOneStart(({ repairs }) => repairs.markChecked(7)), ['old', true, 0]);
+  t.deepEqual(await inOneStart(({ repairs }) => repairs.noteChecked(7)), ['old', true, 0]);
   t.deepEqual(await inOneStart(), ['old', false, 7]);
 });

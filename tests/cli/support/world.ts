@@ -18,13 +18,12 @@ import type {
   ClusterView,
   DifferenceView,
   FileService,
-  HttpServices,
   JobRef,
   MemberView,
   FullDiskView,
   RepairView,
   SegmentPlacement,
-} from '../../../src/http/contract/services.ts';
+} from '../../../src/contract/values.ts';
 import {
   isActive,
   type JobStatus,
@@ -41,6 +40,7 @@ import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-se
 import { fakeMounts } from '../../http/rest/fake-mounts.ts';
 import { FAKE_WRITES } from '../../support/fake-writes.ts';
 import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');
 export const PEER_B = peerId('bbbbbbbb-0000-4000-8000-000000000002');

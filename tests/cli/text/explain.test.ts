@@ -1,11 +1,7 @@
 import test from 'ava';
 import { explainFile } from '../../../src/cli/text/explain.ts';
 import { clusterId, epoch, jobId, term } from '../../../src/base/ids.ts';
-import type {
-  ClusterView,
-  FilePlacement,
-  SegmentPlacement,
-} from '../../../src/http/contract/services.ts';
+import type { ClusterView, FilePlacement, SegmentPlacement } from '../../../src/contract/values.ts';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { runInside } from '../support/run-inside.ts';
 import { TestPeer } from '../support/test-peer.ts';

@@ -1,6 +1,6 @@
 /** How `load` ends on a terminal, and that nothing else ends in this way. */
 import test from 'ava';
-import type { MemberView, MountView } from '../../../src/http/contract/services.ts';
+import type { MemberView, MountView } from '../../../src/contract/values.ts';
 import { type JobStatus, ZERO_COUNTERS } from '../../../src/load/job/report/job-status.ts';
 import { runInside } from '../support/run-inside.ts';
 import { TestPeer } from '../support/test-peer.ts';

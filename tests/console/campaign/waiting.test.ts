@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import { KIB, MIB } from '../../../src/base/units.ts';
-import type { Readers } from '../../../src/http/contract/schemas/readers.ts';
+import type { Readers } from '../../../src/contract/schemas/readers.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import {
   SlowDisk,

@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
 import { errorReply } from '../../../src/cli/sample/s3-response.ts';
 import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';

@@ -2,7 +2,7 @@
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../../support/temp-folder.ts';
 import { sharedByTests } from '../../support/shared.ts';

@@ -1,7 +1,7 @@
 /** Peers with the default timeouts stand still, as on a crowded host. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import type { ClusterChecks } from '../../../src/http/contract/services.ts';
+import type { ClusterChecks } from '../../../src/contract/values.ts';
 import { expectFewFetches } from '../expect.ts';
 import { currentView, suspicionsOf, waitForRoles } from '../members.ts';
 import { Stage } from '../stage.ts';

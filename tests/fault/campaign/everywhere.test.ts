@@ -1,5 +1,4 @@
 /** Copies on selected peers, while peers join, change their labels and die. */
-import type { ScheduleStatus } from '../../../src/http/contract/setup-services.ts';
 import { inSteps, sharedByTests } from '../../support/shared.ts';
 import { expectBytes, pathOf } from '../expect.ts';
 import { memberIdOf, waitUntilInOrder } from '../members.ts';
@@ -12,6 +11,7 @@ import {
   fullHolders,
   expectVerified,
 } from '../selected-peers.ts';
+import type { ScheduleStatus } from '../../../src/contract/values.ts';
 
 const LABELS = ['', 'team=a,gpu=yes', 'team=a', 'team=a'];
 

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ChildrenPage } from '../../../src/http/contract/services.ts';
+import type { ChildrenPage } from '../../../src/contract/values.ts';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';

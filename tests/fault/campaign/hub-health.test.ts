@@ -1,6 +1,6 @@
 /** What `mount list` and `doctor` say about mounts of the hub. */
 import test from 'ava';
-import type { MountList } from '../../../src/http/contract/services.ts';
+import type { MountList } from '../../../src/contract/values.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { TestHub } from '../../support/test-hub.ts';

@@ -3,7 +3,7 @@
  * only some peers can use or that differ from peer to peer.
  */
 import type { ExecutionContext } from 'ava';
-import type { MountAnswer, MountList, RemovedMount } from '../../../src/http/contract/services.ts';
+import type { MountAnswer, MountList, RemovedMount } from '../../../src/contract/values.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { FaultyOrigin, sha256 } from '../../support/faulty-origin.ts';
 import { freePort } from '../../support/free-port.ts';

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { dataToken } from '../../../src/load/fill/io/data-endpoint.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { freePort } from '../../support/free-port.ts';

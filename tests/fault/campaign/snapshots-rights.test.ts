@@ -2,7 +2,7 @@
 import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import type { JobState } from '../../../src/load/job/report/job-status.ts';
 import { signed } from '../../http/s3/support.ts';
 import { PeerAnswerError, PeerApi } from '../../support/peer-api.ts';

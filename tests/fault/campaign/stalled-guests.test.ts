@@ -1,7 +1,7 @@
 /** Guests whose sources send nothing, as real processes. */
 import test from 'ava';
 import { MIB } from '../../../src/base/units.ts';
-import type { ClusterHistory } from '../../../src/http/contract/services.ts';
+import type { ClusterHistory } from '../../../src/contract/values.ts';
 import { WITHOUT_LANES } from '../../support/peer-process.ts';
 import { expectBytes } from '../expect.ts';
 import { member, ringload, untilHas } from '../guest-probes.ts';

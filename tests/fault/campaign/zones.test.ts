@@ -1,6 +1,6 @@
 /** Four peers in two zones: where copies lie, which bytes cross, the changeover, and the loss of a zone. */
 import test, { type ExecutionContext } from 'ava';
-import type { PlacementChange } from '../../../src/http/contract/services.ts';
+import type { PlacementChange } from '../../../src/contract/values.ts';
 import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import type { Peer } from '../../support/peer-process.ts';

@@ -2,7 +2,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { Folder, load, ringload } from '../../fuse/folder.ts';
 import { cluster, disk, outage, peer, store, withFuse } from './cluster.ts';
-import type { ClusterChecks } from '../../../src/http/contract/services.ts';
+import type { ClusterChecks } from '../../../src/contract/values.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
 

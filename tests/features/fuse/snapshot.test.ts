@@ -2,10 +2,10 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { SnapshotStatus } from '../../../src/http/contract/snapshot-services.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { Folder, ringload } from '../../fuse/folder.ts';
 import { cluster, disk, peer, withFuse } from './cluster.ts';
+import type { SnapshotStatus } from '../../../src/contract/values.ts';
 
 const KEYS = ['set/a', 'set/sub/b', 'set/sub/c', 'set/unread'];
 

@@ -1,6 +1,6 @@
 /** A read through a mount shows up in `top`, `fuse status` and the metrics. */
 import { mkdir, open } from 'node:fs/promises';
-import type { Readers } from '../../../src/http/contract/schemas/readers.ts';
+import type { Readers } from '../../../src/contract/schemas/readers.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { cluster, disk, peer, store, withFuse } from './cluster.ts';

@@ -1,6 +1,6 @@
 /** Guests as real processes. Their races are in `sim/fleet/guests.test.ts`. */
 import { randomUUID } from 'node:crypto';
-import type { Usage } from '../../../src/http/contract/schemas/usage.ts';
+import type { Usage } from '../../../src/contract/schemas/usage.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { inSteps } from '../../support/shared.ts';
 import { expectBytes, expectBytesFromCache } from '../../fault/expect.ts';

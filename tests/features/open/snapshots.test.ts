@@ -1,11 +1,11 @@
 /** A directory with snapshots changes in one step, and keeps its versions whatever the store does. */
 import { rm } from 'node:fs/promises';
 import test from 'ava';
-import type { ScheduleStatus } from '../../../src/http/contract/setup-services.ts';
 import { sha256 } from '../../support/faulty-origin.ts';
 import { BUCKET, numbered } from '../../fault/snapshot-stage.ts';
 import { SEGMENT_BYTES } from '../../fault/stage.ts';
 import { world } from './cluster.ts';
+import type { ScheduleStatus } from '../../../src/contract/values.ts';
 
 test.serial(
   'snapshots: who has got the new index gets the new shards from every peer',

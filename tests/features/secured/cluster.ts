@@ -2,7 +2,7 @@
 import test from 'ava';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { type DoorStage, openDoorStage } from '../../fault/door-stage.ts';
 import type { Stage } from '../../fault/stage.ts';
 import type { Peer } from '../../support/peer-process.ts';

@@ -1,7 +1,7 @@
 /** Two teams share a cluster. One does its worst within its limits; the other one loads and reads. */
 import test from 'ava';
 import { KIB, MIB } from '../../../src/base/units.ts';
-import type { Usage } from '../../../src/http/contract/schemas/usage.ts';
+import type { Usage } from '../../../src/contract/schemas/usage.ts';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { PeerAnswerError, PeerApi } from '../../support/peer-api.ts';

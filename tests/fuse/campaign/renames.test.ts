@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { S3 } from '@aws-sdk/client-s3';
 import ava from 'ava';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { RENAME_MAX_COUNT } from '../../../src/write/renames/directory-move.ts';
 import { Cluster } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';

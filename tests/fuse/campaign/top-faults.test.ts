@@ -1,6 +1,6 @@
 /** What `top` says of a guest without room, a store that is gone, and readers whose processes hang. */
 import { MIB } from '../../../src/base/units.ts';
-import type { Readers } from '../../../src/http/contract/schemas/readers.ts';
+import type { Readers } from '../../../src/contract/schemas/readers.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
 import { startS3 } from '../../support/stores/s3.ts';

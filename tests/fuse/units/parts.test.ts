@@ -15,7 +15,7 @@ import { Peers } from '../../../src/client/peers.ts';
 import { readU64, statfsResponse } from '../../../src/fuse/kernel/protocol.ts';
 import { helperFailure } from '../../../src/fuse/kernel/system.ts';
 import { Counters, type FuseSettings } from '../../../src/fuse/settings.ts';
-import { FRAMES } from '../../../src/http/contract/batch-formats.ts';
+import { FRAMES } from '../../../src/contract/batch-formats.ts';
 import { segmentKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 import { tempFolder } from '../../support/temp-folder.ts';

@@ -3,7 +3,6 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import type { PathRule, RuleChanges } from '../../../src/base/model/path-rule.ts';
 import { setRule } from '../../../src/cluster/state/apply/apply-rule.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import type { CacheService } from '../../../src/http/contract/services.ts';
 import type {
   FreeRequest,
   CheckedFile,
@@ -16,7 +15,7 @@ import type {
 
 const NOTHING = { segments: 0, bytes: 0 };
 
-export class FakeCache implements CacheService {
+export class FakeCache {
   readonly freed: FreeRequest[] = [];
   readonly checked: { readonly path: string; readonly asksStore: boolean }[] = [];
   readonly statuses = new Map<string, FreeStatus>();

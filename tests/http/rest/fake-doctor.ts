@@ -1,11 +1,8 @@
 import { Readable } from 'node:stream';
-import type { BenchReport, BenchService } from '../../../src/http/contract/schemas/bench.ts';
+import type { BenchReport } from '../../../src/contract/schemas/bench.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
-import type {
-  ClusterChecks,
-  DoctorService,
-  SupportService,
-} from '../../../src/http/contract/services.ts';
+import type { ClusterChecks } from '../../../src/contract/values.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 /** One peer with a full disk, and a cluster without a leader. */
 export function fakeChecks(peerId: PeerId): ClusterChecks {
@@ -26,11 +23,11 @@ export function fakeChecks(peerId: PeerId): ClusterChecks {
   };
 }
 
-export function fakeDoctor(peerId: PeerId): DoctorService {
+export function fakeDoctor(peerId: PeerId): HttpServices['doctor'] {
   return { faults: () => Promise.resolve([]), run: () => Promise.resolve(fakeChecks(peerId)) };
 }
 
-export function fakeSupport(own: PeerId): SupportService {
+export function fakeSupport(own: PeerId): HttpServices['support'] {
   return {
     report: (peerId = own) =>
       Promise.resolve({
@@ -67,7 +64,7 @@ const BENCH_REPORT: BenchReport = {
 };
 
 /** A run that has found a slow disk, and nothing to read. */
-export const FAKE_BENCH: BenchService = {
+export const FAKE_BENCH: HttpServices['bench'] = {
   run: () =>
     Readable.from([{ plan: BENCH_REPORT.plan }, { step: 'store' }, { report: BENCH_REPORT }]),
   watch: () => Promise.resolve({ busyShare: 0.5, diskBytes: 0 }),

@@ -1,8 +1,8 @@
 import type { PeerId } from '../../../src/base/ids.ts';
-import type { HistoryService } from '../../../src/http/contract/services.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 /** One peer that read one byte more in each step; the first step is not known. */
-export function fakeHistory(peerId: PeerId): HistoryService {
+export function fakeHistory(peerId: PeerId): HttpServices['history'] {
   return {
     view: (count) => {
       const amounts = Array.from({ length: count }, (_, step) => (step === 0 ? null : step));

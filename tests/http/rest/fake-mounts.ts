@@ -3,21 +3,21 @@ import { fromWireError } from '../../../src/base/errors.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import type { MountService } from '../../../src/http/contract/services.ts';
 import { type MountFacts, type PeerFacts, peerCalls } from '../../../src/peers/peer-calls.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
-import { NodeMountService } from '../../../src/admin/mounts/mount-service.ts';
+import { MountService } from '../../../src/admin/mounts/mount-service.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { World } from '../../cluster/state/support.ts';
 import { FakeNetwork } from '../../node/support/fakes.ts';
 import { nameMounts } from '../../../src/stores/bucket-names.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
-export interface FakeMounts extends MountService {
+export type FakeMounts = HttpServices['mounts'] & {
   /** What peers say besides; by default every peer can use every mount of the cluster. */
   readonly told: Map<PeerId, readonly MountFacts[]>;
   /** Members that do not answer. */
   readonly silent: Set<PeerId>;
-}
+};
 
 export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMounts {
   const world = new World();
@@ -54,7 +54,7 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
   };
   const calls = peerCalls(self, network);
   calls.facts.handle(() => factsOf(self));
-  const service = new NodeMountService({
+  const service = new MountService({
     calls,
     proposer: proposer as Proposer,
     state: () => world.state,

@@ -1,6 +1,5 @@
 /** A double of the service that plans loads. */
 import { peerId } from '../../../src/base/ids.ts';
-import type { PlanService } from '../../../src/http/contract/services.ts';
 import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 
@@ -47,7 +46,7 @@ export function loadPlan(spec: JobSpec, overrides: Partial<LoadPlan> = {}): Load
   };
 }
 
-export class FakePlans implements PlanService {
+export class FakePlans {
   readonly planned: { readonly spec: JobSpec; readonly withinMs: number }[] = [];
   /** Changes what the next plans tell. */
   overrides: Partial<LoadPlan> = {};

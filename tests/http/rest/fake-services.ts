@@ -16,14 +16,7 @@ import { isMeant, isSameLoad } from '../../../src/cluster/state/records/job-reco
 import { createHttpApp, type HttpAppOptions } from '../../../src/http/app.ts';
 import { fakeRepositories } from '../hub/fake-repositories.ts';
 import { respondToClientError, SERVER_OPTIONS } from '../../../src/http/server.ts';
-import type {
-  FileService,
-  FileStat,
-  HttpServices,
-  JobRef,
-  JobService,
-  SubmitOutcome,
-} from '../../../src/http/contract/services.ts';
+import type { FileService, FileStat, JobRef, SubmitOutcome } from '../../../src/contract/values.ts';
 import {
   isActive,
   ZERO_COUNTERS,
@@ -45,6 +38,7 @@ import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
 import { FAKE_WRITES } from '../../support/fake-writes.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 export const PEER_ID = '11111111-1111-4111-8111-111111111111';
 
@@ -76,7 +70,7 @@ export function jobStatus(spec: JobSpec, overrides: Partial<JobStatus> = {}): Jo
 }
 
 /** Jobs by path, with the outcomes that the interface promises. */
-export class FakeJobs implements JobService {
+export class FakeJobs {
   readonly submitted: JobSpec[] = [];
   readonly jobs: JobStatus[] = [];
   /** Thrown by every call while set. */
@@ -113,11 +107,11 @@ export class FakeJobs implements JobService {
     );
   }
 
-  unfinishedAt(path: string): ReturnType<JobService['unfinishedAt']> {
+  unfinishedAt(path: string): ReturnType<HttpServices['jobs']['unfinishedAt']> {
     return { state: 'STOPPED', path };
   }
 
-  async loadsOf(path = ''): ReturnType<JobService['loadsOf']> {
+  async loadsOf(path = ''): ReturnType<HttpServices['jobs']['loadsOf']> {
     const ended = this.jobs.filter(({ state, spec }) => !isActive(state) && spec.path === path);
     const facts = { fileCount: 1, bytes: 1, replicaCount: 1, isWhole: false };
     return ended.map(({ id, state, spec }) => ({

@@ -1,16 +1,13 @@
 /** For the tests of routes: schedules that are kept and never run, and an empty setup. */
 import { randomUUID } from 'node:crypto';
 import { jobId } from '../../../src/base/ids.ts';
-import type {
-  ScheduleService,
-  ScheduleStatus,
-  SetupService,
-} from '../../../src/http/contract/setup-services.ts';
-import type { SnapshotService } from '../../../src/http/contract/snapshot-services.ts';
+import type { ScheduleStatus } from '../../../src/contract/values.ts';
+import type { HttpServices } from '../../../src/http/rest/services.ts';
 
-export function fakeSchedules(): ScheduleService {
+export function fakeSchedules(): HttpServices['schedules'] {
   const known = new Map<string, ScheduleStatus>();
   return {
+    known: () => [],
     set: ({ spec, everyMs }) => {
       const id = randomUUID();
       const schedule = { id, spec, everyMs, sinceMs: 1, running: true, behind: false };
@@ -22,13 +19,13 @@ export function fakeSchedules(): ScheduleService {
   };
 }
 
-export const FAKE_SETUP: SetupService = {
+export const FAKE_SETUP: HttpServices['setup'] = {
   export: () => Promise.resolve({ setup: { mounts: [], rules: [], schedules: [] }, stale: false }),
   apply: () => Promise.resolve([]),
 };
 
 /** Of a cluster without snapshots. */
-export const NO_SNAPSHOTS: SnapshotService = {
+export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   list: () => Promise.resolve({ snapshots: [], stale: false }),
   known: () => [],
   missing: () => Promise.resolve({ count: 0, examples: [] }),

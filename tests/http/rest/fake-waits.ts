@@ -1,10 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { JobId } from '../../../src/base/ids.ts';
-import type { JobWaitService } from '../../../src/http/contract/services.ts';
 import { isActive, type JobStatus } from '../../../src/load/job/report/job-status.ts';
 
 /** Looks at the jobs of a test again and again. */
-export class FakeWaits implements JobWaitService {
+export class FakeWaits {
   readonly #jobs: () => readonly JobStatus[];
   /** Waits that have not ended. */
   pendingCount = 0;

@@ -1,6 +1,6 @@
 /** Dates of headers, beside those of `Date`. */
 import test from 'ava';
-import { httpDate } from '../../../src/http/contract/conditions.ts';
+import { httpDate } from '../../../src/contract/conditions.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { seedOf } from '../../support/seed.ts';
 

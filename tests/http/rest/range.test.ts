@@ -6,7 +6,7 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../../../src/http/contract/conditions.ts';
+} from '../../../src/contract/conditions.ts';
 
 const record = (change: Partial<FileRecord> = {}): FileRecord => ({
   path: 's3://b/f',

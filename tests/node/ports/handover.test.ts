@@ -12,7 +12,7 @@ import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import Koa from 'koa';
 import { buildConnector, Client, type Dispatcher } from 'undici';
-import { hashOf } from '../../../src/http/auth/access-list.ts';
+import { hashOf } from '../../../src/auth/access-list.ts';
 import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { framesOf } from '../../support/frames.ts';

@@ -19,7 +19,7 @@ export class DurableCatalog extends MemoryFileCatalog {
     uncheckedCount: 0,
     onRepair: (): void => undefined,
     lostUpTo: 0,
-    async markChecked(number: number): Promise<void> {
+    async noteChecked(number: number): Promise<void> {
       [this.uncheckedCount, this.lostUpTo] = [0, number];
     },
   };

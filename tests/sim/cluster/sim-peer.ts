@@ -18,12 +18,12 @@ import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
-import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
+import { ClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/cluster/form-cluster.ts';
 import { openJobParts, unprotectEndedJobs } from '../../../src/node/parts/job-parts.ts';
-import { NodeJobService } from '../../../src/admin/services/job-service.ts';
-import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
-import { NodeSnapshotService } from '../../../src/admin/services/snapshot-service.ts';
+import { JobService } from '../../../src/admin/services/job-service.ts';
+import { ScheduleService } from '../../../src/admin/services/schedule-service.ts';
+import { SnapshotService } from '../../../src/admin/services/snapshot-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { openReadLink } from '../../../src/node/parts/open-read-link.ts';
@@ -72,10 +72,10 @@ export interface Running {
 
 export interface Services extends Reading {
   readonly cluster: ClusterParts;
-  readonly jobs: NodeJobService;
-  readonly schedules: NodeScheduleService;
-  readonly snapshots: NodeSnapshotService;
-  readonly admin: NodeClusterService;
+  readonly jobs: JobService;
+  readonly schedules: ScheduleService;
+  readonly snapshots: SnapshotService;
+  readonly admin: ClusterService;
   readonly repair: RepairParts;
   readonly catalog: SimCatalog;
   /** A write is `order.writes.begin`, a change of the store, and the `end` of the notice. */
@@ -346,7 +346,7 @@ export class SimPeer {
       isLeading: () => coordinator.isLeading,
       onChange: (listener: () => void) => state.onChange(listener),
     };
-    const schedules = new NodeScheduleService({
+    const schedules = new ScheduleService({
       ...{ ...loads, coordinator, caches, owners, logger },
       limits: config.run,
       random: local.random(),
@@ -361,7 +361,7 @@ export class SimPeer {
       attempts,
       snapshots: closer.own(
         'holds',
-        new NodeSnapshotService({
+        new SnapshotService({
           ...shared,
           state,
           coordinator,
@@ -380,7 +380,7 @@ export class SimPeer {
         order.writes,
         NOTHING_KEPT,
       ),
-      jobs: new NodeJobService({
+      jobs: new JobService({
         ...loads,
         coordinator,
         times,
@@ -393,7 +393,7 @@ export class SimPeer {
         }),
         failureListOf: (job) => job,
       }),
-      admin: new NodeClusterService({ ...shared, cache, catalog, timers: DEFAULT_TIMERS }),
+      admin: new ClusterService({ ...shared, cache, catalog, timers: DEFAULT_TIMERS }),
       ...openReading({
         local,
         cluster,

@@ -15,7 +15,7 @@ import type { FileReader } from '../../../src/read/engine/file-reader.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
-import { NodeCacheService } from '../../../src/admin/services/cache-service.ts';
+import { CacheService } from '../../../src/admin/services/cache-service.ts';
 import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/snapshot-reader.ts';
 import type { SimChanges } from './sim-changes.ts';
 import { type SimConfig, REGION_BYTES } from './sim-config.ts';
@@ -38,7 +38,7 @@ export interface ReadingParts {
 export interface Reading {
   readonly reader: FileReader;
   readonly rules: RulesInForce;
-  readonly cache: NodeCacheService;
+  readonly cache: CacheService;
   readonly readiness: PathReadiness;
 }
 
@@ -71,7 +71,7 @@ export function openReading(parts: ReadingParts): Reading {
     names,
     guest,
   });
-  const cache = new NodeCacheService({
+  const cache = new CacheService({
     ...{ ...local, ...cluster, readLink, jobOrder: repair.jobOrder, logger: silentLogger, rules },
     files: reader,
     generation: local.identity.generation,

@@ -29,8 +29,8 @@ import { openJobParts } from '../../../src/node/parts/job-parts.ts';
 import type { LocalParts, OpenedLocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { openRepairParts, type RepairParts } from '../../../src/node/parts/caches/repair-parts.ts';
-import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
-import { NodeJobService } from '../../../src/admin/services/job-service.ts';
+import { ClusterService } from '../../../src/admin/services/cluster-service.ts';
+import { JobService } from '../../../src/admin/services/job-service.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemoryLogStorage } from '../../support/memory/memory-log-storage.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
@@ -51,7 +51,7 @@ import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { StopTotals } from '../../../src/peers/own-start.ts';
 import { withSharing } from '../../../src/cache/sharing/sharing-catalog.ts';
-import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
+import { ScheduleService } from '../../../src/admin/services/schedule-service.ts';
 import type { StopNote } from '../../../src/retention/versions/restarts.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
@@ -70,9 +70,9 @@ export interface Surroundings {
 
 interface Services extends Reading {
   readonly cluster: ClusterParts;
-  readonly jobs: NodeJobService;
-  readonly openSchedules: () => NodeScheduleService;
-  readonly admin: NodeClusterService;
+  readonly jobs: JobService;
+  readonly openSchedules: () => ScheduleService;
+  readonly admin: ClusterService;
   readonly order: SimChanges;
   readonly repair: RepairParts;
   readonly isPlacementInOrder: () => boolean;
@@ -236,14 +236,14 @@ export class FleetPeer {
       order,
       repair,
       isPlacementInOrder,
-      admin: new NodeClusterService(shared),
+      admin: new ClusterService(shared),
       openSchedules: () =>
-        new NodeScheduleService({
+        new ScheduleService({
           ...{ ...loads, owners, caches, limits: runLimits(load), random: local.random() },
           isLeading: () => coordinator.isLeading,
           onChange: (listener) => state.onChange(listener),
         }),
-      jobs: new NodeJobService({
+      jobs: new JobService({
         ...loads,
         times,
         untilNumbered: (spec) => order.writes.untilNumbered(spec),

@@ -163,7 +163,7 @@ const DEFECTS: readonly Defect[] = [
     plant: replaced(DurableCatalog.prototype, 'loseTable', (original) => {
       return async function (this: DurableCatalog, ...damage) {
         await original.apply(this, damage);
-        await this.repairs.markChecked(0);
+        await this.repairs.noteChecked(0);
       };
     }),
   },

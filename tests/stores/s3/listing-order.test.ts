@@ -3,7 +3,7 @@ import test from 'ava';
 
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { ListAhead } from '../../../src/load/job/listing/list-ahead.ts';
-import { bucketsOf } from '../../../src/http/contract/buckets.ts';
+import { bucketsOf } from '../../../src/contract/buckets.ts';
 import { listObjects } from '../../../src/http/s3/listing.ts';
 import { browseStore } from '../../../src/stores/browse.ts';
 import { parseTarget } from '../../../src/http/s3/target.ts';

@@ -17,7 +17,7 @@ import {
   type BenchRequest,
   type BenchRow,
   type BenchUse,
-} from '../../../http/contract/schemas/bench.ts';
+} from '../../../contract/schemas/bench.ts';
 import { kindOf } from '../../../stores/table.ts';
 import {
   FIRST_BYTE_COUNT,

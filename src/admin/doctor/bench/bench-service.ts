@@ -6,9 +6,8 @@ import {
   joinedUse,
   type BenchEvent,
   type BenchRequest,
-  type BenchService,
   type BenchUse,
-} from '../../../http/contract/schemas/bench.ts';
+} from '../../../contract/schemas/bench.ts';
 import { HOLD_MS } from './bench-host.ts';
 import { BenchRun, type BenchPeer, type RunParts } from './bench-run.ts';
 
@@ -19,14 +18,15 @@ export interface BenchServiceOptions extends RunParts {
   readonly clock: Clock;
 }
 
-export class NodeBenchService implements BenchService {
+export class BenchService {
   readonly #options: BenchServiceOptions;
 
   constructor(options: BenchServiceOptions) {
     this.#options = options;
   }
 
-  async *run(request: BenchRequest, gone: AbortSignal): AsyncGenerator<BenchEvent> {
+  /** The events end with `conflict` while another run lasts. */
+  async *run(request: BenchRequest, gone: AbortSignal): AsyncIterable<BenchEvent> {
     const { calls, clock, newId } = this.#options;
     const peers = this.#options.peers();
     const ids = peers.map(({ id }) => id);
@@ -50,6 +50,7 @@ export class NodeBenchService implements BenchService {
     }
   }
 
+  /** Over the next milliseconds. @param peer absent: this peer and all members */
   async watch(ms: number, peer?: PeerId): Promise<BenchUse> {
     const { calls, peers } = this.#options;
     const ids = peer === undefined ? peers().map(({ id }) => id) : [peer];

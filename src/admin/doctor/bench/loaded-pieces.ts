@@ -4,7 +4,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
-import type { BenchPiece } from '../../../http/contract/schemas/bench.ts';
+import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 
 export interface LoadedParts {
   /** The first loaded files of the path. */

@@ -6,7 +6,7 @@ import { isOutOfUse, type Ailment } from '../../../base/ailments.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
 import type { CacheUsage } from '../../../cache/segment-cache.ts';
 import { errorText } from '../../../base/errors.ts';
-import type { CheckResult } from '../../../http/contract/services.ts';
+import type { CheckResult } from '../../../contract/values.ts';
 import { note, ok, timed, wrong } from '../../../findings/check.ts';
 import { byDevice, measureDisk, type DiskSpeed } from './disk-speed.ts';
 import { diskQueueOf } from '../../../base/io/disk-queues.ts';

@@ -14,14 +14,14 @@ import {
 } from '../../config/cluster-mount.ts';
 import { didYouMean } from '../../config/nearest.ts';
 import { formatMountSettings } from '../../config/schema/list-items.ts';
-import type { ScheduleRequest, SetupEntry } from '../../../http/contract/setup-services.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseSchedule, type SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import { pathList, SPEC_FIELDS, specFieldOf } from '../../../load/job/spec/spec-fields.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { canonicalRoot as withoutSlash } from '../../../stores/path.ts';
 import { parseField, refused } from '../../../load/job/spec/fields.ts';
-import { ruleChange } from '../../../http/contract/requests.ts';
+import { ruleChange } from '../../../contract/requests.ts';
+import type { ScheduleRequest, SetupEntry } from '../../../contract/values.ts';
 
 export function mountEntry(mount: MountRecord): SetupEntry {
   const { credentials } = mount;

@@ -14,24 +14,20 @@ import type { MountRecord } from '../../../cluster/state/records/mount-record.ts
 import { RulesInForce, type RuledMount } from '../../../cluster/state/rule-book.ts';
 import type { ScheduleRecord } from '../../../cluster/state/records/schedule-record.ts';
 import { didYouMean } from '../../config/nearest.ts';
-import type {
-  ScheduleRequest,
-  Setup,
-  SetupChange,
-  SetupEntry,
-} from '../../../http/contract/setup-services.ts';
-import { isJsonObject } from '../../../http/contract/strict-json.ts';
+import { isJsonObject } from '../../../contract/strict-json.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import * as entries from './entries.ts';
 import { ANYONE } from '../../../read/rights/principal.ts';
+import type { ScheduleRequest, Setup, SetupChange, SetupEntry } from '../../../contract/values.ts';
+import { setup } from '../../../contract/schemas/setup.ts';
 
 export interface PlanOptions extends SpecBounds {
   /** Remove what the setup does not have. */
   readonly prune: boolean;
-  /** The principal that applies it. */
+  /** The principal. It is the maker of the snapshots of a new schedule that names none. */
   readonly by?: string | undefined;
   /** The mounts of this peer's configuration. */
   readonly configured: readonly RuledMount[];
@@ -45,7 +41,7 @@ export interface Step {
   readonly command: Command;
 }
 
-const SECTIONS = ['mounts', 'rules', 'schedules'] as const;
+const SECTIONS = Object.keys(setup.properties ?? {}) as (keyof Setup)[];
 const FAULT_MAX_COUNT = 20;
 
 /** In the order of paths, so that equal states give equal files. */

@@ -3,12 +3,12 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatNeededBy } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../cluster/state/commands.ts';
-import type { MountService } from '../../../http/contract/services.ts';
-import type { SetupService } from '../../../http/contract/setup-services.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from '../catch-up.ts';
 import { planSetup, setupOf, type PlanOptions } from './setup-plan.ts';
 import { NO_CLIENT, type Attempt } from '../../../write/once/attempt.ts';
+import type { MountService } from '../../mounts/mount-service.ts';
+import type { Setup, SetupEntry, SetupChange } from '../../../contract/values.ts';
 
 export interface SetupServiceOptions
   extends
@@ -20,30 +20,43 @@ export interface SetupServiceOptions
   readonly configured: () => PlanOptions['configured'];
 }
 
-export class NodeSetupService implements SetupService {
+interface ApplyOptions extends Pick<PlanOptions, 'prune' | 'by'> {
+  readonly dryRun: boolean;
+  readonly onChange?: (change: SetupChange) => void;
+}
+
+export class SetupService {
   readonly #options: SetupServiceOptions;
 
   constructor(options: SetupServiceOptions) {
     this.#options = options;
   }
 
-  async export(): ReturnType<SetupService['export']> {
+  /** Works without a quorum, and is stale then. */
+  async export(): Promise<{ readonly setup: Setup; readonly stale: boolean }> {
     const stale = !(await catchUp(this.#options));
     return { setup: setupOf(this.#options.state()), stale };
   }
 
+  /**
+   * Checks all of the setup, and then makes the changes one by one.
+   * @param setup as a client sent it
+   * @throws invalid_argument with a line for each fault; conflict if a member is too old; no_leader
+   */
   async apply(
-    ...[setup, options, attempt = NO_CLIENT]: Parameters<SetupService['apply']>
-  ): ReturnType<SetupService['apply']> {
+    setup: SetupEntry,
+    options: ApplyOptions,
+    attempt = NO_CLIENT,
+  ): Promise<readonly SetupChange[]> {
     if (!attempt.isRepeat) await untilCaughtUp(this.#options);
     return attempt.once(() => this.#apply(setup, options, attempt));
   }
 
   async #apply(
-    ...[setup, { dryRun, prune, by, onChange }, attempt = NO_CLIENT]: Parameters<
-      SetupService['apply']
-    >
-  ): ReturnType<SetupService['apply']> {
+    setup: SetupEntry,
+    { dryRun, prune, by, onChange }: ApplyOptions,
+    attempt: Attempt,
+  ): Promise<readonly SetupChange[]> {
     const { state, clock, proposer, configured } = this.#options;
     const steps = planSetup(state(), setup, {
       ...this.#options,

@@ -28,7 +28,7 @@ export class RepairNote implements CatalogRepairs {
     return this.#store('');
   }
 
-  markChecked(number: number): Promise<void> {
+  noteChecked(number: number): Promise<void> {
     [this.uncheckedCount, this.lostUpTo] = [0, number];
     return this.#store(String(number));
   }

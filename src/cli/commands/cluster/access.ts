@@ -1,8 +1,8 @@
 /** `access token|key`: makes a token or a key pair, and adds it to the access file. */
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, realpath, rename, stat, writeFile } from 'node:fs/promises';
-import { hashOf } from '../../../http/auth/access-list.ts';
-import { accessPath, type Credential, withCredential } from '../../../http/auth/access-file.ts';
+import { hashOf } from '../../../auth/access-list.ts';
+import { accessPath, type Credential, withCredential } from '../../../auth/access-file.ts';
 import { ROLES } from '../../../read/rights/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { exists, readPrivateFile } from '../../../admin/config/sources/files.ts';

@@ -1,7 +1,7 @@
 /** `cluster status|peers|leader|transfer|remove|placement|audit`. */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
-import type { ClusterView, MemberView, RepairView } from '../../../http/contract/services.ts';
+import type { ClusterView, MemberView, RepairView } from '../../../contract/values.ts';
 import {
   formatTime,
   peerNames,

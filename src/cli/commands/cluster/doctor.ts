@@ -13,11 +13,11 @@ import type {
   CheckResult,
   ClusterChecks,
   ClusterView,
-} from '../../../http/contract/services.ts';
+} from '../../../contract/values.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { CliContext } from '../../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../../text/format.ts';
-import { TAR } from '../../../http/contract/batch-formats.ts';
+import { TAR } from '../../../contract/batch-formats.ts';
 import type { CommandInput } from '../../input.ts';
 import { ok } from '../../../findings/check.ts';
 import { checkClock } from '../../../findings/cluster-checks.ts';

@@ -2,7 +2,7 @@
 import type { PeerId } from '../../../base/ids.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
-import type { MountList, MountRecord, MountView } from '../../../http/contract/services.ts';
+import type { MountList, MountRecord, MountView } from '../../../contract/values.ts';
 import { respelled } from '../../../stores/table.ts';
 import type { CliContext } from '../../context.ts';
 import {

@@ -1,7 +1,7 @@
 /** `cluster recover`: says what may be lost, asks, and waits until the survivors work as a cluster. */
 import { createInterface } from 'node:readline';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { ClusterView, RecoveryPlan } from '../../../http/contract/services.ts';
+import type { ClusterView, RecoveryPlan } from '../../../contract/values.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { CliContext } from '../../context.ts';

@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { formatSetupFile, SetupFile } from '../../../admin/config/sources/setup-file.ts';
-import type { SetupChange } from '../../../http/contract/setup-services.ts';
 import type { CliContext } from '../../context.ts';
 import { requireCurrent } from '../../partial.ts';
 import { plural, printable, systemWords } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
+import type { SetupChange } from '../../../contract/values.ts';
 
 export async function runClusterExport(context: CliContext): Promise<number> {
   const { setup, stale } = await (await context.connect()).setup.export();

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { isWaiting, type ReaderRow } from '../../../base/waits/reader-rows.ts';
-import type { Readers } from '../../../http/contract/schemas/readers.ts';
+import type { Readers } from '../../../contract/schemas/readers.ts';
 import type { CliContext } from '../../context.ts';
 import type { CommandInput } from '../../input.ts';
 import { plural, printable } from '../../text/format.ts';
@@ -69,8 +69,9 @@ async function lookAtCluster(context: CliContext): Promise<Look> {
   const first = Promise.race([refresh(), delay(FINDINGS.waitMs, 0, { ref: false })]);
   return async () => {
     if (performance.now() >= dueMs) void refresh();
-    const { sentence, readers } = await client.readers.view();
+    // That request has begun the plans that the causes need.
     await first;
+    const { sentence, readers } = await client.readers.view();
     const findings = findingsOf({ readers, probed: others });
     return { sentence: withPeer(sentence, context.peerFlag), readers, findings };
   };

@@ -5,7 +5,7 @@ import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { FilePlacement } from '../../../http/contract/services.ts';
+import type { FilePlacement } from '../../../contract/values.ts';
 import { ifNotFound } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { type ByteRange, downloadFile, lastComponent, openContent } from '../../content.ts';

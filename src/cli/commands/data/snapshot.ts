@@ -1,6 +1,5 @@
 /** `snapshot list`, `rollback` and `remove`, and what other commands say of lost snapshots. */
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
-import type { SnapshotStatus } from '../../../http/contract/snapshot-services.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { CliContext } from '../../context.ts';
 import {
@@ -13,6 +12,7 @@ import {
 } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
 import { requireCurrent } from '../../partial.ts';
+import type { SnapshotStatus } from '../../../contract/values.ts';
 
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args;

@@ -1,6 +1,6 @@
 /** `cache usage`: who uses the caches, by path and by owner. */
-import { LOOKUP_REMEDY, lookupCostOf } from '../../../http/contract/lookup-cost.ts';
-import type { Usage } from '../../../http/contract/schemas/usage.ts';
+import { LOOKUP_REMEDY, lookupCostOf } from '../../../contract/lookup-cost.ts';
+import type { Usage } from '../../../contract/schemas/usage.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { formatSize, formatTime, printable, tableLines } from '../../text/format.ts';

@@ -10,7 +10,6 @@ import {
   type ErrorCode,
 } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
-import type { ScheduleStatus } from '../../../http/contract/setup-services.ts';
 import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
 import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import {
@@ -30,6 +29,7 @@ import { planReportLines } from '../../text/plan-report.ts';
 import { ProgressReporter } from '../../progress/reporter.ts';
 import { waitForJob } from '../../wait.ts';
 import type { LoadOperation, LoadRequest } from './load-request.ts';
+import type { ScheduleStatus } from '../../../contract/values.ts';
 
 /** Exit code of every failed Alluxio command. */
 const ALLUXIO_FAILURE_EXIT_CODE = 1;

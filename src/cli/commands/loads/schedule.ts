@@ -1,12 +1,12 @@
 /** Schedules in `job list`, and `job unschedule`. */
 import { RingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
-import type { ScheduleStatus } from '../../../http/contract/setup-services.ts';
 import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import type { CliContext } from '../../context.ts';
 import { formatTime, printable, ownedTableLines } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
 import { loadedText } from '../../text/job-report.ts';
+import type { ScheduleStatus } from '../../../contract/values.ts';
 
 export async function runJobUnschedule(context: CliContext, input: CommandInput): Promise<number> {
   const name = input.argument(0);

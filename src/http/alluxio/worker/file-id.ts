@@ -11,7 +11,7 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { invalidArgument } from '../../../base/errors.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { pagesOf } from '../../../stores/browse.ts';
-import type { FileService } from '../../contract/services.ts';
+import type { FileService } from '../../../contract/values.ts';
 
 const ID = /^[0-9a-f]{64}$/i;
 

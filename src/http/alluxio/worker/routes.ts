@@ -13,7 +13,7 @@ import { withoutClientPrefix, pathFromQuery, KnownIds } from './file-id.ts';
 import { RefusedRequest } from '../../rest/problem.ts';
 import { replyJson } from '../../rest/reply.ts';
 import { foreignRoute, type Route, type RouteName } from '../../rest/route.ts';
-import type { FileService } from '../../contract/services.ts';
+import type { FileService } from '../../../contract/values.ts';
 import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
 import { countOf, windowOf } from './windows.ts';
 import { freeAs } from '../../rest/access/caller-frees.ts';

@@ -18,7 +18,7 @@ import { checkFilePath, quoted } from '../../../load/job/spec/canonical-path.ts'
 import { DEFAULT_REVISION } from '../../../stores/hub/kind.ts';
 import type { HubFile } from '../../../stores/repository-index.ts';
 import type { Grants } from '../../rest/access/grants.ts';
-import { tokenOf } from '../../auth/access-list.ts';
+import { tokenOf } from '../../../auth/access-list.ts';
 import { senderOf } from '../../rest/doors/send.ts';
 import type { Route, RouteContext } from '../../rest/route.ts';
 import type { HubRepositories } from '../repositories.ts';

@@ -3,10 +3,10 @@ import { adminPinsOf } from '../../../cluster/state/rule-book.ts';
 import { requireUse } from '../../../read/rights/principal.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
-import type { HttpServices } from '../../contract/services.ts';
 import type { FreeRequest } from '../../../retention/cache-report.ts';
-import type { SnapshotStatus } from '../../contract/snapshot-services.ts';
 import { ownerOf, requireAdmin, type Use } from './use.ts';
+import type { SnapshotStatus } from '../../../contract/values.ts';
+import type { HttpServices } from '../services.ts';
 
 /**
  * Begins a free in the name of the caller, and notes it. The role load may free what loads have pinned for

@@ -14,21 +14,26 @@ import {
 } from '../../../load/job/report/job-status.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
-import type { JobService } from '../../contract/services.ts';
 import { requireAdmin, type Use } from './use.ts';
+import type { HttpServices } from '../services.ts';
+import type { RequestLimits } from '../request-limits.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 
-export class CallerJobs implements JobService {
-  readonly #jobs: JobService;
-  readonly #use: Use;
+type Jobs = HttpServices['jobs'];
 
-  constructor(jobs: JobService, use: Use) {
+export class CallerJobs {
+  readonly #jobs: Jobs;
+  readonly #use: Use;
+  readonly #limits: RequestLimits;
+
+  constructor(jobs: Jobs, use: Use, limits: RequestLimits) {
     this.#jobs = jobs;
     this.#use = use;
+    this.#limits = limits;
   }
 
-  async submit(spec: JobSpec): ReturnType<JobService['submit']> {
+  async submit(spec: JobSpec): ReturnType<Jobs['submit']> {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
     const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt);
@@ -49,18 +54,9 @@ export class CallerJobs implements JobService {
     return status && this.#shown(status);
   }
 
-  async list(filter: Parameters<JobService['list']>[0]): Promise<readonly JobStatus[]> {
-    const all = await this.#jobs.list(filter);
+  async list(filter: Parameters<Jobs['list']>[0]): Promise<readonly JobStatus[]> {
+    const all = await this.#inTurn(() => this.#jobs.list(filter));
     return Promise.all(all.filter((job) => this.#sees(job)).map((job) => this.#shown(job)));
-  }
-
-  unfinishedAt(path: string): ReturnType<JobService['unfinishedAt']> {
-    return this.#jobs.unfinishedAt(path);
-  }
-
-  async loadsOf(path?: string): ReturnType<JobService['loadsOf']> {
-    const isOwn = (root: string): boolean => mayUse(this.#use.caller, root);
-    return (await this.#jobs.loadsOf(path)).filter(({ paths }) => paths.every(isOwn));
   }
 
   async stop(ref: JobRef): Promise<boolean> {
@@ -71,7 +67,7 @@ export class CallerJobs implements JobService {
     return stopped;
   }
 
-  async retry(ref: JobRef): ReturnType<JobService['retry']> {
+  async retry(ref: JobRef): ReturnType<Jobs['retry']> {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     await this.#requireMaker(own);
@@ -80,21 +76,25 @@ export class CallerJobs implements JobService {
     return response;
   }
 
-  async verify(
-    ...[ref, ...rest]: Parameters<JobService['verify']>
-  ): ReturnType<JobService['verify']> {
+  async verify(...[ref, ...rest]: Parameters<Jobs['verify']>): ReturnType<Jobs['verify']> {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     const events = await this.#jobs.verify(own, ...rest);
     return this.#isLimited ? this.#shownEvents(events) : events;
   }
 
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#limits.inTurn('jobs', this.#use.caller.name, work);
+  }
+
   async #find(ref: JobRef): Promise<JobStatus | undefined> {
     this.#requireRef(ref);
-    const newest = await this.#jobs.status(ref);
+    const newest = await this.#inTurn(() => this.#jobs.status(ref));
     if (!newest || this.#sees(newest)) return newest;
     if (!('alias' in ref)) return undefined;
-    const named = (await this.#jobs.list({})).filter(({ spec }) => spec.alias === ref.alias);
+    const named = (await this.#inTurn(() => this.#jobs.list({}))).filter(
+      ({ spec }) => spec.alias === ref.alias,
+    );
     const candidates = [...named.filter(({ state }) => isActive(state)), ...named];
     // A list has only the first paths of each job.
     for (const { id } of candidates.filter((job) => this.#sees(job))) {
@@ -114,7 +114,7 @@ export class CallerJobs implements JobService {
   /** A retry publishes in the name of who has submitted the job, and so pushes out snapshots of that one. */
   async #requireMaker(ref: JobRef): Promise<void> {
     const { name, role } = this.#use.caller;
-    const job = role === 'admin' ? undefined : await this.#jobs.status(ref);
+    const job = role === 'admin' ? undefined : await this.#inTurn(() => this.#jobs.status(ref));
     const maker = (job?.spec.snapshot && job.spec.owner) ?? name;
     if (maker !== name) requireAdmin(this.#use, `retry a load that makes a snapshot for ${maker}`);
   }

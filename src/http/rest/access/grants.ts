@@ -10,7 +10,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
-import { hashOf, signerIdOf, type Signer } from '../../auth/access-list.ts';
+import { hashOf, signerIdOf, type Signer } from '../../../auth/access-list.ts';
 
 /** `huggingface_hub` renews a grant that has less than five minutes left. */
 const LIFETIME_S = 3600;

@@ -7,15 +7,14 @@ import {
   type Principal,
   type Role,
 } from '../../../read/rights/principal.ts';
-import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
-import { type Signer, tokenOf } from '../../auth/access-list.ts';
+import { type Signer, tokenOf } from '../../../auth/access-list.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
-import type { HttpContext, HttpState } from '../context.ts';
+import type { HttpContext, HttpState, HttpDeps } from '../context.ts';
 import type { Route } from '../route.ts';
-import type { HttpServices } from '../../contract/services.ts';
 import { CallerJobs } from './caller-jobs.ts';
+import type { HttpServices } from '../services.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
@@ -41,12 +40,12 @@ const CHALLENGE = 'Bearer realm="ringload"';
 /** Sets `caller`, `use` and `services` of `ctx.state`. */
 type Admit = (ctx: HttpContext, caller: Principal | undefined) => void;
 
-export function admission(servicesOf: (principal?: string) => HttpServices, clock: Clock): Admit {
+export function admission(services: HttpServices, { requestLimits, clock }: HttpDeps): Admit {
   return ({ state, req }, known) => {
     const caller = known ?? NOBODY;
     const from = req.socket.remoteAddress ?? '';
-    const services = servicesOf(known?.name);
-    const files = new PermittedFiles(services.files, caller, services.resolveLinks);
+    const limited = requestLimits.limited(services.files, known?.name);
+    const files = new PermittedFiles(limited, caller, services.resolveLinks);
     state.caller = known;
     state.use = {
       caller,
@@ -59,7 +58,7 @@ export function admission(servicesOf: (principal?: string) => HttpServices, cloc
         services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
       },
     };
-    state.services = { files, jobs: new CallerJobs(services.jobs, state.use) };
+    state.services = { files, jobs: new CallerJobs(services.jobs, state.use, requestLimits) };
   };
 }
 

@@ -62,8 +62,13 @@ export function requireRight(right: Right, caller: Principal, ends: Ends, path?:
     throw new RingloadError('forbidden', message);
   }
   if (path === undefined) return;
-  if (right.paths === 'named' || (right.paths === 'partly' && partsOf(caller, path).length === 0))
-    requireUse(caller, path);
+  if (right.paths === 'named') requireUse(caller, path);
+  if (right.paths === 'partly') requirePart(caller, path);
+}
+
+/** @throws forbidden unless the caller may use the path, or something below it */
+export function requirePart(caller: Principal, path: string): void {
+  if (partsOf(caller, path).length === 0) requireUse(caller, path);
 }
 
 type Ends = Pick<Socket, 'remoteAddress' | 'localAddress'>;

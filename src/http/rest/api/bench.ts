@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { isUuid, peerId } from '../../../base/ids.ts';
 import { GIB, MIB } from '../../../base/units.ts';
 import { canonicalLoadPath } from '../../../load/job/spec/canonical-path.ts';
-import { benchEvent, benchUse } from '../../contract/schemas/bench.ts';
+import { benchEvent, benchUse } from '../../../contract/schemas/bench.ts';
 import { boolean, json, lines, route, whole, type Route } from '../route.ts';
 
 export const BENCH_ROUTES = [

@@ -3,15 +3,14 @@ import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
 import { boolean, json, lines, oneOf, route, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
-import * as schemas from '../../contract/schemas/files.ts';
+import * as schemas from '../../../contract/schemas/files.ts';
 import type { ValueOf } from '../../../base/model/json-schema.ts';
-import { usage } from '../../contract/schemas/usage.ts';
-import { invalidArgument } from '../../../base/errors.ts';
+import { usage } from '../../../contract/schemas/usage.ts';
 import { mayUse } from '../../../read/rights/principal.ts';
 import { ownerOf, requireAdmin } from '../access/use.ts';
 import { freeAs } from '../access/caller-frees.ts';
-import { loadPath as path, ruleChange } from '../../contract/requests.ts';
-import type { CheckRequest } from '../../contract/services.ts';
+import { loadPath as path, ruleChange } from '../../../contract/requests.ts';
+import type { CheckRequest } from '../../../contract/values.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 
 export const CACHE_ROUTES = [
@@ -85,8 +84,6 @@ export const CACHE_ROUTES = [
     output: { 200: json(schemas.ruleAnswer, 'the new rule, or null if it was deleted') },
     run: async ({ body: { path, pinned, priority, ttl, quota, freshness, keep } }, call) => {
       const changes = present({ pinned, priority, ttlMs: ttl, quotaBytes: quota, freshness });
-      if (keep && Object.keys(changes).length > 0)
-        throw invalidArgument('keep cannot be combined with other fields of a rule');
       const rule = await (keep
         ? call.services.cache.keep(path, keep, ownerOf(call), call.attempt)
         : setRule(call, path, changes));

@@ -7,14 +7,14 @@ import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, whole, type Route } from '../route.ts';
 import { fields, flag } from '../../../load/job/spec/fields.ts';
-import * as schemas from '../../contract/schemas/cluster.ts';
+import * as schemas from '../../../contract/schemas/cluster.ts';
 import {
   HISTORY_MAX_COUNT,
   type SentSettings,
   type CheckResult,
   type MountAnswer,
-} from '../../contract/services.ts';
-import type { JsonObject } from '../../contract/strict-json.ts';
+} from '../../../contract/values.ts';
+import type { JsonObject } from '../../../contract/strict-json.ts';
 import { mayUse, partsOf, textFor, type Principal } from '../../../read/rights/principal.ts';
 
 const member = z.string().transform(memberOf);
@@ -48,6 +48,7 @@ export const CLUSTER_ROUTES = [
         ...(view.keptPaths && {
           keptPaths: view.keptPaths.filter(({ path }) => mayUse(caller, path)),
         }),
+        ...(view.failedLoads && { failedLoads: checksFor(caller, view.failedLoads) }),
         ...(view.losses && { losses: view.losses.filter(({ path }) => mayUse(caller, path)) }),
       };
     },
@@ -272,7 +273,10 @@ function noted({ note }: Use, response: MountAnswer): MountAnswer {
   return response;
 }
 
-function checksFor(caller: Principal, checks: readonly CheckResult[]): readonly CheckResult[] {
+function checksFor<Check extends Pick<CheckResult, 'path' | 'text'>>(
+  caller: Principal,
+  checks: readonly Check[],
+): readonly Check[] {
   return checks
     .filter(({ path }) => path === undefined || mayUse(caller, path))
     .map((check) => ({ ...check, text: textFor(caller, check.text) }));

@@ -3,20 +3,21 @@ import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
 import { parseRange } from '../../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
-import { parseBatchRequest } from '../../contract/batch-request.ts';
-import { FRAMES, TAR } from '../../contract/batch-formats.ts';
+import { parseBatchRequest, batchRequest } from '../../../contract/batch-request.ts';
+import { FRAMES, TAR } from '../../../contract/batch-formats.ts';
 import { minimalStat, prefersMinimal } from '../doors/content.ts';
 import { LIST_LIMIT_MAX } from '../doors/listings.ts';
 import { leaveToThread, serveBatch } from '../doors/send.ts';
 import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
-import * as schemas from '../../contract/schemas/files.ts';
+import * as schemas from '../../../contract/schemas/files.ts';
 import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
 import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
 import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
 import { partsOf, type Principal } from '../../../read/rights/principal.ts';
-import type { FileChanges } from '../../contract/services.ts';
+import type { FileChanges } from '../../../contract/values.ts';
 import { readWantedRanges } from '../../../base/net/places.ts';
+import { requirePart } from '../access/use.ts';
 
 const path = z
   .string()
@@ -79,7 +80,7 @@ export const FILE_ROUTES = [
     right: { role: 'read', paths: 'own' },
     summary:
       'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that says why',
-    body: { schema: () => schemas.batchRequest, parse: parseBatchRequest },
+    body: { schema: () => batchRequest, parse: parseBatchRequest },
     output: {
       200: raw(
         'a tar archive or frames; if a file cannot be sent completely, the connection is cut',
@@ -165,7 +166,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/changes', {
-    right: { role: 'read', paths: 'partly' },
+    right: { role: 'read', paths: 'own' },
     summary:
       'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed',
     input: { path: directory.describe('directory') },
@@ -178,6 +179,7 @@ export const FILE_ROUTES = [
     run: async ({ path }, { services, ctx, deps, caller }) => {
       if (ctx.method === 'HEAD') ctx.type = LINES_TYPE;
       else {
+        requirePart(caller, path);
         const begin = (gone: AbortSignal) =>
           changesFor(caller, services.changes.follow(path, gone));
         await streamLines(ctx, deps, begin, deps.requestLimits.watches);

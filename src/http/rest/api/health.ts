@@ -4,9 +4,9 @@ import { NOBODY, textFor, type Principal, requireUse } from '../../../read/right
 import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { boolean, json, raw, route, type Route } from '../route.ts';
-import * as schemas from '../../contract/schemas/cluster.ts';
-import type { MetricsService } from '../../contract/services.ts';
+import * as schemas from '../../../contract/schemas/cluster.ts';
 import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import type { HttpServices } from '../services.ts';
 
 /** It checks no dependencies, because a restart of the peer would not repair a dependency. */
 const liveness = {
@@ -18,7 +18,7 @@ const liveness = {
 } as const;
 
 /** One text serves all requests that arrive while it is rendered. */
-const rendering = new WeakMap<MetricsService, Promise<string>>();
+const rendering = new WeakMap<HttpServices['metrics'], Promise<string>>();
 
 const SERIES_OF_PRINCIPAL = /^ringload_(?:principal|reader)_\w+\{principal="([^"]*)".*\n/gm;
 

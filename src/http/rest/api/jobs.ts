@@ -13,8 +13,8 @@ import type { HttpContext, HttpDeps } from '../context.ts';
 import { Query } from '../query.ts';
 import { clientGone } from '../reply.ts';
 import { boolean, json, lines, route, type Route, type Call } from '../route.ts';
-import * as schemas from '../../contract/schemas/jobs.ts';
-import type { JsonObject } from '../../contract/strict-json.ts';
+import * as schemas from '../../../contract/schemas/jobs.ts';
+import type { JsonObject } from '../../../contract/strict-json.ts';
 import { mayUse, textFor } from '../../../read/rights/principal.ts';
 import type { Use } from '../access/use.ts';
 import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
@@ -73,7 +73,10 @@ export const JOB_ROUTES = [
         .describe('a file or a directory; without it, all loads that no other one stands for'),
     },
     output: { 200: json(schemas.pathLoads, 'loads') },
-    run: async ({ path }, { services }) => ({ loads: await services.jobs.loadsOf(path) }),
+    run: async ({ path }, { deps, caller }) => {
+      const all = await deps.loads.loadsOf(path);
+      return { loads: all.filter(({ paths }) => paths.every((root) => mayUse(caller, root))) };
+    },
   }),
 
   route('GET /v1/loads/unfinished', {
@@ -82,9 +85,9 @@ export const JOB_ROUTES = [
       'Show whether a load at, above or below a path runs, or has stopped or failed and was not made good',
     input: { path: jobPath.describe('a file or a directory') },
     output: { 200: json(schemas.unfinishedLoad, 'the newest such load') },
-    run: ({ path }, { services }) => {
-      const load = services.jobs.unfinishedAt(path);
-      return Promise.resolve({ ...(load && { load }) });
+    run: ({ path }, { deps }) => {
+      const load = deps.loads.unfinishedAt(path);
+      return { ...(load && { load }) };
     },
   }),
 

@@ -7,7 +7,7 @@ import { READER_ROUTES } from './readers.ts';
 import { JSON_TYPE, replyText } from '../reply.ts';
 import { methodAndPath, parametersOf, raw, route, type Operation, type Route } from '../route.ts';
 import type { RouteRole } from '../access/use.ts';
-import { problem } from '../../contract/schemas/jobs.ts';
+import { problem } from '../../../contract/schemas/jobs.ts';
 import type { Schema } from '../../../base/model/json-schema.ts';
 import { BENCH_ROUTES } from './bench.ts';
 import { CACHE_ROUTES } from './cache.ts';

@@ -1,7 +1,7 @@
 /** Routes that tell whether readers wait for data, and why. */
-import * as schemas from '../../contract/schemas/readers.ts';
+import * as schemas from '../../../contract/schemas/readers.ts';
 import { json, route, type Route } from '../route.ts';
-import { fuseReport, waitQuestion } from '../../contract/requests.ts';
+import { fuseReport, waitQuestion } from '../../../contract/requests.ts';
 
 export const READER_ROUTES = [
   route('GET /v1/readers', {

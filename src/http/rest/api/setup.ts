@@ -5,12 +5,12 @@ import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseSchedule } from '../../../load/job/spec/parse-spec.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, type Route, type Call } from '../route.ts';
-import * as schemas from '../../contract/schemas/setup.ts';
+import * as schemas from '../../../contract/schemas/setup.ts';
 import { messageFor, textFor } from '../../../read/rights/principal.ts';
 import { indexLimitOf, sees, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { scheduleRequest } from '../../../load/job/spec/spec-fields.ts';
 import { formatExactDuration } from '../../../base/units.ts';
-import type { ScheduleStatus, SetupChange } from '../../contract/setup-services.ts';
+import type { ScheduleStatus, SetupChange } from '../../../contract/values.ts';
 
 export const SETUP_ROUTES = [
   route('POST /v1/schedules', {

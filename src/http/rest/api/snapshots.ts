@@ -5,17 +5,17 @@
  * rolls back the roots that it owns; an admin does both within all its paths.
  */
 import * as z from 'zod';
-import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { RingloadError } from '../../../base/errors.ts';
 import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, pathText } from '../../../load/job/spec/fields.ts';
-import * as schemas from '../../contract/schemas/snapshots.ts';
+import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
 import { requireMaker } from '../access/caller-frees.ts';
-import type { SnapshotStatus, SnapshotService } from '../../contract/snapshot-services.ts';
 import { snapshotNamed } from '../../../base/model/snapshot-path.ts';
+import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
 
 const HOLD_MIN_MS = 1000;
 const HOLD_DEFAULT_MS = 5 * 60_000;
@@ -68,18 +68,23 @@ export const SNAPSHOT_ROUTES = [
     right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary: 'Remove one snapshot of a path, or all. The under store does not change',
-    body: fields('SnapshotRemove', {
-      path,
-      id: omissible(id),
-      all: omissible(flag).describe(
-        'true removes all, and ends the loads and the schedule that would make more',
-      ),
-      force: omissible(flag).describe('true also removes snapshots that somebody holds'),
-    }),
+    body: fields(
+      'SnapshotRemove',
+      {
+        path,
+        id: omissible(id),
+        all: omissible(flag).describe(
+          'true removes all, and ends the loads and the schedule that would make more',
+        ),
+        force: omissible(flag).describe('true also removes snapshots that somebody holds'),
+      },
+      {
+        faultOf: ({ id, all }) =>
+          (id !== undefined) === (all === true) && 'fields id, all: give one of them',
+      },
+    ),
     output: { 200: json(schemas.snapshotsRemoved, 'removed') },
-    run: async ({ body: { path, id, all, force } }, call) => {
-      if ((id !== undefined) === (all === true))
-        throw invalidArgument('fields id, all: give one of them');
+    run: async ({ body: { path, id, force } }, call) => {
       return { removed: await call.attempt.once(() => remove(call, path, id, force === true)) };
     },
   }),
@@ -140,7 +145,7 @@ async function list(
   call: Call,
   path: string | undefined,
   isChecked = false,
-): ReturnType<SnapshotService['list']> {
+): Promise<SnapshotList> {
   const { caller, links } = call;
   const { snapshots: all, stale } = await call.services.snapshots.list(path);
   const snapshots: SnapshotStatus[] = [];

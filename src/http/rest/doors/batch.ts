@@ -2,8 +2,8 @@
 import type { Principal } from '../../../read/rights/principal.ts';
 import { fromWireError, RingloadError, toWireError } from '../../../base/errors.ts';
 import { Gatherer, type GatheredRange } from '../../../read/engine/gatherer.ts';
-import type { BatchRequest } from '../../contract/batch-request.ts';
-import { FRAMES, TAR, type EntryFormat } from '../../contract/batch-formats.ts';
+import type { BatchRequest } from '../../../contract/batch-request.ts';
+import { FRAMES, TAR, type EntryFormat } from '../../../contract/batch-formats.ts';
 import { BlockPacker } from './blocks.ts';
 import { readInner, type InnerEngine } from './inner-read.ts';
 

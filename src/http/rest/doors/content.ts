@@ -9,14 +9,14 @@ import {
   entityTagOf,
   ifRangeHolds,
   lastModifiedOf,
-} from '../../contract/conditions.ts';
+} from '../../../contract/conditions.ts';
 import type { Field } from '../../../base/http/header-map.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { FileResponse } from '../../../read/engine/door.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { rangeIn, type Window } from '../../alluxio/worker/windows.ts';
 import { RefusedRequest } from '../problem.ts';
-import type { FileStat } from '../../contract/services.ts';
+import type { FileStat } from '../../../contract/values.ts';
 
 export interface ContentRequest {
   readonly isHead: boolean;

@@ -7,7 +7,7 @@ import { NOBODY } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { ThreadSender } from '../../../read/read-plan.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
-import type { BatchRequest } from '../../contract/batch-request.ts';
+import type { BatchRequest } from '../../../contract/batch-request.ts';
 import { FORMATS, type BatchOrder } from './batch.ts';
 import { routeOf } from '../middleware.ts';
 import type { Named } from './file-request.ts';

@@ -3,7 +3,7 @@
  * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. A request
  * that is not valid, or has no valid token, goes to the routes.
  */
-import { hashOf, tokenOf } from '../../auth/access-list.ts';
+import { hashOf, tokenOf } from '../../../auth/access-list.ts';
 import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { HeaderMap } from '../../../base/http/header-map.ts';
@@ -21,8 +21,8 @@ import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
 import { windowOf } from '../../alluxio/worker/windows.ts';
 import { refuseForeignPage, refuseOtherCluster, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
-import { parseJsonObject } from '../../contract/strict-json.ts';
-import { parseBatchRequest } from '../../contract/batch-request.ts';
+import { parseJsonObject } from '../../../contract/strict-json.ts';
+import { parseBatchRequest } from '../../../contract/batch-request.ts';
 import { FORMATS, type BatchOrder } from './batch.ts';
 import { RestFileRequest, type Named } from './file-request.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';

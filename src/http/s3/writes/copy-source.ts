@@ -3,7 +3,7 @@ import type { Field } from '../../../base/http/header-map.ts';
 import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
 import { etagOf, type CopySource, type Part, type Written } from '../../../write/objects/writes.ts';
-import { bucketsOf, pathOf } from '../../contract/buckets.ts';
+import { bucketsOf, pathOf } from '../../../contract/buckets.ts';
 import type { LongResponse } from '../message.ts';
 import { checkVersionId, verdictOf } from '../objects.ts';
 import { versionIdOf } from '../parameters.ts';

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { fromWireError } from '../../../base/errors.ts';
 import { checksumField } from '../../../write/objects/store-fields.ts';
 import type { Part, Writes } from '../../../write/objects/writes.ts';
-import type { Bucket } from '../../contract/buckets.ts';
+import type { Bucket } from '../../../contract/buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';

@@ -4,7 +4,7 @@ import { UNORDERED_HEADER } from '../../../base/http/write-headers.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import type { Ordered, Writes, Written } from '../../../write/objects/writes.ts';
-import { pathOf, type Bucket } from '../../contract/buckets.ts';
+import { pathOf, type Bucket } from '../../../contract/buckets.ts';
 import type { Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';

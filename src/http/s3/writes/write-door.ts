@@ -2,7 +2,7 @@
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { directoryOf } from '../../../write/objects/object-writes.ts';
 import { readOnly, requireWriter } from '../../../write/objects/write-rights.ts';
-import type { Bucket } from '../../contract/buckets.ts';
+import type { Bucket } from '../../../contract/buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import type { LongResponse, S3Response } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';

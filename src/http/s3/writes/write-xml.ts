@@ -4,7 +4,7 @@ import { parseXml, type XmlElement } from '../../../base/text/xml-text.ts';
 import type { PartPage } from '../../../stores/store-writer.ts';
 import { partNumberFrom } from '../parameters.ts';
 import { S3Error } from '../s3-error.ts';
-import { document, element, parent, timeOf } from '../../contract/s3-xml.ts';
+import { document, element, parent, timeOf } from '../../../contract/s3-xml.ts';
 import { CHECKSUM_NAMES, PART_ETAG, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
 import type { ChecksumName, ListedPart } from '../../../write/objects/writes.ts';
 

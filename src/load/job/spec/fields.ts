@@ -24,12 +24,21 @@ export interface Body<Sent, Parsed> {
 
 export type ParsedBy<B> = B extends Body<unknown, infer Parsed> ? Plain<Parsed> : never;
 
-/** A body that has these fields and no others. @param $name its name in the OpenAPI document */
+type ParsedFields<Shape extends Fields> = { [Name in keyof Shape]: z.output<Shape[Name]> };
+
+/**
+ * A body that has these fields and no others.
+ * @param $name its name in the OpenAPI document
+ * @param faultOf names a broken rule that concerns several fields
+ */
 export function fields<Shape extends Fields>(
   $name: string,
   shape: Shape,
-  keywords?: Schema<never>,
-): Body<Plain<z.input<z.ZodObject<Shape>>>, { [Name in keyof Shape]: z.output<Shape[Name]> }> {
+  {
+    faultOf,
+    ...keywords
+  }: Schema<never> & { readonly faultOf?: (body: ParsedFields<Shape>) => string | false } = {},
+): Body<Plain<z.input<z.ZodObject<Shape>>>, ParsedFields<Shape>> {
   const names = Object.keys(shape);
   const parseAs = (body: Values, spelled: (field: string) => string): never => {
     const stray = Object.keys(body).find((name) => !names.includes(name));
@@ -40,7 +49,10 @@ export function fields<Shape extends Fields>(
       name,
       parseField(spelled(name), field, body[name]),
     ]);
-    return Object.fromEntries(entries) as never;
+    const parsed = Object.fromEntries(entries) as never;
+    const fault = faultOf?.(parsed);
+    if (fault) throw invalidArgument(fault);
+    return parsed;
   };
   let schema: Schema<never> | undefined;
   return {

@@ -12,7 +12,7 @@ import { GIB, MIB } from '../../../base/units.ts';
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
 import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { HELD_PATH, type SegmentKey } from '../../../cache/segment-cache.ts';
-import type { BenchPiece } from '../../../http/contract/schemas/bench.ts';
+import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 

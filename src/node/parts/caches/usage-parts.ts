@@ -5,8 +5,8 @@ import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { namedPaths } from '../../../retention/usage/named-paths.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
-import { NodeUsageService } from '../../../admin/services/usage-service.ts';
-import { readTotalsOf, type NodeHistoryService } from '../../../admin/services/history-service.ts';
+import { UsageService } from '../../../admin/services/usage-service.ts';
+import { readTotalsOf, type HistoryService } from '../../../admin/services/history-service.ts';
 import { presentIds } from '../../../cluster/state/records/member.ts';
 import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
 import { isSpace } from '../../../base/model/snapshot-path.ts';
@@ -48,7 +48,7 @@ export function openReadBook(
 export function openGuestUse(
   { local: { cache, clock }, cluster, metrics, closer }: Wiring,
   book: ReadBook,
-  history: NodeHistoryService,
+  history: HistoryService,
 ): void {
   const { follower, host } = cluster.guests;
   const parts = {
@@ -76,13 +76,13 @@ export function openUsage(
   { local, cluster, access }: Wiring,
   reads: ReadBook,
   rules: RulesInForce,
-): NodeUsageService {
+): UsageService {
   if (!cluster.guests.follower) {
     const follow = (): void => local.cache.setUsagePaths(reads.list);
     reads.onPaths(follow);
     follow();
   }
-  return new NodeUsageService({
+  return new UsageService({
     ...cluster,
     reads,
     cached: () => local.cache.cachedBytes(isSpace),

@@ -1,5 +1,5 @@
 /** Opens what knows whether readers wait: the book of this peer, its samples, and the service. */
-import { NodeReaderService, READER_CALLS } from '../../../admin/services/reader-service.ts';
+import { ReaderService, READER_CALLS } from '../../../admin/services/reader-service.ts';
 import { repeat, sleep } from '../../../base/clock.ts';
 import { diskQueues } from '../../../base/io/disk-queues.ts';
 import { busiestThreadMeter } from '../../../base/io/thread-use.ts';
@@ -8,7 +8,7 @@ import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import { pathCauses } from '../../../admin/services/path-causes.ts';
-import type { PlanService } from '../../../http/contract/services.ts';
+import type { PlanService } from '../../../admin/services/plan-service.ts';
 
 /** Serving threads report once a second. */
 const LAG_MS = 1250;
@@ -64,11 +64,11 @@ export function openReaders(
   book: WaitBook,
   rules: RulesInForce,
   plans: PlanService,
-): NodeReaderService {
+): ReaderService {
   const { state, guests, announcement } = cluster;
   const { ufs, load } = loaded.config;
   const [setting] = (['bandwidthBps', 'clusterBandwidthBps'] as const).filter((it) => ufs[it] > 0);
-  const service = new NodeReaderService({
+  const service = new ReaderService({
     self: { ...announcement, id: cluster.self, kind: guests.follower ? 'guest' : 'member' },
     calls: cluster.bindCalls(READER_CALLS),
     book,

@@ -4,7 +4,7 @@
  */
 import { invariant } from '../../../base/invariant.ts';
 import { sortedSet } from '../../../base/model/copies.ts';
-import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
+import type { AccessWatch } from '../../../auth/io/access-watch.ts';
 import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { Announcement } from '../../../cluster/state/records/member.ts';
 import { advertisedHost, tlsOf } from '../../../admin/config/trust.ts';

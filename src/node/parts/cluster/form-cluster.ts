@@ -36,7 +36,7 @@ import {
   DuplicateIdWatch,
 } from '../../../cluster/membership/duplicate-id-watch.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
+import type { AccessWatch } from '../../../auth/io/access-watch.ts';
 import { callBinder } from '../../../base/calls/peer-call.ts';
 import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
 import { Rejoin } from '../../../cluster/membership/entering/rejoin.ts';

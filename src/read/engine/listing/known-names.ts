@@ -130,7 +130,7 @@ export class KnownNames {
           comparePaths(last ?? group, group) < 0;
         return !isElsewhere && !level.groups.includes(group);
       };
-      const isOpenMark = later.marks.some(
+      const isOpenMark = later.directories.some(
         (mark) => isMarked(mark, prefix) || isOpen(`${mark.path}/`),
       );
       const isSure = ![...unsure, ...this.#unsurePaths(later)].some(isOpen);
@@ -147,7 +147,7 @@ export class KnownNames {
       const { objects } = await this.#page({ root: path, limit: 1 }, later);
       const isOpen =
         [...unsure, ...this.#unsurePaths(later)].includes(path) ||
-        later.marks.some((mark) => isMarked(mark, path));
+        later.directories.some((mark) => isMarked(mark, path));
       return !isOpen && objects[0]?.path !== path;
     });
     return lacks === true;

@@ -170,9 +170,9 @@ export class ServedLevels {
       page.objects.filter(({ path }) => !records.has(path) && !isOwnFile(path)),
       (peer) => silent.has(peer),
     );
-    const marked = new Set<string>();
+    const unsure = new Set<string>();
     for (const [path, { away }] of others ?? [])
-      if (decisionOf(path, undefined, { away }) === 'mark') marked.add(path);
+      if (decisionOf(path, undefined, { away }) === 'unsure') unsure.add(path);
     const differing = page.objects.filter((object) => {
       const { path } = object;
       const doubted = disputed.get(path);
@@ -192,14 +192,14 @@ export class ServedLevels {
       const file = read.get(path);
       if (file?.source === 'catalog') records.set(path, file);
       else records.delete(path);
-      if (file?.isUnsure) marked.add(path);
-      else marked.delete(path);
+      if (file?.isUnsure) unsure.add(path);
+      else unsure.delete(path);
     }
     const objects = page.objects.map((object) => {
       const record = read.get(object.path) ?? records.get(object.path);
       return record ? shownAs(record, object) : object;
     });
-    return { ...page, objects, ...(marked.size > 0 && { isUnsure: true }) };
+    return { ...page, objects, ...(unsure.size > 0 && { isUnsure: true }) };
   }
 
   /** The page is mixed if it has to do without one of the files. */

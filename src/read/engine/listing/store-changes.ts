@@ -148,9 +148,9 @@ export class StoreChanges {
     const others = silent.size > 0 ? [] : page.objects.filter(({ path }) => !records.has(path));
     const load = others[0] && provedLoadOf(state, directoryIn(others[0].path));
     if (!load?.proof.leftOut || load.proof.lastFree > 0) return undefined;
-    const { written, marks } = laterNamesOf(load, state.changes);
+    const { written, directories } = laterNamesOf(load, state.changes);
     const isWritten = (path: string): boolean =>
-      written.has(path) || marks.some((mark) => isMarked(mark, path));
+      written.has(path) || directories.some((change) => isMarked(change, path));
     const added = others.find((object) => !isWritten(object.path) && this.#isAdded(object));
     return added && loadedPathOf(state, added.path);
   }

@@ -220,11 +220,11 @@ export abstract class FileFinder {
     const decision = decide({ ...facts, away: other?.away });
     if (decision === 'refuse') throw silentHolder(path, other?.holder);
     if (decision === 'switch') await lost.giveUpRecord(path);
-    if (decision === 'mark') onUnsure?.();
-    if (isMissing) throw decision === 'mark' ? asUnsure(stored) : stored;
+    if (decision === 'unsure') onUnsure?.();
+    if (isMissing) throw decision === 'unsure' ? asUnsure(stored) : stored;
     if (!other) return stored;
     const { mark: _, ...file } = stored;
-    return decision === 'mark' ? { ...file, isUnsure: true } : { ...file, hasSwitched: true };
+    return decision === 'unsure' ? { ...file, isUnsure: true } : { ...file, hasSwitched: true };
   }
 
   /** A change makes the threads forget its own path only, and no link that leads there. */

@@ -1,6 +1,6 @@
 /** Principals of tests: the token of each is its name. */
 import type { Principal } from '../../../../src/read/rights/principal.ts';
-import { hashOf, signerIdOf } from '../../../../src/http/auth/access-list.ts';
+import { hashOf, signerIdOf } from '../../../../src/auth/access-list.ts';
 import type { Callers } from '../../../../src/http/rest/access/guard.ts';
 
 export function callersWith(...principals: readonly Principal[]): Callers {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { AccessList, hashOf } from '../../../../src/http/auth/access-list.ts';
+import { AccessList, hashOf } from '../../../../src/auth/access-list.ts';
 import { Grants } from '../../../../src/http/rest/access/grants.ts';
 import { restCallers } from '../../../../src/node/parts/access-parts.ts';
 import { systemClock } from '../../../support/ufs-dependencies.ts';

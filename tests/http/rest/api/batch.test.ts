@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { OPEN } from '../../../../src/http/rest/access/guard.ts';
-import { BATCH_MAX_COUNT } from '../../../../src/http/contract/batch-request.ts';
+import { BATCH_MAX_COUNT } from '../../../../src/contract/batch-request.ts';
 import { framesOf } from '../../../support/frames.ts';
 import { TestServer } from '../fake-services.ts';
 

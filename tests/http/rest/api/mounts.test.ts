@@ -1,7 +1,7 @@
 import test from 'ava';
 import { peerId } from '../../../../src/base/ids.ts';
 import { RingloadClient } from '../../../../src/client/client.ts';
-import type { MountList } from '../../../../src/http/contract/services.ts';
+import type { MountList } from '../../../../src/contract/values.ts';
 import { fakeServices, TestServer } from '../fake-services.ts';
 import { fakeMounts } from '../fake-mounts.ts';
 

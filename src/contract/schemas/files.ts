@@ -1,0 +1,209 @@
+/** Requests and responses of the routes for files and caches. */
+import { PRIORITIES } from '../../base/model/path-rule.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  orNull,
+  path,
+  peerId,
+  text,
+  uuid,
+} from '../../base/model/json-schema.ts';
+import {
+  checkedDirectory,
+  checkedFile,
+  checkReport,
+  freeProgress,
+  freeReport,
+} from '../../retention/cache-report.ts';
+
+const isUnsure = optional(
+  flag,
+  'members that may have another loaded version than that of the store do not respond',
+);
+
+const record = {
+  path,
+  sizeBytes: count,
+  version: text,
+  mtimeMs: count,
+  linkTarget: optional(
+    text,
+    'only in a directory of the hosts: the path that symbolic links lead to; empty without a link',
+  ),
+  segmentSizeBytes: count,
+  segmented: flag,
+  replicaCount: count,
+  on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
+  part: optional(
+    count,
+    'only this many ten-thousandths of the segments belong in the caches: see `fit`',
+  ),
+  loadedBy: optional(uuid()),
+  loadNumber: optional(count, 'number of a pass of a load that has found this version'),
+  firstNumber: optional(
+    count,
+    'number of the pass that has brought it, if that was an earlier one',
+  ),
+  afterFree: optional(count, 'number of the newest free at the time of the load'),
+  afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
+  isGuestCopy: optional(flag, 'this guest keeps the metadata, because the file is selected for it'),
+  isDoubted: optional(flag, 'the file may have changed since, so the store was asked'),
+  attributes: optional(
+    listOf({ ...listOf(text), minItems: 2, maxItems: 2 }),
+    'header fields of the S3 object, such as content type and user metadata',
+  ),
+  snapshot: optional(text, 'id of the snapshot that has this version'),
+  isUncomparable: optional(
+    flag,
+    'the store has no checksum that its cached segments can be compared with',
+  ),
+  comparison: optional(
+    text,
+    '`corrupt` if the file is refused because it did not match the checksum of its store; any other value if a load has found it to match',
+  ),
+};
+const fileRecord = named('FileRecord', record);
+
+export const fileStat = named('FileStat', {
+  ...record,
+  source: choice(['catalog', 'ufs']),
+  isUnsure,
+});
+
+export const placeOffer = named('PlaceOffer', {
+  socket: text,
+  challenge: text,
+  proof: text,
+  guest: optional(text, 'host:port of the peer, if it is a guest'),
+});
+
+export const fileList = named('FileList', {
+  files: listOf(fileRecord),
+  next: optional(text),
+  unanswered: optional(listOf(peerId)),
+  isComplete: optional(
+    flag,
+    'after `check`: the page lacks nothing, although members did not respond',
+  ),
+});
+
+export const children = named('Children', {
+  directories: listOf(path),
+  files: listOf(
+    object({
+      path,
+      ...counts('sizeBytes', 'mtimeMs'),
+      version: text,
+      loaded: optional(
+        object({ ...counts('segmentSizeBytes', 'replicaCount'), segmented: flag, on: record.on }),
+        'the file is described as it was loaded, and has this layout',
+      ),
+    }),
+  ),
+  hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
+  mtimeMs: optional(
+    count,
+    'only with `recursive`: the time of that object, or of the directory in a file system',
+  ),
+  gaps: optional(
+    listOf(
+      object({
+        path,
+        reason: text,
+        needsLookup: optional(flag, 'the store can say by name whether a file exists there'),
+      }),
+    ),
+    'only with `recursive`: at and below these paths the listing may lack files, so an absence is no deletion',
+  ),
+  isCached: optional(
+    flag,
+    'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
+  ),
+  isMixed: optional(
+    flag,
+    'the store has changed the directory since its load, and the listing may mix both states',
+  ),
+  isUnsure,
+  changedPath: optional(
+    text,
+    'a loaded path whose names have changed in the store, so that earlier listings below it may not fit this one',
+  ),
+  next: optional(text),
+});
+
+export const written = named('Written', {
+  etag: optional(text, 'of the object or part'),
+  upload: optional(text, 'the id of a new upload'),
+});
+
+export const renamed = named('Renamed', {
+  isDone: described(flag, 'false: it goes on, and the same request returns its outcome'),
+  versions: listOf(
+    object({ path, version: text, etag: text }),
+    'files whose copy has another ETag, each with the version of its source; may be incomplete',
+  ),
+  isMixed: optional(
+    flag,
+    'the store may have had other files than the loaded ones; only the peer that began the rename tells',
+  ),
+});
+
+export const placement = named('Placement', {
+  record: fileRecord,
+  segmentCount: optional(count),
+  segments: listOf(
+    object({
+      ...counts('index', 'lengthBytes'),
+      owners: listOf(peerId),
+      residentOn: listOf(peerId),
+    }),
+  ),
+  unanswered: listOf(peerId),
+  next: optional(count),
+});
+
+/** The last line of a stream that failed. */
+export const lineError = object({ code: text, detail: text });
+
+export const freeEvent = named('FreeEvent', {
+  progress: optional(freeProgress),
+  report: optional(freeReport),
+  error: optional(lineError),
+});
+
+/** Responses of Alluxio's routes for frees, which the command line calls. */
+export const freeOutcome = object({ success: flag, message: text });
+export { freeStatus } from '../../retention/cache-report.ts';
+
+export const checkEvent = named('CheckEvent', {
+  file: optional(checkedFile),
+  directory: optional(
+    checkedDirectory,
+    'sums of a directory; for a large one they come again as they grow',
+  ),
+  report: optional(checkReport),
+  error: optional(lineError),
+});
+
+export const freshness = { ...text, examples: ['immutable', 'always', 'skip', '30s'] };
+
+export const rule = object({
+  path,
+  pinned: optional(flag),
+  priority: optional(choice(PRIORITIES)),
+  ttlMs: optional(count),
+  quotaBytes: optional(count),
+  freshness: optional(freshness),
+  keepUntilMs: optional(count, 'the time until which a load has pinned the path'),
+});
+
+export const ruleAnswer = named('RuleAnswer', { rule: orNull(rule) });
+export const ruleList = named('RuleList', { rules: listOf(rule) });

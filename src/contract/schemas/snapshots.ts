@@ -1,0 +1,44 @@
+/** Responses of the routes for snapshots. */
+import {
+  jobId,
+  count,
+  counts,
+  described,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  path,
+  text,
+} from '../../base/model/json-schema.ts';
+
+export const snapshot = named('Snapshot', {
+  id: text,
+  root: described(path, 'the path that was loaded'),
+  path: described(path, 'the versioned path of this snapshot, which is read-only'),
+  current: described(flag, 'true if the snapshot directory shows this snapshot'),
+  jobId,
+  ...counts('createdAtMs', 'fileCount', 'bytes', 'replicaCount'),
+  on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
+  madeBy: described(text, 'the principal that has loaded it'),
+  owner: optional(text, 'the principal that may roll the snapshot directory back, as an admin may'),
+  predecessor: optional(
+    text,
+    'id of the snapshot that readers were on when this one was published',
+  ),
+  holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
+  missing: optional(
+    object({ count, examples: listOf(path) }),
+    'only with `check`: the files that the reachable peers do not have in whole',
+  ),
+});
+
+export const snapshotList = named('SnapshotList', {
+  snapshots: listOf(snapshot),
+  stale: described(flag, 'true if no leader has confirmed that the list is current'),
+});
+
+export const snapshotsRemoved = named('SnapshotsRemoved', { removed: listOf(text, 'their ids') });
+
+export const snapshotReleased = named('SnapshotReleased', { released: flag });
