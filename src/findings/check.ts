@@ -5,6 +5,7 @@ import { unlessAborted } from '../base/stop-signal.ts';
 import type { CheckResult } from '../contract/values.ts';
 
 export const AFTER_FAILURE = 'remove that cause, and load it again';
+export const MORE_ROOM = 'add disks or peers, or free or unpin other data';
 export const CLUSTER = 'cluster';
 export const BUSY_REMEDY =
   'give the peer more CPU time: CPUWeight= in its systemd unit, a CPU request in its pod';

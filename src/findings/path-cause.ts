@@ -26,7 +26,7 @@ import {
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
-import { AFTER_FAILURE } from './check.ts';
+import { AFTER_FAILURE, MORE_ROOM } from './check.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 
 export type WantedLoad = LastingFilters & { readonly path: string };
@@ -42,7 +42,6 @@ export interface PathFacts {
 
 type Asked = PathFacts & Need & { readonly load: PathRecord | undefined };
 
-const MORE_ROOM = 'add disks or peers, or free or unpin other data';
 /** If other loads take so much of the caches, `--fit` finds hardly any room. */
 const CROWDED_SHARE = 0.75;
 /** No cache fills evenly, or to its last byte. */

@@ -10,15 +10,21 @@ import { BYTE_SOURCES, endedCountOf, entriesOf, sumOf } from '../base/waits/acti
 import type { Activity, Entry } from '../base/waits/activity.ts';
 import { isCommand, sentenceEndOf, unknown } from '../base/waits/cause.ts';
 import type { Cause, Reason, Station, Surroundings } from '../base/waits/cause.ts';
-import { EXPLAINING_SHARE, lookupReason, storeReason, writeReason } from './store-cause.ts';
+import {
+  EXPLAINING_SHARE,
+  lookupReason,
+  storeReason,
+  writeReason,
+  LASTING_SECONDS,
+  slowReason,
+} from './store-cause.ts';
+import { MORE_ROOM } from './check.ts';
 
 type Measured = Omit<Station, 'activity'> & { readonly activity: Activity };
 
 /** With a smaller share of waiting, faster data would gain little. */
 const WAITING_MIN_SHARE = 0.2;
 const FULL_THREAD_SHARE = 0.8;
-/** The figures of two hosts may be seconds apart, so the other host may not show a shorter wait yet. */
-const LASTING_SECONDS = 5;
 /** If so many peers are equally slow, the reader's own link is the common part. */
 const ALIKE_PEER_COUNT = 3;
 /** With a smaller share of failed requests, the cause of a wait comes first. */
@@ -38,9 +44,14 @@ export async function judge(
   if (typeof activity === 'string')
     return { cause: 'unknown', sentence: `${name} does not respond.` };
   const [cause, text, advice] = await reasonOf({ ...station, activity }, around);
-  // The cluster of a run ends with it.
-  const remedy = around.isPast && isCommand(advice) ? undefined : advice;
+  const remedy = around.isPast ? afterRun(advice) : advice;
   return { cause, sentence: `${name} ${text}${sentenceEndOf(remedy)}`, ...(remedy && { remedy }) };
+}
+
+/** The cluster of a run ends with it. */
+function afterRun(advice: string | undefined): string | undefined {
+  if (advice === MORE_ROOM) return 'give it a larger --cache-size, or more hosts';
+  return isCommand(advice) ? undefined : advice;
 }
 
 async function reasonOf(station: Measured, around: Surroundings): Promise<Reason> {
@@ -165,14 +176,13 @@ async function peerReason(
     return reasonAt({ kind, name, activity, leftOutBytes }, reads[0], around);
   const disks = entriesOf(activity, 'disk');
   if (disks[0] && sumOf(disks, 'busyMs') >= leastMs) return diskReason(name, disks[0]);
+  if (around.slow?.includes(name)) return slowReason(name);
   const ends = [{ name, activity }, reader];
   const full = ends.find((end) => cpuShareOf(end.activity) >= FULL_THREAD_SHARE);
   if (full && around.isPast !== true) return cpuReason(full.name);
   const cpuShare = cpuShareOf(activity) + cpuShareOf(reader.activity);
   if (cpuShare >= EXPLAINING_SHARE * waitShareOf(reader.activity))
-    return unknown(
-      `the bytes are cached, and it may be the round trips to ${name}, or the CPU at either end`,
-    );
+    return unknown(`it may be the round trips to ${name}, or the CPU at either end`);
   const alike = all.filter(({ waitMs }) => waitMs >= EXPLAINING_SHARE * asked.waitMs);
   const from = alike.length >= ALIKE_PEER_COUNT ? 'the peers' : name;
   if (reader.activity.waitingSeconds < LASTING_SECONDS)

@@ -12,6 +12,8 @@ import type { Activity, Entry } from '../base/waits/activity.ts';
 import { unknown, type Reason, type Surroundings } from '../base/waits/cause.ts';
 
 export const EXPLAINING_SHARE = 0.5;
+/** A shorter wait may be the start of a program, or may not show yet in the figures of another host. */
+export const LASTING_SECONDS = 5;
 /** A program that tries one absent name beside each file has a half. */
 const ABSENT_MIN_SHARE = 0.4;
 /** A store is slow if it is worse than both. */
@@ -41,8 +43,12 @@ export async function lookupReason(
   const isAtStore = sumOf(checks, 'busyMs') >= EXPLAINING_SHARE * waitMs;
   const isMissed = sumOf(checks, 'amount') < endedCountOf(checks) / 2;
   if (checks[0] && isAtStore && !isMissed) return storeReason(checks[0], activity, around);
-  const requestMs = quantileMs([entry], 0.5);
-  const pace = requestMs === undefined ? 'without a response' : `${requestMs} ms a request`;
+  // Most requests of a listing take names from a page that has come already.
+  const requestMs = quantileMs([entry], subject === LISTING ? 0.99 : 0.5);
+  const pace =
+    requestMs === undefined
+      ? 'without a response'
+      : `${subject === LISTING ? 'up to ' : ''}${requestMs} ms a request`;
   const place = directory || 'many paths';
   const text = `it ${subject === LISTING ? 'lists directories' : 'looks up names'} in ${place} (${pace})`;
   const { failsAt, setback } = around.storeOf?.(directory) ?? {};
@@ -50,7 +56,13 @@ export async function lookupReason(
   if (setback) return ['store', `${text}, and the store ${setback}`];
   if (around.silent && !isAtStore)
     return ['peer', `${around.silent} does not respond, while it waits for names in ${place}`];
+  if (around.slow?.[0] && !isAtStore) return slowReason(around.slow[0]);
   if (requestMs === undefined) return ['unknown', text];
+  if (subject === LISTING && !around.isPast && activity.waitingSeconds < LASTING_SECONDS)
+    return [
+      'metadata',
+      `${text}, so far for only ${secondsOf(waitMs)}, as a program does at its start`,
+    ];
   if (subject === LISTING)
     return ['metadata', text, 'list once and keep the names, or read a snapshot'];
   const absentShare = Math.min(1, entry.amount / endedCountOf([entry]));
@@ -64,6 +76,10 @@ export async function lookupReason(
     'metadata',
     isMissed ? `${text}, and asks the store for names that are no files there` : text,
   ];
+}
+
+export function slowReason(member: string): Reason {
+  return ['peer', `it waits for peers, of which ${member} hardly gets the CPU`];
 }
 
 function checksAt(directory: string, { checks = [] }: Surroundings): Entry[] {

@@ -231,6 +231,17 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'metadata',
     /100% of these names do not exist/,
   ],
+  'the first listing of a program': [
+    { mount: { ...lookingUp(LISTING), waitingSeconds: 2 } },
+    'metadata',
+    /at its start\.$/,
+  ],
+  'lookups beside a slow member': [
+    { mount: lookingUp(), around: { slow: ['member'] } },
+    'peer',
+    /member hardly gets/,
+  ],
+  'bytes from a slow member': [{ around: { slow: ['member'] } }, 'peer', /member hardly gets/],
   'names that do not exist': [
     { mount: lookingUp(), around: checking(0) },
     'metadata',

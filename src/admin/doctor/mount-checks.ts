@@ -18,6 +18,7 @@ const READ_MAX_BYTES = 4 * MIB;
 /** Mounts that are asked at the same time, and the time for each. */
 const TURN_COUNT = 32;
 const MOUNT_MAX_MS = 4000;
+const SETBACK_MS = 60_000;
 /** A read that takes longer is slow. */
 const READ_SLOW_MS = 1000;
 /** A store that has sent no byte for so long has stalled. */
@@ -53,7 +54,7 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
 /** A single probe passes where readers and loads are held back. */
 export function checkSetbacks({ mounts }: UnderStores, health: MountHealth): CheckResult[] {
   return mounts.flatMap((path) => {
-    const text = health.setbackOf(path, 60_000);
+    const text = health.setbackOf(path, SETBACK_MS);
     return text
       ? { ...note(MOUNT, `${path}: as seen in the last minute, the store ${text}`), path }
       : [];
@@ -80,7 +81,7 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const { read } = progress;
     if (isLate && read && clock.nowMs() - read.lastMs < STALL_MS) return [slowStore(path, read)];
     const known = isLate ? knownReason(path) : undefined;
-    const setback = isLate && known === undefined && options.setbackOf?.(path, MOUNT_MAX_MS);
+    const setback = isLate && known === undefined && options.setbackOf?.(path, SETBACK_MS);
     if (setback)
       return [wrong(MOUNT, `${path}: cannot ${progress.step} it in time: the store ${setback}`)];
     const isStalled = isLate && progress.step === 'read';
@@ -246,9 +247,10 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
     case 'ufs_throttled':
       return 'the store limits requests: send fewer, or raise its limit';
     default: {
-      const address = names.includes('endpoint')
-        ? `; if its address is wrong: ${set('endpoint=…')}`
-        : '';
+      const address =
+        step === 'list' && names.includes('endpoint')
+          ? `; if its address is wrong: ${set('endpoint=…')}`
+          : '';
       return `check the store and the network to it${address}`;
     }
   }

@@ -126,6 +126,14 @@ export class MountHealth {
     responded.abort();
   }
 
+  /** Asks the failed stores again, so that a fault that is being shown does not outlast its cause. */
+  recheck(maxAgeMs: number): void {
+    const failed = this.states().filter(
+      ({ path, isReachable }) => !isReachable && this.#isOlder(path, maxAgeMs),
+    );
+    void this.#probeAll(failed.map(({ path }) => path));
+  }
+
   close(): void {
     this.#timer?.cancel();
     this.#stores = undefined;

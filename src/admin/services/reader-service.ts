@@ -17,6 +17,7 @@ import type { FuseReport } from '../../contract/requests.ts';
 import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';
 import { rowOf } from '../../findings/reader-row.ts';
+import type { Member } from '../../cluster/state/records/member.ts';
 
 type Span = 'recent' | 'total';
 
@@ -47,7 +48,7 @@ export interface ReaderServiceOptions {
   readonly calls: BoundCalls<typeof READER_CALLS>;
   readonly book: Pick<WaitBook, Span>;
   /** Those that are not down. */
-  readonly members: () => readonly Addressed[];
+  readonly members: () => readonly (Addressed & Pick<Member, 'slow'>)[];
   /** Those that follow this member. */
   readonly guests: () => readonly Addressed[];
   readonly silentGuests: (sinceMs: number) => readonly string[];
@@ -174,6 +175,7 @@ export class ReaderService {
       checks: joined(activities).entries,
       silent: stations.find(({ kind, activity }) => kind === 'member' && activity === 'silent')
         ?.name,
+      slow: this.#options.members().flatMap(({ slow, address }) => (slow ? address : [])),
       storeOf: (path) => ({
         failsAt: stations.find(({ failingStores = [] }) => isAmong(failingStores, path))?.name,
         setback: setbacks.find(([store]) => isAmong([store], path))?.[1],

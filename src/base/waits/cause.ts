@@ -51,6 +51,8 @@ export interface Surroundings {
   /** Of all peers together. */
   readonly checks?: readonly Entry[];
   readonly silent?: Need['silent'];
+  /** The members that hardly get the CPU. */
+  readonly slow?: readonly string[];
   /** The span is a run that has ended. */
   readonly isPast?: boolean;
 }

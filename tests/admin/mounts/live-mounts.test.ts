@@ -161,3 +161,19 @@ test('mount health: it starts anew with a new store, whatever the old one still 
   t.true(health.stateOf(path)?.isReachable);
   health.close();
 });
+
+test('mount health: a look at an old fault asks that store again, and no other', async (t) => {
+  const { mounted, clock } = await world('s3://failed', 's3://unused');
+  const health = new MountHealth(clock);
+  const probed: string[] = [];
+  for (const path of mounted.mounts)
+    mounted.storeOf(path).probe = () => Promise.resolve(void probed.push(path));
+  health.watch(mounted);
+  health.note('s3://failed', new RingloadError('ufs_credentials', 'expired'));
+  for (const expected of [[], ['s3://failed']]) {
+    health.recheck(2000);
+    await pass(clock, 3000);
+    t.deepEqual(probed, expected);
+  }
+  health.close();
+});

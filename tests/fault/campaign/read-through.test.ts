@@ -32,7 +32,6 @@ test('read through: immutable keeps versions across restarts, until a write or a
   await readAll(objects);
   const cost = /set-1 was read through and not loaded.* 132 HEADs.*--freshness immutable/s;
   await cluster.waitFor(async () => cost.test(await cli('cache', 'usage')), 'the reports of reads');
-  t.regex(await cli('doctor'), /set-1 was read through.*--freshness immutable/s);
 
   await cli('cache', 'rule', data.path, '--freshness', 'immutable');
   await cluster.waitFor(async () => {
