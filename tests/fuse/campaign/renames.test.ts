@@ -639,7 +639,8 @@ test('others finish the rename of a dead leader, and without a quorum only files
   await fill('third');
   const leader = await cluster.waitForLeader();
   await using folder = await mount(roots.S3, ['--timeout', '2m'], [leader]);
-  await using brief = await mount(roots.S3, ['--timeout', '5s']);
+  // A lookup waits until its peer is cut off, which takes the 8 s of patience that these peers have.
+  await using brief = await mount(roots.S3, ['--timeout', '15s']);
   await Promise.all(['a', 'twin'].map((key) => put(`files/${key}`, 'equal')));
   const ofFile = hold('DELETE', 'files/a');
   const moving = python(folder, `os.rename('files/a', 'files/b')`);

@@ -39,6 +39,8 @@ import { tempFolder } from '../../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../../support/wait-for.ts';
 
 const test = process.platform === 'linux' ? ava : ava.skip;
+/** Beside other tests, their files could take the number of a descriptor. */
+const alone = process.platform === 'linux' ? ava.serial : ava.skip;
 const MIB = 1024 * 1024;
 /** More than the buffers of a connection take. */
 const LONG_BYTES = 16 * MIB;
@@ -136,7 +138,7 @@ test('sender: a full socket is waited for, and stops no other reader', async (t)
   t.true(figures.lentBytes > LONG_BYTES);
 });
 
-test('sender: no byte goes to the file that gets the descriptor of a closed socket', async (t) => {
+alone('sender: no byte goes to the file that gets the descriptor of a closed socket', async (t) => {
   const { start, fillHot, open, folder } = await stageOf(t, MIB);
   const { range } = await fillHot(BLOCK / 4);
   const { socket, outlet } = await open();
