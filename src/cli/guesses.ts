@@ -9,6 +9,7 @@ const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   load: ['cache', 'prefetch', 'preload', 'warm', 'warmup'],
   get: ['cp', 'copy', 'download', 'sync'],
   'fuse unmount': ['umount'],
+  'cache free': ['unload', 'evict'],
   'job list': ['jobs'],
   'mount add': ['mount'],
   'load --snapshot': ['snapshot'],

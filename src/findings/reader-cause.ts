@@ -76,10 +76,16 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
   const leastMs = kind === 'fuse' ? writeMsOf(activity) : WAITING_MIN_SHARE * activity.spanMs;
   const [cause, text, remedy] =
     read && activity.waitMs >= leastMs
-      ? await reasonAt(station, read, around)
+      ? unlessGuessed(await reasonAt(station, read, around), around)
       : writeReason(activity, around);
   if (failed && cause === 'writing') return ['failing', `${has} ${failed.text}`];
   return [cause, `${waits}: ${text}${failed ? `; it ${has} ${failed.text}` : ''}`, remedy];
+}
+
+/** The CPU and the network are blamed only for want of another cause, which needs the figures of all members. */
+function unlessGuessed(reason: Reason, { silent }: Surroundings): Reason {
+  const isGuess = ['cpu', 'link', 'unknown'].includes(reason[0]);
+  return isGuess && silent !== undefined ? ['peer', `${silent} does not respond`] : reason;
 }
 
 function isUsed({ kind, activity }: Measured, { isPast }: Surroundings): boolean {
@@ -150,7 +156,9 @@ async function reasonAt(station: Measured, read: Entry, around: Surroundings): P
   if (disks[0] && explains(sumOf(disks, 'waitMs'))) return diskReason(name, disks[0]);
   if (peers[0] && explains(sumOf(peers, 'waitMs')))
     return peerReason(station, { ...peers[0], directory: read.directory }, peers, around);
-  if (explains(activity.cpuMs)) return cpuReason(name);
+  // A thread that is mostly idle may have worked while nobody waited.
+  if (explains(activity.cpuMs) && (around.isPast || cpuShareOf(activity) >= EXPLAINING_SHARE))
+    return cpuReason(name);
   // A FUSE mount does not time its disk, but knows how many bytes have come from there.
   if (disks[0] && disks[0].amount > EXPLAINING_SHARE * sumOf(entriesOf(activity, 'hit'), 'amount'))
     return diskReason(name, disks[0]);

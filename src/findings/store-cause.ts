@@ -18,6 +18,8 @@ export const LASTING_SECONDS = 5;
 const ABSENT_MIN_SHARE = 0.4;
 /** A store is slow if it is worse than both. */
 const SLOW_STORE = { requestMs: 300, bytesPerSecond: 20 * MIB };
+/** With more requests at once, their time may be that of a queue in the peer. */
+const UNQUEUED_MAX_COUNT = 8;
 /** The figures may be so much older than their span. */
 const LAG_MS = 2250;
 
@@ -58,7 +60,7 @@ export async function lookupReason(
     return ['peer', `${around.silent} does not respond, while it waits for names in ${place}`];
   if (around.slow?.[0] && !isAtStore) return slowReason(around.slow[0]);
   if (requestMs === undefined) return ['unknown', text];
-  if (subject === LISTING && !around.isPast && activity.waitingSeconds < LASTING_SECONDS)
+  if (subject === LISTING && activity.waitingSeconds < LASTING_SECONDS)
     return [
       'metadata',
       `${text}, so far for only ${secondsOf(waitMs)}, as a program does at its start`,
@@ -134,11 +136,12 @@ export async function storeReason(
       `it waits for the store (no request has ended in ${secondsOf(busyMs)}${beside}), and ${lack}`,
     ];
   const rate = bytesPerSecond > 0 ? `${formatSize(bytesPerSecond)}/s, ` : '';
-  return [
-    'store',
-    `the store is slow (${rate}${secondsOf(requestMs)} a request${beside}), and ${text}`,
-    remedy,
-  ];
+  const pace = `${rate}${secondsOf(requestMs)} a request${beside}`;
+  const atOnceCount = Math.round((endedCountOf([entry]) * requestMs) / Math.max(1, busyMs));
+  const checkMs = quantileMs(checksAt(directory, around), 0.5) ?? 0;
+  if (atOnceCount > UNQUEUED_MAX_COUNT && checkMs <= SLOW_STORE.requestMs)
+    return [cause, `${text}, so it reads from the store (${atOnceCount} at once, ${pace})`, remedy];
+  return ['store', `${text}, and the store is slow (${pace})`, remedy];
 }
 
 function secondsOf(ms: number): string {

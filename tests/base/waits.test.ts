@@ -242,6 +242,29 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     /member hardly gets/,
   ],
   'bytes from a slow member': [{ around: { slow: ['member'] } }, 'peer', /member hardly gets/],
+  'a busy thread beside a silent member': [
+    { mount: activityOf([READ], 4800), around: { silent: 'third' } },
+    'peer',
+    /third does not respond/,
+  ],
+  'a thread that is mostly idle': [
+    { mount: activityOf([entry('read', 1800)], 1200) },
+    'unknown',
+    /not known/,
+  ],
+  'fetches that queue': [
+    {
+      guest: activityOf([
+        READ,
+        entry('store', 4000, {
+          durations: taking(400).durations.map((it) => 25 * it),
+          amount: MIB,
+        }),
+      ]),
+    },
+    'not-loaded',
+    /reads from the store \(2\d at once/,
+  ],
   'names that do not exist': [
     { mount: lookingUp(), around: checking(0) },
     'metadata',

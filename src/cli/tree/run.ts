@@ -51,7 +51,7 @@ export const run: CommandSpec = {
     {
       flags: '--cache-size <size>',
       description:
-        'size of the cache on each host (default: 80% of the free space; with --write 40%)',
+        'size of the cache on each host, at least 128MiB (default: 80% of the free space; with --write 40%)',
     },
     ...OWN_LOAD_OPTIONS.filter(({ flags }) =>
       LOAD_FLAGS.some((name) => flags.startsWith(`--${name} `)),
