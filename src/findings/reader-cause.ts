@@ -82,10 +82,11 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
   return [cause, `${waits}: ${text}${failed ? `; it ${has} ${failed.text}` : ''}`, remedy];
 }
 
-/** The CPU and the network are blamed only for want of another cause, which needs the figures of all members. */
-function unlessGuessed(reason: Reason, { silent }: Surroundings): Reason {
-  const isGuess = ['cpu', 'link', 'unknown'].includes(reason[0]);
-  return isGuess && silent !== undefined ? ['peer', `${silent} does not respond`] : reason;
+/** The CPU and the network are blamed only for want of another cause, and only while all members are well. */
+function unlessGuessed(reason: Reason, { silent, slow = [] }: Surroundings): Reason {
+  if (!['cpu', 'link', 'unknown'].includes(reason[0])) return reason;
+  if (silent !== undefined) return ['peer', `${silent} does not respond`];
+  return slow[0] === undefined ? reason : slowReason(slow[0]);
 }
 
 function isUsed({ kind, activity }: Measured, { isPast }: Surroundings): boolean {
@@ -184,7 +185,6 @@ async function peerReason(
     return reasonAt({ kind, name, activity, leftOutBytes }, reads[0], around);
   const disks = entriesOf(activity, 'disk');
   if (disks[0] && sumOf(disks, 'busyMs') >= leastMs) return diskReason(name, disks[0]);
-  if (around.slow?.includes(name)) return slowReason(name);
   const ends = [{ name, activity }, reader];
   const full = ends.find((end) => cpuShareOf(end.activity) >= FULL_THREAD_SHARE);
   if (full && around.isPast !== true) return cpuReason(full.name);

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { StallWatch } from '../../base/stall-watch.ts';
-import { isPresent, presentIds } from '../../cluster/state/records/member.ts';
+import { isPresent, presentIds, isSlow } from '../../cluster/state/records/member.ts';
 import type {
   CheckResult,
   ClusterChecks,
@@ -156,6 +156,14 @@ export class DoctorService {
         inTime(clock, GROUP_MAX_MS, subject, () => check(isLight)),
       ),
     );
-    return { atMs: clock.wallMs(), checks: withHostCheck(results.flat(), stalls, startedMs) };
+    return {
+      atMs: clock.wallMs(),
+      checks: withHostCheck(
+        results.flat(),
+        stalls,
+        startedMs,
+        isSlow(state.current.members.get(self)),
+      ),
+    };
   }
 }

@@ -6,15 +6,19 @@ import { STALLS_KEPT_MS, type StallWatch } from '../../base/stall-watch.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import { BUSY_REMEDY, type TimedCheck, note } from '../../findings/check.ts';
 
-/** @param startedMs when the checks began */
+/**
+ * @param startedMs when the checks began
+ * @param isSlow the verdict of the cluster, which also knows of many short stalls
+ */
 export function withHostCheck(
   findings: readonly TimedCheck[],
   watch: Pick<StallWatch, 'slowdown' | 'stalls'>,
   startedMs: number,
+  isSlow = false,
 ): readonly CheckResult[] {
   const { slowdown } = watch;
   const stalls = watch.stalls();
-  const wasBusy = slowdown > 0 || stalls.some(({ endMs }) => endMs > startedMs);
+  const wasBusy = isSlow || slowdown > 0 || stalls.some(({ endMs }) => endMs > startedMs);
   const checks = findings.map(({ isTimed, ...check }): CheckResult => {
     if (!isTimed || !wasBusy) return check;
     const text = `${check.text}, but this peer was short of CPU time`;

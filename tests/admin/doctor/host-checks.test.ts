@@ -37,6 +37,11 @@ test('host checks: a busy peer blames nothing for a timeout', (t) => {
   }
 });
 
+test('host checks: nor does a member that the cluster has found slow', (t) => {
+  const [late] = withHostCheck(FINDINGS, { slowdown: 0, stalls: () => [] }, 0, true);
+  t.is(late?.remedy, 'check again when its host is calm');
+});
+
 test('reach checks: a stall of this peer is no firewall', async (t) => {
   // A timeout gives this file a thread of its own, which the test blocks.
   t.timeout(60_000);

@@ -32,7 +32,8 @@ export function noMatchWarning(spec: JobSpec, counters: Counters): string | unde
   if (!isAllFiltered(spec, counters) || conditionsOf(spec).length === 0) return undefined;
   const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
   const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
-  return `no file matches the filters (${counters.listedFiles} listed): ${cause}`;
+  const orFits = spec.fit ? ', or none of those fits' : '';
+  return `no file matches the filters (${counters.listedFiles} listed)${orFits}: ${cause}`;
 }
 
 /** What people write who know the patterns of other tools. */
