@@ -288,22 +288,6 @@ test('csi: a pod waits for one load across the calls of kubelet, and sees its pr
   t.is(await node.unpublish(volume), 'OK');
 });
 
-test('csi: a snapshot is enough for a volume that loads what is missing', async (t) => {
-  const path = rootOf('frozen');
-  const { api: rest } = cluster.peers[0]!;
-  await mkdir(`${folder.path}/store/frozen`);
-  await writeFile(`${folder.path}/store/frozen/a`, 'bytes');
-  const { jobId } = await rest.json<{ jobId: string }>('POST', '/v1/jobs', {
-    path,
-    snapshot: true,
-  });
-  await cluster.waitForState(jobId, 'SUCCEEDED');
-  const volume = volumeOf('frozen', { attributes: { path, load: 'missing' } });
-  t.is(await node.publish(volume), 'OK');
-  t.is(await read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume)), 'bytes');
-  t.is((await rest.jobsOf(path)).length, 1);
-});
-
 test('csi: a volume keeps its path, and loads it only if bytes are missing', async (t) => {
   const path = rootOf('kept');
   const file = `${folder.path}/store/kept/a`;
@@ -333,6 +317,22 @@ test('csi: a volume keeps its path, and loads it only if bytes are missing', asy
   driver = await startDriver();
   t.true((await pinnedUntil()) > first);
   t.is(await node.unpublish(volume), 'OK');
+});
+
+test('csi: a snapshot is enough for a volume that loads what is missing', async (t) => {
+  const path = rootOf('frozen');
+  const { api: rest } = cluster.peers[0]!;
+  await mkdir(`${folder.path}/store/frozen`);
+  await writeFile(`${folder.path}/store/frozen/a`, 'bytes');
+  const { jobId } = await rest.json<{ jobId: string }>('POST', '/v1/jobs', {
+    path,
+    snapshot: true,
+  });
+  await cluster.waitForState(jobId, 'SUCCEEDED');
+  const volume = volumeOf('frozen', { attributes: { path, load: 'missing' } });
+  t.is(await node.publish(volume), 'OK');
+  t.is(await read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume)), 'bytes');
+  t.is((await rest.jobsOf(path)).length, 1);
 });
 
 further('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {

@@ -19,7 +19,7 @@ import type { Grants } from '../rest/access/grants.ts';
 import { readBody } from '../rest/body.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';
 import { leaveToThread, threadOf } from '../rest/doors/send.ts';
-import { RESOLVE, type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
+import { type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
 import { routeOf } from '../rest/middleware.ts';
 import type { Route, RouteContext, RouteName } from '../rest/route.ts';
 import { parseJsonObject } from '../../contract/strict-json.ts';
@@ -29,6 +29,7 @@ import { API_PATHS, findFile, hubRoute, missing, nameIn, opened, originOf } from
 import type { Asked, HubRequest } from './request.ts';
 import { xetFields, xetHashesOf, xetRoutes } from './xet/routes.ts';
 import { whileUnreachable } from './errors.ts';
+import { RESOLVE } from './file-url.ts';
 
 const FOLDER_ID = '0'.repeat(40);
 const POINTER_BYTES = 134;

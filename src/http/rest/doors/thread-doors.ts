@@ -28,7 +28,7 @@ import { RestFileRequest, type Named } from './file-request.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';
 import { RANGES_TARGET, readWantedRanges } from '../../../base/net/places.ts';
 import type { RangesRequest } from '../../../read/engine/file-places.ts';
-import { TYPE_PREFIX } from '../../../stores/hub/kind.ts';
+import { RESOLVE } from '../../hub/file-url.ts';
 
 /** Plain values. */
 export interface DoorSettings {
@@ -66,7 +66,6 @@ export interface DoorParts {
   readonly versionOf: (path: string) => string | undefined;
 }
 
-export const RESOLVE = new RegExp(`^(/hf/${TYPE_PREFIX}?[^/]+/[^/]+/resolve/[^/]+/)(.+)$`);
 const BY_ID = /^\/v1\/(chunk|range|file|head|tail)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
 /** After this time one request goes to the route, which renews the advice. */
 const ADVICE_RENEW_MS = 2000;
