@@ -84,6 +84,7 @@ export class PeerCaller {
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;
   readonly #noticed = new Set<string>();
+  #closeCount = 0;
   #cluster: { readonly id: string; isGone?: true } | undefined;
 
   constructor(options: ClientOptions) {
@@ -161,7 +162,9 @@ export class PeerCaller {
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     const left = options.waitMs ? undefined : new Set<string>();
+    const closeCount = this.#closeCount;
     for (let round = 1; ; round++) {
+      this.#requireOpenSince(closeCount);
       const asked = this.#cluster?.isGone ? undefined : this.#cluster;
       for (const origin of this.#peers.order())
         if (this.hung?.isHung(origin)) this.#peers.demote(origin);
@@ -182,6 +185,7 @@ export class PeerCaller {
         } catch (thrown) {
           const error = toRingloadError(thrown);
           if (!error.retryable) throw error;
+          this.#requireOpenSince(closeCount);
           this.#peers.demote(origin);
           failures.set(origin, error);
           if (!options.isQuiet) this.#notice(origin, error);
@@ -289,8 +293,15 @@ export class PeerCaller {
     return transportError(origin, thrown, this.#options.signal);
   }
 
+  /** Ends the calls that are under way. A later call opens new connections. */
   close(): void {
+    this.#closeCount++;
     this.#exchanger.close();
+  }
+
+  #requireOpenSince(closeCount: number): void {
+    if (closeCount < this.#closeCount)
+      throw new RingloadError('cancelled', 'the client was closed');
   }
 
   #json(

@@ -80,3 +80,16 @@ test('hung peer: a read leaves it as a late one, and not by a timeout', async (t
   for (let count = 0; count < 2; count++) await peers.read(file, 0, byte, Infinity);
   t.deepEqual([String(byte), warnings], ['7', ['a peer is late: others are asked']]);
 });
+
+test('hung peer: a call ends with its client, and goes to no other peer', async (t) => {
+  const [mute, other] = [await serve(t), await serve(t, (_request, response) => response.end())];
+  const caller = new PeerCaller({
+    peers: [mute.origin, other.origin],
+    timeoutMs: 60_000,
+    onNotice: (text) => t.fail(text),
+  });
+  const sent = caller.openBody({ method: 'POST', target: '/' });
+  await once(mute.server, 'request');
+  caller.close();
+  await t.throwsAsync(sent, { code: 'cancelled', message: 'the client was closed' });
+});
