@@ -1,18 +1,27 @@
-/** The commands that an unknown one may stand for. The parser itself finds misspellings. */
+/** What an unknown command or option may stand for. The parser itself finds misspellings. */
 import type { CommandSpec } from './command.ts';
 import { ROOT } from './tree.ts';
 
 /** What other tools call a command. */
 const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
-  '--help': ['help'],
   serve: ['start', 'server'],
   load: ['cache', 'prefetch', 'preload', 'warm', 'warmup'],
   get: ['cp', 'copy', 'download', 'sync'],
   'fuse unmount': ['umount'],
   'cache free': ['unload', 'evict'],
+  'fuse status': ['fuse list', 'fuse ls'],
+  'cache usage': ['du', 'df', 'cache status', 'cache list'],
   'job list': ['jobs'],
   'mount add': ['mount'],
   'load --snapshot': ['snapshot'],
+};
+
+/** Options of other tools that are settings of a store here. */
+const STORE_OPTIONS: Readonly<Record<string, string>> = {
+  '--endpoint': 'endpoint=URL',
+  '--endpoint-url': 'endpoint=URL',
+  '--region': 'region=NAME',
+  '--no-sign-request': 'credentials=anonymous',
 };
 
 /** @param word what follows `group` in place of one of its commands */
@@ -20,8 +29,18 @@ export function meantBy(group: CommandSpec, word: string): string[] {
   // Before a path, the group's own name was meant as a command.
   const name = word.includes('/') ? group.name : word;
   const isMeant = (line: string): boolean => line.split(' ').at(-1) === name;
-  const others = Object.keys(OTHER_NAMES).filter((line) => OTHER_NAMES[line]?.includes(name));
-  return [...linesBelow(ROOT).filter(isMeant), ...others];
+  const inGroup = linesCalled(`${group.name} ${name}`);
+  return inGroup.length > 0 ? inGroup : [...linesBelow(ROOT).filter(isMeant), ...linesCalled(name)];
+}
+
+/** Undefined: the option is none with which other tools describe a store. */
+export function settingAdvice(option: string): string | undefined {
+  const setting = STORE_OPTIONS[option];
+  return setting && `write s3://bucket,${setting} in 'mount add', 'serve --mount' or 'run --load'`;
+}
+
+function linesCalled(name: string): string[] {
+  return Object.keys(OTHER_NAMES).filter((line) => OTHER_NAMES[line]?.includes(name));
 }
 
 function linesBelow({ subcommands = [] }: CommandSpec): string[] {

@@ -8,7 +8,7 @@ import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from 
 import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
 import { printable } from './text/format.ts';
-import { meantBy } from './guesses.ts';
+import { meantBy, settingAdvice } from './guesses.ts';
 import { commonOptions, helpText } from './help.ts';
 import { Terminal, type TerminalOptions } from './terminal.ts';
 import { ROOT } from './tree.ts';
@@ -21,7 +21,7 @@ const NO_PEER_ADVICE =
 export async function runCli(words: readonly string[], io: TerminalOptions): Promise<number> {
   const run = new Run(io);
   try {
-    const argv = plainFlags(ROOT, words);
+    const argv = words[0] === 'help' ? helpRequest(words) : plainFlags(ROOT, words);
     const root = await run.build([ROOT.name], ROOT, argv);
     addOptions(root, [...PEER_OPTIONS, ...OUTPUT_OPTIONS]);
     root.enablePositionalOptions();
@@ -75,6 +75,10 @@ class Run {
           const program = command.args[0] ?? '';
           const [option] = error.message.split('\n');
           error.message = `${option ?? ''}: if it is one of ${program}, write -- before ${program}`;
+        } else if (error.code === 'commander.unknownOption') {
+          const [option = ''] = /--[\w-]+/.exec(error.message) ?? [];
+          const advice = settingAdvice(option);
+          if (advice !== undefined) error.message = `unknown option '${option}': ${advice}`;
         }
         if (error.code === 'commander.unknownCommand') {
           const [word = ''] = command.args;
@@ -238,6 +242,13 @@ function givenValues(command: Command): Record<string, unknown> {
     }
   }
   return values;
+}
+
+/** Converts `help job list` to `job list --help`. What follows an option is dropped, so nothing runs. */
+function helpRequest(words: readonly string[]): readonly string[] {
+  const end = words.findIndex((word) => word.startsWith('-'));
+  const all = words.filter((word) => word === '--all');
+  return [...words.slice(1, end < 0 ? undefined : end), '--help', ...all];
 }
 
 /** Converts `--verify=true` to `--verify` and removes `--verify=false`. Only for boolean flags. */

@@ -130,12 +130,18 @@ const OWN: readonly BadInput[] = [
     ['unmount', "'ringload fuse unmount'"],
     ['fuse umount', "'ringload fuse unmount'"],
     ['status', "'ringload job status' or 'ringload fuse status' or 'ringload cluster status'"],
+    ['fuse list', "'ringload fuse status'"],
     ['cache s3://b/d', "'ringload load'"],
   ].map(([line = '', meant]) => ({
     words: [...line.split(' '), 'data'],
     exitCode: 2,
     says: `unknown command '${line.split(' ').at(-1)}' (did you mean ${meant}?)`,
   })),
+  {
+    words: ['mount', 'add', 's3://b', '--endpoint-url=http://store:9000'],
+    exitCode: 2,
+    says: "unknown option '--endpoint-url': write s3://bucket,endpoint=URL in 'mount add', 'serve --mount' or 'run --load'",
+  },
   {
     words: ['job', 'dance'],
     exitCode: 2,

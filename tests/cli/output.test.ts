@@ -12,6 +12,7 @@ import { tempFolder } from '../support/temp-folder.ts';
 import { MAIN } from './support/run-cli.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { World } from './support/world.ts';
+import { runInside } from './support/run-inside.ts';
 
 /** Runs the program with `file` as its stdout. @param limits a shell command that sets limits. */
 async function runInto(
@@ -94,4 +95,18 @@ test.serial('output: a file receives everything, after what it has', async (t) =
   t.deepEqual(await runInto(file, words), { stderr: '', exitCode: 0 });
   t.deepEqual(await runInto(file, words), { stderr: '', exitCode: 0 });
   t.true(readFileSync(file).equals(Buffer.concat([bytes, bytes])));
+});
+
+test.serial('output: `help` before a command prints its help, and never runs it', async (t) => {
+  const lines = [
+    ['help', '--help'],
+    ['help job list', 'job list --help'],
+    ['help serve --all', 'serve --help --all'],
+    ['help cache free s3://b --peer', 'cache free --help'],
+  ];
+  for (const pair of lines) {
+    const [asked, usual] = await Promise.all(pair.map((line) => runInside(line.split(' '))));
+    t.deepEqual(asked, usual);
+    t.is(asked!.exitCode, 0);
+  }
 });

@@ -202,7 +202,7 @@ const PRIORITY_OPTION: OptionSpec = {
 
 export const cache: CommandSpec = {
   name: 'cache',
-  summary: 'control what the caches keep: free, check, pin, unpin, rule, rules',
+  summary: 'control what the caches keep: free, check, pin, unpin, rule, usage, rules',
   examples: [
     { line: 'cache check s3://bucket/data', does: 'how much of it is cached' },
     { line: 'cache free s3://bucket/data', does: 'remove it from all caches' },

@@ -35,6 +35,7 @@ export async function runMountChange(
   await context.print(response, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
   tellLate(context, waitingFor, nameOf);
   const view = list.mounts.find(({ path }) => path === mount.path);
+  if (view && !context.json) context.terminal.message(`the store's state: ${storeText(view)}`);
   for (const line of view ? troublesOf(view, nameOf) : []) context.terminal.message(line);
   return 0;
 }

@@ -253,6 +253,8 @@ async function setRule(context: CliContext, request: RuleRequest): Promise<numbe
   await context.print({ rule }, () =>
     rule ? ruleTable([rule]) : [`no rule for ${printable(request.path)}`],
   );
+  if (!rule && !context.json)
+    context.terminal.message('done: the path has no rule of its own left');
   return 0;
 }
 
