@@ -71,6 +71,27 @@ const withoutChildProcess = {
 /** What imports `require` of Node gets it: bundled packages that are CommonJS expect it. */
 const BANNER =
   "import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);";
+const FOR_NODE = {
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node20',
+  plugins: [withRequire, withoutChildProcess],
+  banner: { js: BANNER },
+  logLevel: 'warning',
+};
+/**
+ * Unit tests start these threads by the hundred, so their build has each as a bundle. Its single module
+ * lies beside it as `.mjs`, for `npm run planted`.
+ */
+const TEST_THREADS = [
+  'src/load/fill/io/lanes/lane-worker.ts',
+  'src/node/parts/stores/store-worker.ts',
+  'src/node/ports/data-thread.ts',
+  'src/node/ports/engine-thread.ts',
+  'tests/support/client-thread.ts',
+  'tests/support/data-thread.ts',
+];
 /** The program's first file. `src/node/launch.ts` says why it is CommonJS. */
 const ENTRY = `#!/usr/bin/env node
 if (process.argv[2] === 'serve') require('./launch.js');
@@ -137,7 +158,7 @@ async function translateFiles() {
   prune(outDir);
   const tsconfigRaw = readFileSync('tsconfig.json', 'utf8');
   const translate = async (path) => {
-    const output = join(outDir, path.replace(/\.ts$/, '.js'));
+    const output = join(outDir, path.replace(/ts$/, TEST_THREADS.includes(path) ? 'mjs' : 'js'));
     if (existsSync(output) && !hasChanged(path)) return;
     // ava reads the map of each module in each thread, which costs a tenth of its CPU time.
     const sourcemap = path.startsWith('tests/') && 'inline';
@@ -156,6 +177,7 @@ async function translateFiles() {
   };
   const paths = sources.flatMap(filesBelow).filter((path) => path.endsWith('.ts'));
   await Promise.all(paths.map(translate));
+  await bundle({ ...FOR_NODE, entryPoints: TEST_THREADS, outbase: '.', outdir: outDir });
   // The program looks for its version above itself, which is in `build/` for the tests.
   cpSync('package.json', join(outDir, 'package.json'));
 }
@@ -167,18 +189,12 @@ async function translateFiles() {
  */
 async function bundleProgram() {
   const options = {
+    ...FOR_NODE,
     outdir: program,
     chunkNames: 'lib/[name]-[hash]',
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
     sourcemap: true,
     minifyWhitespace: true,
     minifySyntax: true,
-    plugins: [withRequire, withoutChildProcess],
-    banner: { js: BANNER },
-    logLevel: 'warning',
   };
   const { 'lib/store-worker': storeWorker, ...threads } = workers();
   await Promise.all([

@@ -91,7 +91,7 @@ withFuse('absent names share a page of the store, which hides no new file for lo
 
 for (const [test, title, env, flags] of [
   [withFuse, 'over the network', REMOTE, []],
-  [withFuse, 'on this host', {}, []],
+  [further, 'on this host', {}, []],
   [further, 'in a mount that writes', REMOTE, ['--write']],
 ] as const) {
   test(`a pool answers short reads ${title}, through a hung owner, a dead one and a new version`, async (t) => {

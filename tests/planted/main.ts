@@ -5,6 +5,7 @@
  * for: for whoever has just run the suites.
  */
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { link, mkdir, readFile, readdir, rm, unlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -83,7 +84,9 @@ async function copyBuild(name: string): Promise<string> {
     const source = join(entry.parentPath, entry.name);
     const target = join(root, source.slice(BUILD.length + 1));
     await mkdir(dirname(target), { recursive: true });
-    await link(source, target);
+    // The bundle of a thread would not have the defect.
+    const unbundled = source.replace(/\.js$/, '.mjs');
+    await link(existsSync(unbundled) ? unbundled : source, target);
   }
   const config = "export default { files: ['tests/**/*.test.js'], timeout: '120s' };\n";
   await writeFile(join(root, 'ava.config.js'), config);

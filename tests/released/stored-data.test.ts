@@ -2,15 +2,16 @@
 import { execFileSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sampled } from '../support/depth.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
-import { nameOf, RELEASES } from './releases.ts';
+import { nameOf, PREVIOUS, RELEASES } from './releases.ts';
 import { missingNetwork, onStoredData, storedFilesOf } from './stored-data.ts';
 import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 
-for (const release of RELEASES) {
+for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) {
   requires(missingNetwork())(
     `stored data of ${nameOf(release)}: members, jobs, rules, mounts, rights, frees, writes and every byte are there, without the under store`,
     async (t) => {
