@@ -41,6 +41,7 @@ import { withShares } from '../../write/objects/shared-writes.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
 import { meteredWrites } from './metered-sources.ts';
 import type { WriteService } from '../../http/rest/services.ts';
+import { keepingHiddenVersions } from '../../write/objects/hidden-versions.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** Clients may have so many serving threads also under low limits of files and memory. */
@@ -85,7 +86,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   });
   const connectionCount = Math.min(config.ufs.connectionMaxCount, local.descriptors.underStore / 2);
   const writes = meteredWrites(
-    withShares(inThreads, connectionCount, local.clock),
+    withShares(keepingHiddenVersions(inThreads, context.files), connectionCount, local.clock),
     context.waitBook.meter,
   );
   handleSnapshotReads(local.storeThreads, context.files, {

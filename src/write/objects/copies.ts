@@ -64,8 +64,13 @@ export async function findSource(
     return (await parts.isMixedSource?.(path, shown.version)) ? { ...shown, isMixed: true } : shown;
   if (shownAt === path) return shown;
   // A store that still has this version copies it by itself, and knows its tags.
-  const stored = await findObject(parts, path, principal, signal).catch(() => undefined);
-  return stored?.version === shown.version ? stored : shown;
+  try {
+    const stored = await findObject(parts, path, principal, signal);
+    if (stored.version === shown.version) return stored;
+  } catch (thrown) {
+    if (toRingloadError(thrown).code === 'ufs_not_found') return shown;
+  }
+  return { ...shown, mayHideStored: true };
 }
 
 /** The object as its store has it. @throws as {@link findSource} */

@@ -93,6 +93,8 @@ export interface CopyOptions extends WriteOptions {
 export interface CopySource extends UfsObject {
   /** Readers may get another, loaded version. */
   readonly isMixed?: true;
+  /** It is a snapshot's version, and the store has another one, or has not responded. */
+  readonly mayHideStored?: true;
 }
 
 export interface ListedPart {

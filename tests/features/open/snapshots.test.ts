@@ -1,4 +1,5 @@
 /** A directory with snapshots changes in one step, and keeps its versions whatever the store does. */
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import test from 'ava';
 import { sha256 } from '../../support/faulty-origin.ts';
@@ -253,4 +254,31 @@ test.serial('snapshots: a copy has the bytes that a read gets', async (t) => {
     ).text();
     t.deepEqual(await world.readAll([`copied/${name}`, `backup/${name}`]), [text], name);
   }
+});
+
+test.serial('snapshots: a move does not destroy the version that a snapshot hides', async (t) => {
+  const keys = ['same', 'changed', 'gone', 'removed'].map((name) => `hidden/${name}`);
+  await world.put(keys, 'one');
+  await world.publish(world.pathOf('hidden'));
+  await world.put(['hidden/changed', 'hidden/removed'], 'unpublished');
+  await rm(world.fileOf('hidden/gone'));
+  const send = async (method: string, target: string, more: RequestInit = {}) =>
+    (await fetch(`${world.peers[0].s3Url}/${BUCKET}${target}`, { method, ...more })).text();
+  const stored = () => keys.filter((key) => existsSync(world.fileOf(key)));
+  t.is(await send('DELETE', '/hidden/removed'), '', 'a delete without a copy is no move');
+
+  await send('PUT', '/moved', { headers: { 'x-amz-copy-source': `/${BUCKET}/hidden/changed` } });
+  t.regex(
+    await send('DELETE', '/hidden/changed'),
+    /InvalidRequest.*hidden\/changed is not deleted/,
+  );
+  const objects = [...keys, 'hidden/never'].map((key) => `<Object><Key>${key}</Key></Object>`);
+  const result = await send('POST', '?delete', { body: `<Delete>${objects.join('')}</Delete>` });
+  t.deepEqual(
+    [...result.matchAll(/<Error><Key>([^<]*)/g)].map(([, key]) => key),
+    ['hidden/changed'],
+  );
+  t.deepEqual(stored(), ['hidden/changed']);
+  t.is(await send('DELETE', '/hidden/changed', { headers: { 'if-match': '*' } }), '');
+  t.deepEqual(stored(), []);
 });

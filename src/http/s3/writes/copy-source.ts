@@ -54,7 +54,8 @@ async function sourceOf(call: WriteCall): Promise<CopySource> {
   const versionId = versionIdOf(name);
   if (versionId !== undefined) checkVersionId(versionId, object.attributes);
   if (verdictOf(object, headers, `${COPY_SOURCE}-`) === 'go-on') return object;
-  throw new S3Error('PreconditionFailed');
+  const mixed = 'A copy takes the version of the store, but another one is loaded: load it again.';
+  throw new S3Error('PreconditionFailed', object.isMixed ? mixed : undefined);
 }
 
 /** The header is encoded like the target of a request, and its first slash is optional. @throws S3Error */
