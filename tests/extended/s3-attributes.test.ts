@@ -85,3 +85,25 @@ for (const [way, env] of [
     },
   );
 }
+
+test.serial('attributes: a load keeps those of files that were read through', async (t) => {
+  await using stage = await Stage.open({ env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 2 * MIB } });
+  const { cluster, origin } = stage;
+  const action = { kind: 'headers', set: ATTRIBUTES } as const;
+  stage.script({ operation: 'get', action }, { operation: 'head', action });
+  const keys: string[] = [];
+  for (const snapshot of [false, true]) {
+    for (const sizeBytes of [100_000, 5 * MIB]) {
+      const files = stage.addFiles({ count: 2, sizeBytes });
+      keys.push(...files.keys.filter((key) => !key.endsWith('/empty')));
+      for (const key of files.keys) await getObject(cluster.peers[0]!, key);
+      await (await stage.load(files, { replicas: 2, snapshot })).succeeds();
+    }
+  }
+  await origin[Symbol.asyncDispose]();
+  await cluster.peers[0]!.kill();
+  // A peer remembers what the store has told it, until it restarts.
+  for (const peer of cluster.peers.slice(1)) await peer.restart().then(() => peer.waitReady());
+  for (const key of keys)
+    t.like(await getObject(cluster.peers[1]!, key), { status: 200, attributes: ATTRIBUTES }, key);
+});

@@ -42,7 +42,7 @@ import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 import { isSameCopies } from '../../base/model/copies.ts';
-import { versionsAt } from '../../stores/store-versions.ts';
+import { attributesAt, versionsAt } from '../../stores/store-versions.ts';
 
 interface Context {
   readonly local: Pick<
@@ -260,6 +260,7 @@ function openExecutor(
       if (local.stores.storeOf(key.path).hasAttributes !== true) return undefined;
       return cluster.calls.attributes.ask(peer, key);
     },
+    attributesAtStore: attributesAt(local.stores, local.clock),
     sumOf,
     ...(local.scan && { scan: local.scan }),
     hashThreadCount: local.hashThreadCount ?? 1,

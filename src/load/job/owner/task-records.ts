@@ -1,6 +1,6 @@
 /** Stores the records of files that tasks carry: in the catalogue, and in the space of a snapshot. */
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import { fitInRecord, type ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import { partsSpaceOf, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import { checkValidatorKept } from '../../../stores/validators.ts';
@@ -29,6 +29,7 @@ export interface TaskRecordsOptions
    * none.
    */
   readonly attributesAt?: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
+  readonly attributesAtStore?: (record: FileRecord) => Promise<ObjectAttributes | undefined>;
 }
 
 const LOOKUPS_AT_ONCE = 16;
@@ -120,6 +121,18 @@ export class TaskRecords {
       homed = homed.filter(({ isReplacing }) => !isReplacing);
     }
     if (homed.length > 0) await this.put(batch, homed, false, holder);
+    const bare = stored.filter(lacksAttributes).map(({ request }) => request);
+    if (bare.length > 0) await this.#addAttributes(batch, bare, holder);
+  }
+
+  /** Cached bytes never depend on the store, so a record stays as it is if that fails. */
+  async #addAttributes(batch: TaskBatch, works: readonly Work[], holder: JobId): Promise<void> {
+    await forEachAtOnce(works, LOOKUPS_AT_ONCE, async ({ record }) => {
+      const attributes = await this.#options.attributesAtStore?.(record).catch(() => undefined);
+      if (attributes && fitInRecord(attributes)) record.attributes = attributes;
+    });
+    const described = works.filter(({ stored, record }) => stored && record.attributes);
+    if (described.length > 0) await this.put(batch, described, false, holder);
   }
 
   /** For a snapshot, notes the segments that have no record here. One that shares nothing gets the records too. */
@@ -147,4 +160,9 @@ export class TaskRecords {
     if (source === undefined) return undefined;
     return this.#options.attributesAt?.(source, key).catch(() => undefined);
   }
+}
+
+/** Attributes come with a file's first bytes, so a load that finds those cached by a read has none. */
+function lacksAttributes({ request: { task, record, stored }, outcome }: Stored): boolean {
+  return !outcome.filled && task.record && !(stored ?? record).attributes;
 }
