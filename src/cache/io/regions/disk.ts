@@ -175,7 +175,10 @@ const unqueued: Required<Omit<Disk, 'open'>> = {
   async devicesOf(path) {
     const devices: number[] = [];
     for (let at = path, last = ''; at !== last; [at, last] = [dirname(at), at]) {
-      const found = await stat(at).catch(() => undefined);
+      const found = await stat(at).catch((error: unknown) => {
+        // A broken disk is still mounted.
+        if ((error as { code?: unknown }).code === 'EIO') throw error;
+      });
       if (found) devices.push(found.dev);
     }
     return devices;
