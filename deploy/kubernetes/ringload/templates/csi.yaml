@@ -70,9 +70,8 @@ spec:
       labels: *labels
       annotations: {{- include "ringload.daemonAnnotations" $csi | nindent 8 }}
     spec:
-      {{- if $isDriver }}
       serviceAccountName: {{ $account }}
-      {{- else }}
+      {{- if not $isDriver }}
       automountServiceAccountToken: false
       # A mount learns from /proc that a waiting program is killed, or that a writer has died.
       hostPID: true
