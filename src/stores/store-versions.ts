@@ -1,7 +1,7 @@
 /** Asks the stores for the present versions of files. */
 import { type Clock, withTimeout } from '../base/clock.ts';
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
-import type { type UfsObject, UnderStores, UnderStore } from './under-store.ts';
+import type { UfsObject, UnderStores, UnderStore } from './under-store.ts';
 
 const STAT_TIMEOUT_MS = 5000;
 
