@@ -83,7 +83,8 @@ const ATTEMPT_MAX_COUNT = 3;
 
 interface Count {
   readonly view: string;
-  readonly atMs: number;
+  /** Infinity while it runs. */
+  untilMs: number;
   readonly isComplete: Promise<boolean>;
 }
 
@@ -272,9 +273,9 @@ export class KnownNames {
   }
 
   #counted(load: ProvedRecord, view: string): Promise<boolean> {
-    const atMs = this.#options.clock.nowMs();
+    const { clock } = this.#options;
     const kept = this.#counts.get(load);
-    if (kept?.view === view && atMs - kept.atMs < COUNT_KEPT_MS) return kept.isComplete;
+    if (kept?.view === view && clock.nowMs() < kept.untilMs) return kept.isComplete;
     const isWritten = this.#options.changes
       .changingPaths()
       .some((path) => touches(load.paths, path));
@@ -286,9 +287,12 @@ export class KnownNames {
         ({ state }) => state === 'whole' && this.#view(load) === view,
         () => false,
       );
-    this.#counts.set(load, { view, atMs, isComplete });
-    // A write hides its record while it is under way, also if the store refuses it in the end.
-    if (isWritten) void isComplete.then((is) => is || this.#counts.delete(load));
+    const count = { view, untilMs: Infinity, isComplete };
+    this.#counts.set(load, count);
+    void isComplete.then((is) => {
+      // A write hides its record while it is under way, also if the store refuses it in the end.
+      count.untilMs = isWritten && !is ? -Infinity : clock.nowMs() + COUNT_KEPT_MS;
+    });
     return isComplete;
   }
 

@@ -104,3 +104,14 @@ test('known names: nothing behind a foreign link is named', async (t) => {
   t.deepEqual(await stage.names(), ['link/', 'own']);
   t.deepEqual(await stage.names('', { linksWithin: [ROOT] }), ['own']);
 });
+
+test('known names: a count that takes minutes holds for 30 s from its end', async (t) => {
+  const stage = new ListingStage(['a', 'b']);
+  stage.onScan = () => stage.clock.advance(120_000);
+  t.true(await stage.known.areKnown(ROOT));
+  stage.lose('a');
+  stage.clock.advance(29_000);
+  t.true(await stage.known.areKnown(ROOT), 'it is not repeated');
+  stage.clock.advance(1000);
+  t.false(await stage.known.areKnown(ROOT));
+});
