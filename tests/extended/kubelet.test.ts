@@ -284,14 +284,20 @@ step("a volume reads the model from the disk of its node's guest", async (t) => 
   t.true(Number(placed?.split(':')[1]) >= WEIGHTS.length, placed);
 });
 
-step('a restart of the kubelets disturbs no volume and no peer', async (t) => {
-  // Each round asks a peer: the Service directly, and the volume for a name that it cannot know.
+const SAMPLES = { csi: { volumeAttributes: { path: 's3://datasets/train' } } };
+
+/** Each round asks a peer: the Service directly, and the volume for a name that it cannot know. */
+async function startReader(service: string): Promise<void> {
   const script = `n=0; while sleep 3; do n=$((n + 1))
-    echo $(${CURL} ${urlOf('ringload', 'train/1')} 2>&1) $(cat /data/2 2>&1) $(stat /data/no-$n 2>&1 | sed 's/.*: //')
+    echo $(${CURL} ${urlOf(service, 'train/1')} 2>&1) $(cat /data/2 2>&1) $(stat /data/no-$n 2>&1 | sed 's/.*: //')
   done`;
-  const volume = { csi: { volumeAttributes: { path: 's3://datasets/train' } } };
-  await startPod('reader', { node: 'gpu-7', volume, script });
+  await startPod('reader', { node: 'gpu-7', volume: SAMPLES, script });
   await resultsOf('reader');
+}
+
+step('a restart of the kubelets disturbs no volume and no peer', async (t) => {
+  // Up to Kubernetes 1.34, a starting kubelet reports its pods as not ready, and all peers share one.
+  await startReader('ringload-peers');
   const running = /^(reader|ringload-(\d|csi|guest))/;
   const before = await lives(running);
   const driver = (await readyOnGpuNode(/^ringload-csi-driver/)).metadata.name;
@@ -301,13 +307,18 @@ step('a restart of the kubelets disturbs no volume and no peer', async (t) => {
   for (const node of ['core', 'gpu-7'] as const)
     await nodes.run(node, 'kill $(cat /run/kubelet.pid)');
   await until('the driver to register again', async () => (await registrations()) > count);
-  t.is(await runPod('later', { node: 'gpu-7', volume, script: 'cat /data/5' }), 'sample 5');
+  t.is(
+    await runPod('later', { node: 'gpu-7', volume: SAMPLES, script: 'cat /data/5' }),
+    'sample 5',
+  );
   await until('all pods to be ready', async () => (await pods(running)).every(isReady));
   t.deepEqual(await lives(running), before);
   t.deepEqual(await resultsOf('reader'), ['sample 1 sample 2 No such file or directory']);
+  await sh('kubectl delete pod reader');
 });
 
 step('an upgrade restarts the peers one by one, while a pod reads', async (t) => {
+  await startReader('ringload');
   const ids = await memberIds();
   t.deepEqual(await absencesDuring(sh(PAGE.upgrade)), ['ringload-2', 'ringload-1', 'ringload-0']);
   t.deepEqual(await memberIds(), ids);
