@@ -158,6 +158,7 @@ export class ClientStage implements AsyncDisposable {
       sum = crc32(piece, sum);
       size += piece.length;
     }
+    if (child.killed) throw new Error(`${program} has not ended within ${STEP_DEADLINE_MS} ms`);
     return { size, crc32: sum };
   }
 
