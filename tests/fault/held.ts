@@ -169,8 +169,12 @@ async function placements(
   return found;
 }
 
-async function livePeers(stage: Stage): Promise<ReadonlySet<string>> {
-  const selves = await Promise.all(stage.cluster.runningPeers.map(({ api }) => api.self()));
+/** A load can end while a peer is still starting. */
+async function livePeers({ cluster }: Stage): Promise<ReadonlySet<string>> {
+  const selves = await cluster.waitFor(
+    () => Promise.all(cluster.runningPeers.map(({ api }) => api.self())),
+    'all running peers to have started',
+  );
   return new Set(selves.map(({ id }) => id));
 }
 
