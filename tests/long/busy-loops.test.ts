@@ -35,6 +35,7 @@ test('busy loops: three peers beside thirty keep their leader through a load', a
   const load = await stage.load(data, { replicas: 2 });
   await load.succeeds(240_000);
   t.log(`loaded in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+  t.like(await load.status(), { counters: { movedTaskCount: 0 } });
   expectFewFetches(t, load, { repeatedMaxCount: 0 });
   const found = await leader.api.json<ClusterChecks>('POST', '/v1/doctor');
   loops[Symbol.dispose]();

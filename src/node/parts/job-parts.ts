@@ -135,7 +135,7 @@ export function openJobParts(context: Context): {
     rooms: context.rooms,
     commit,
     failuresOf: context.failuresOf,
-    limits: context.limits.run,
+    limits: { ...context.limits.run, ownDelayMs: () => local.stalls?.expectedDelayMs() ?? 0 },
     limitsOf: proposer.limitsOf,
     guests: (spec) => cluster.guests.roll.waitFor(spec),
     runningMaxCount: config.load.maxRunningJobs,

@@ -16,10 +16,13 @@
  * pace. The job reports the moved work as `movedTaskCount` and `relayedBytes`.
  */
 import type { PeerId } from '../../../../base/ids.ts';
+import { Patience } from '../../../../base/patience.ts';
 
 export interface PaceLimits {
   /** An owner whose oldest outstanding fetch is younger than this is never slow. */
   readonly slowAfterMs: number;
+  /** As `StallWatch.expectedDelayMs`. On a crowded host that time grows, like the timeouts of links. */
+  readonly ownDelayMs?: () => number;
 }
 
 /** The outstanding fetches of one owner. */
@@ -81,12 +84,14 @@ interface Pace {
 
 export class PaceWatch {
   readonly #limits: PaceLimits;
+  readonly #patience: Patience;
   readonly #paces = new Map<PeerId, Pace>();
   #checkedMs = Infinity;
   #stalledUntilMs = -Infinity;
 
   constructor(limits: PaceLimits) {
     this.#limits = limits;
+    this.#patience = new Patience(limits.slowAfterMs);
   }
 
   levelOf(owner: PeerId): PaceLevel {
@@ -121,6 +126,7 @@ export class PaceWatch {
   judge(loads: ReadonlyMap<PeerId, OwnerLoad>, nowMs: number): void {
     if (nowMs - this.#checkedMs > STALL_MS) this.#stalledUntilMs = nowMs;
     this.#checkedMs = nowMs;
+    this.#patience.note(this.#limits.ownDelayMs?.() ?? 0, nowMs);
     for (const [owner, pace] of this.#paces) {
       if (pace.level === 'steady') continue;
       if (nowMs >= pace.slowUntilMs || this.#hasRecovered(owner, nowMs)) pace.level = 'steady';
@@ -144,7 +150,8 @@ export class PaceWatch {
     const load = loads.get(owner);
     if (!load) return 'steady';
     const sinceMs = Math.max(load.oldestSentMs, this.#stalledUntilMs);
-    if (nowMs - sinceMs <= this.#limits.slowAfterMs) return 'steady';
+    if (nowMs - sinceMs <= this.#limits.slowAfterMs + this.#patience.extraMs(nowMs))
+      return 'steady';
     const others = this.#othersOf(owner);
     // An owner is called slow only if more of the others keep pace than are slow.
     if (others.length <= this.#slowCountBut(owner)) return 'steady';

@@ -16,8 +16,8 @@ function respond(
 }
 
 /** `b` answers a task of 100 bytes every 10 ms, `a` has work and answers nothing. */
-function watchWithPeer(responses = 10): PaceWatch {
-  const watch = new PaceWatch({ slowAfterMs: 1_000 });
+function watchWithPeer(responses = 10, ownDelayMs = () => 0): PaceWatch {
+  const watch = new PaceWatch({ slowAfterMs: 1_000, ownDelayMs });
   watch.begin(A, 0);
   watch.begin(B, 0);
   for (let n = 1; n <= responses; n += 1)
@@ -46,6 +46,14 @@ test('pace: work that has waited through a stall of the leader gets its time ane
   for (let nowMs = 5_000; nowMs <= 6_000; nowMs += 100) judge(watch, LATE, nowMs);
   t.false(watch.isSlow(A));
   for (const nowMs of [6_100, 6_200]) judge(watch, LATE, nowMs);
+  t.is(watch.levelOf(A), 'crawling');
+});
+
+test('pace: a leader on a crowded host gives work more time, but not forever', (t) => {
+  const watch = watchWithPeer(10, () => 500);
+  for (let nowMs = 200; nowMs <= 3_000; nowMs += 100) judge(watch, LATE, nowMs);
+  t.false(watch.isSlow(A));
+  for (const nowMs of [3_100, 3_200]) judge(watch, LATE, nowMs);
   t.is(watch.levelOf(A), 'crawling');
 });
 
