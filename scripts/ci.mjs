@@ -10,8 +10,6 @@ import { inTurn, npm, suite, withInstalls } from './part-commands.mjs';
 const LIMIT_S = 88 * 60;
 const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true };
 
-const units = (paths) => ({ ...suite('unit-more', paths), concurrency: 1 });
-
 const FAULTS = [
   { name: 'faults of peers and stores', suite: suite('fault', 'fault/!(leader)') },
   { name: 'faults of mounts', programs: ['fuse'], suite: suite('fuse', 'fuse/*') },
@@ -44,7 +42,8 @@ const FEATURES = [
     suite: suite('console', 'console/*'),
   },
   { name: 'an install', suite: suite('package') },
-  { name: 'simulations', suite: units('sim/**/*') },
+  // They end the run, so they may take all cores.
+  { name: 'simulations', suite: suite('unit-more', 'sim/**/*') },
 ];
 
 const UNITS = [
@@ -52,7 +51,7 @@ const UNITS = [
   {
     name: 'more unit tests',
     programs: ['promtool', 'unit-tools'],
-    suite: units('!(sim)/**/*'),
+    suite: { ...suite('unit-more', '!(sim)/**/*'), concurrency: 1 },
   },
 ];
 
