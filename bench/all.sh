@@ -64,7 +64,7 @@ simulators=(
 needed=(
   .cache/bench-tools/{alluxio,bin/{s5cmd,rclone,juicefs}}
   .cache/bench-tools/lib/python*/site-packages/awscrt
-  .cache/{model-servers,python-package,s3-clients,s3-clients/libraries}/bin/python
+  .cache/{model-servers,python-package,boto3}/bin/python
   /usr/sbin/{nginx,nft} /usr/bin/{wrk,fio,java,curl,fusermount3}
 )
 if (($# == 0)) && ! ls -d "${needed[@]}" >/dev/null; then

@@ -28,7 +28,7 @@ const MOST_BYTES = 100_000;
 const PROFILED_PROGRAM = join(import.meta.dirname, 'support/profiled-peer.js');
 const SCRIPT = resolve('bench/support/images.py');
 const PACKAGE = resolve('.cache/python-package/bin/python');
-const CLIENTS = resolve('.cache/s3-clients/bin/python');
+const BOTO3 = resolve('.cache/boto3/bin/python');
 const LIBRARIES = resolve('.cache/s3-clients/libraries/bin/python');
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -46,8 +46,8 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   for (const [program, installer] of [
     [PACKAGE, 'python-package'],
-    [CLIENTS, 's3-clients'],
-    [LIBRARIES, 's3-clients'],
+    [BOTO3, 'boto3'],
+    ...(values.tools.includes('obstore') ? [[LIBRARIES, 's3-clients'] as const] : []),
   ] as const) {
     if (!existsSync(program)) {
       throw new Error(
@@ -103,7 +103,7 @@ export async function run(args: readonly string[]): Promise<void> {
     };
   };
   const subject = await open('ringload.batches', PACKAGE, ['batches', peers]);
-  const yardstick = await open('boto3, single GETs', CLIENTS, ['boto3', endpoint]);
+  const yardstick = await open('boto3, single GETs', BOTO3, ['boto3', endpoint]);
   const others: Contender[] = [];
   for (const tool of values.tools.split(',')) {
     if (tool === 'obstore') {
