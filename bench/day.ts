@@ -30,6 +30,7 @@ interface Day {
   readonly directoryCount: number;
   readonly sizeBytes: number;
   readonly replicas: number;
+  readonly stepCount: number;
 }
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -40,13 +41,15 @@ export async function run(args: readonly string[]): Promise<void> {
       names: { type: 'string', default: 'nested,flat' },
       bytes: { type: 'string', default: '1024' },
       replicas: { type: 'string', default: '2' },
+      steps: { type: 'string', default: 'Infinity' },
       rounds: { type: 'string', default: '1' },
       against: { type: 'string', multiple: true, default: [] },
     },
   });
-  const files = {
+  const shape = {
     sizeBytes: Number(values.bytes),
     replicas: Number(values.replicas),
+    stepCount: Number(values.steps),
   };
   for (const count of values.counts.split(',').map(Number)) {
     for (const names of values.names.split(',')) {
@@ -56,7 +59,7 @@ export async function run(args: readonly string[]): Promise<void> {
       for (let round = 0; round < Number(values.rounds); round++) {
         for (const build of ['dist', ...values.against]) {
           const program = join(resolve(build), 'cli/main.js');
-          for (const [step, cost] of await costsOf({ ...files, program, count, directoryCount }))
+          for (const [step, cost] of await costsOf({ ...shape, program, count, directoryCount }))
             samples.set(`${step}, ${build}`, [...(samples.get(`${step}, ${build}`) ?? []), cost]);
         }
       }
@@ -98,6 +101,7 @@ async function costsOf({ program, count, replicas, ...day }: Day): Promise<Map<s
   let firstCpu: number | undefined;
   const termOf = async (): Promise<number> => (await api.cluster()).term;
   const measure = async (step: string, work: () => Promise<unknown>): Promise<void> => {
+    if (costs.size >= day.stepCount) return;
     const [before, beganMs] = [await cpuSeconds(pids()), performance.now()];
     const term = await termOf();
     const endReads = readMeanwhile(api.url, () =>
