@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { diskSpace } from '../../src/base/io/disk-space.ts';
 import { MIB } from '../../src/base/units.ts';
+import { nodeDisk } from '../../src/cache/io/regions/disk.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { expectBytesFromCache } from '../fault/expect.ts';
 import { ONE_VOTER, readSteadily } from '../fault/members.ts';
@@ -120,6 +121,21 @@ requires(fileSystemsMissing() ?? missingFor(COPYING))(
     const share = (await freeBytesOf(volume)) / (await diskSpace(volume.path)).usableBytes;
     t.true(share > 0.25 && share < 0.4, `${share} of the disk is free`);
     t.deepEqual((await peer.api.json<{ warnings: string[] }>('GET', '/readyz')).warnings, []);
+  },
+);
+
+requires(fileSystemsMissing())(
+  'xfs: a disk that has shut down is reported by its error',
+  async (t) => {
+    await using volume = await Volume.with('xfs', DISK_MIB);
+    await using stage = await stageOn(volume);
+    const peer = stage.cluster.peers[0]!;
+    await load(stage, stage.addFiles({ count: 4 }));
+    execFileSync('xfs_io', ['-x', '-c', 'shutdown', volume.path]);
+    await stage.cluster.waitFor(() => /out of service/.test(peer.logs()), 'the failure', 60_000);
+    t.regex(peer.logs(), /EIO/);
+    t.notRegex(peer.logs(), /not mounted/);
+    await t.throwsAsync(nodeDisk.devicesOf(volume.path), { code: 'EIO' });
   },
 );
 
