@@ -16,6 +16,7 @@ import {
   folderOf,
   missingFor,
   nameOf,
+  PREVIOUS,
   releasedProgram,
   RELEASES,
   releasesFrom,
@@ -148,10 +149,11 @@ async function untilPlaced(folder: Folder, local: string): Promise<void> {
   );
 }
 
-/** Their peers and folders have the local socket. */
+/** Their folders use the local socket. */
 const WITH_PLACES = releasesFrom('b5c644e');
 
-for (const release of buildable(WITH_PLACES)) {
+// A mount needs peers of its own release, or of the one before it.
+for (const release of buildable([PREVIOUS])) {
   requires(NO_FUSE ?? missingFor(release))(
     `a folder reads the cache of a peer of ${nameOf(release)} by itself`,
     async (t) => {

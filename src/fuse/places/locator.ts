@@ -46,8 +46,7 @@ export class Locator {
         const isLacking = places?.length === 0 && source && neighbours.isGuest(source);
         if (places && !isLacking) this.#kept.set(node, window, places, changeCount);
       };
-      if (source?.keeps === true)
-        source.orderListed({ file: node, offset: 0, length: node.sizeBytes, done });
+      source?.orderListed({ file: node, offset: 0, length: node.sizeBytes, done });
     }
   }
 
@@ -56,7 +55,7 @@ export class Locator {
     const { neighbours, isWatched } = this.#options;
     if (neighbours.sources.size === 0 || !isWatched(node.path)) return false;
     const places = this.#kept.get(node, windowOf(node, offset));
-    return places ? places.length > 0 : neighbours.sourceOf(node, offset)?.keeps === true;
+    return places ? places.length > 0 : neighbours.sourceOf(node, offset) !== undefined;
   }
 
   /** Not a promise if the places are kept, and their regions are open. Never rejects. */
@@ -71,7 +70,6 @@ export class Locator {
       if (!places) {
         const source = this.#options.neighbours.sourceOf(node, at);
         if (!source) return undefined;
-        if (!source.keeps) return this.ask(node, offset, length);
         places = this.#renew(source, node, window);
         isKnown = false;
       }

@@ -50,8 +50,6 @@ const LISTED_MAX_COUNT = 16_384;
 
 export class PlaceSource {
   readonly peer: Peer;
-  /** Whether places may be kept. A peer of 0.3.0 counts each as read, and does not take it back. */
-  readonly keeps: boolean;
   readonly regions: Regions;
   readonly #options: PlaceSourceOptions;
   readonly #link: PlaceLink;
@@ -63,9 +61,8 @@ export class PlaceSource {
   #isReportDue = false;
   #isAsking = false;
 
-  private constructor(link: PlaceLink, keeps: boolean, options: PlaceSourceOptions) {
+  private constructor(link: PlaceLink, options: PlaceSourceOptions) {
     this.peer = options.peer;
-    this.keeps = keeps;
     this.regions = new Regions(link, options.places, options.idleMs ?? IDLE_MS);
     this.#options = options;
     this.#link = link;
@@ -85,8 +82,9 @@ export class PlaceSource {
     if (!link) return undefined;
     const first = await link.ask({ wanted: [], keeps: true });
     closeAll(first?.fds ?? []);
-    if (first && !link.isClosed)
-      return new PlaceSource(link, first.message.opened !== undefined, options);
+    if (first?.message.opened && !link.isClosed) return new PlaceSource(link, options);
+    // A peer of 0.3.0 lets no place be kept, so it is read by the network.
+    link.close();
     throw new RingloadError(
       'peer_unreachable',
       `${options.peer.origin} has closed its local socket`,
@@ -107,7 +105,7 @@ export class PlaceSource {
 
   /** Resolves when the region has its descriptors, or will not get them. */
   open(region: Region): Promise<void> {
-    if (region.files || region.isLost || !this.keeps) return Promise.resolve();
+    if (region.files || region.isLost) return Promise.resolve();
     return new Promise((resolve) => {
       if (!this.#opening.get(region)?.push(resolve)) this.#opening.set(region, [resolve]);
       this.#askSoon();
@@ -116,7 +114,6 @@ export class PlaceSource {
 
   /** So many bytes were read at a place of the file. */
   count(path: string, entry: number, byteCount: number): void {
-    if (!this.keeps) return;
     const last = this.#read.at(-1);
     if (last?.[1] === entry && last[0] === path) last[2] += byteCount;
     else this.#read.push([path, entry, byteCount]);
@@ -169,7 +166,7 @@ export class PlaceSource {
     watch.cancel();
     if (received) sources.noteAlive(peer.origin);
     const response = this.#link.isClosed ? undefined : received?.message;
-    if (response) this.regions.adopt(response.opened ?? response.stamps, received?.fds ?? []);
+    if (response) this.regions.adopt(response.opened ?? [], received?.fds ?? []);
     else closeAll(received?.fds ?? []);
     const regions = response?.stamps.map((stamp) => this.regions.of(stamp)) ?? [];
     orders.forEach((order, index) =>
