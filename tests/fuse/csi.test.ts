@@ -359,7 +359,10 @@ further(
     };
     const holders = async (): Promise<number[]> => {
       const { api: rest } = cluster.peers[0]!;
-      const list = await rest.json<{ snapshots: { holders: unknown[] }[] }>('GET', '/v1/snapshots');
+      const list = await rest.json<{ snapshots: { holders: unknown[] }[] }>(
+        'GET',
+        `/v1/snapshots?path=${path}`,
+      );
       return list.snapshots.map((each) => each.holders.length);
     };
     const attributes = { path, snapshot: 'current' };
