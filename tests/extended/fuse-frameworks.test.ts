@@ -37,6 +37,8 @@ const SETTINGS = {
   HF_HUB_OFFLINE: '1',
   OMP_NUM_THREADS: '1',
   RAY_USAGE_STATS_ENABLED: '0',
+  // With the default of 15, the workers starve beside other tests.
+  RAY_worker_niceness: '0',
   // Ray then takes loopback as its address, also on Linux.
   RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER: '0',
 };
