@@ -1,63 +1,44 @@
 #!/usr/bin/env bash
-# Runs the benchmarks and simulators that docs/benchmarks cites, one after the other, on the Node of
+# Runs the benchmarks and the simulator that docs/benchmarks cites, one after the other, on the Node of
 # the wheel. Most benchmarks have at least three rounds. On two cores they take several hours.
 # `bench/all.sh PATTERN` runs the lines that match. bench/README.md says what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The data of read-sweep takes several GB of memory, so it is removed after each line.
-sweep=/dev/shm/ringload-sweep-$$
-trap 'rm -rf "$sweep"' EXIT
-
 read_flags='--pairs 3 --seconds 2 --warm-seconds 4'
-shuffled='fuse --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16'
-fuse_rows=walk,walk2,epoch,epoch2,large,model,streamer,fastsafetensors
+fuse_rows=walk,epoch,epoch2,large,model,fastsafetensors
 
 runs=(
   # The figures of README.md.
   'load-sizes --rounds 3 --rows 64k,330k,1m,256m --scale 0.5'
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
-  'load-far --rounds 3 --limit-s 12'
+  'load-far --rounds 3 --limit-s 12 --rows late,large,narrow,many,many-bad'
   'epochs --rounds 3 --ways s3'
+  'day --counts 1280000 --names flat --steps 2'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
   'fuse --pairs 1 --rows beyond --count 7000 --size-kib 315 --processes 16 --only remote-cluster,juicefs'
-  "$shuffled --pairs 3 --only ringload,remote,juicefs"
+  'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
 
   # Beside other systems.
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
-  "read $read_flags --size-kib 64 --count 4000 --tls --only S3,nginx"
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 3000 --size-kib 64'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 400 --size-kib 1024'
-  "$shuffled --pairs 1 --only ringload,remote --cores 64"
-  'fuse-write --pairs 3'
   'fuse-write --fast --pairs 3'
   'get --pairs 3'
   'read-peers --pairs 3 --tools "ringload,alluxio,juicefs,nginx cache" --count 4000'
 
   # Ringload by itself.
   'day --counts 128000,1280000 --names flat,nested'
-  'listing --pairs 3'
   'fuse-changes --rounds 20'
   'load-cluster --pairs 3 --count 512'
-  'idle --rounds 3 --peers 3 --seconds 10'
-  'idle --rounds 3 --peers 30 --seconds 10'
-  'failover --runs 5 --count 1000'
-  'threads --files 4'
-  'guests --rounds 3 --rows new,replaced'
-  'fan-out --rounds 3 --peers 4,8 --rows data-set,model'
-  'load-small --pairs 3 --count 4000 --store all'
-  'load-large --pairs 3 --count 2 --size-mib 256 --store all'
-  "read-sweep --pairs 3 --seconds 2 --warm-seconds 8 --sets 16x60000 --folder $sweep"
+  'idle --rounds 1 --peers 30 --seconds 10'
+  'failover --runs 3 --count 1000'
+  'threads --files 4 --tls off'
+  'guests --rounds 3 --rows new'
 
   # From here on nothing is timed, so the host may do other work.
   'guests --rows joins'
-)
-
-# Their results follow from their seed, so each runs once.
-simulators=(
-  'sim:cache'
-  'sim:fleet -- --peers 10,100,1000 --seed 51'
 )
 
 # A benchmark leaves out a contender that is not installed, so a whole run checks for all of them first.
@@ -82,7 +63,6 @@ timed() {
   [[ $line =~ $pattern ]] || return 0
   printf '\n=== %s\n' "$line"
   xargs "$@" <<<"$line" || failed+=("$line")
-  rm -rf "$sweep"
   printf '=== took %s s\n' $((SECONDS - began))
 }
 
@@ -90,6 +70,6 @@ node scripts/build.mjs && node scripts/build.mjs test && wheel_node=$(node scrip
 PATH=$(dirname "$wheel_node"):$PATH
 
 for line in "${runs[@]}"; do timed "$line" node build/bench/run.js; done
-for line in "${simulators[@]}"; do timed "$line" npm run --silent; done
+timed sim:cache npm run --silent
 for line in "${failed[@]}"; do printf '=== failed: %s\n' "$line"; done
 ((${#failed[@]} == 0))
