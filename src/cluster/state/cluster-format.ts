@@ -42,6 +42,7 @@ export const COPIES_FORMAT = 5;
 /** The first format in which passes and snapshots share the records of unchanged files. */
 export const SHARED_RECORDS_FORMAT = 9;
 const RELATED_JOBS_FORMAT = 9;
+const REPEATS_FORMAT = 9;
 
 /** While it is false, a peer stores nothing that 0.5.0 cannot read. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
@@ -51,6 +52,11 @@ export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
 /** Whether jobs have follow-ups, inherit copies, and take turns for room. */
 export function relatesJobs({ format }: Pick<State, 'format'>): boolean {
   return format >= RELATED_JOBS_FORMAT;
+}
+
+/** Whether the line of a snapshot's predecessors leaves out those with the same files. */
+export function skipsRepeats({ format }: Pick<State, 'format'>): boolean {
+  return format >= REPEATS_FORMAT;
 }
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */

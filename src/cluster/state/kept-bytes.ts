@@ -5,7 +5,8 @@ import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts';
 import { isOnRing } from './records/member.ts';
 import type { PinRecord } from './records/pin-record.ts';
-import type { SnapshotRecord } from './records/snapshot-record.ts';
+import { skipsRepeats } from './cluster-format.ts';
+import { inOrderOfKeeping, type SnapshotRecord } from './records/snapshot-record.ts';
 
 export interface KeptItem {
   /** `load`: what a load has listed, and the other items do not contain yet. */
@@ -79,9 +80,10 @@ function beyondPins(state: ClusterState, job: JobRecord, claimedBytes: number): 
 function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: number): number {
   const { snapshot, path, owner = '', keepSnapshots = 1 } = job.spec;
   if (!snapshot || !isActiveState(job.state)) return 0;
-  const all = state.snapshots.get(path)?.snapshots ?? [];
+  const before = state.snapshots.get(path) ?? { current: '', snapshots: [] };
+  const all = skipsRepeats(state) ? inOrderOfKeeping(before) : before.snapshots.toReversed();
   const own = all.filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus);
-  const old = own.slice(0, Math.max(0, own.length - keepSnapshots + 1));
+  const old = own.slice(keepSnapshots - 1);
   const snapshots = all.filter((each) => !old.includes(each) || isHeldBy(each, owner));
   const bytesOf = (kept: readonly SnapshotRecord[]): number => {
     const set = { root: path, current: '', snapshots: kept };

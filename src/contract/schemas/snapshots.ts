@@ -25,7 +25,7 @@ export const snapshot = named('Snapshot', {
   owner: optional(text, 'the principal that may roll the snapshot directory back, as an admin may'),
   predecessor: optional(
     text,
-    'id of the snapshot that readers were on when this one was published',
+    'id of the snapshot that readers were on when these files were published',
   ),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
   missing: optional(

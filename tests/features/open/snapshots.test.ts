@@ -206,6 +206,7 @@ test.serial(
       report: { files: 3 },
     });
     await publish(['a'], 'worse');
+    for (const repeat of ['once', 'twice']) await publish([], repeat);
     await rollBack();
     t.deepEqual(await world.readAll(['back/set/a']), ['good']);
     await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });

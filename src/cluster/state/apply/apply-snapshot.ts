@@ -9,6 +9,7 @@ import type { CommandOf } from '../commands.ts';
 import type { JobRecord, RecordedSpec } from '../records/job-record.ts';
 import {
   currentOf,
+  inOrderOfKeeping,
   ownerOf,
   snapshotJobs,
   snapshotRoots,
@@ -20,7 +21,7 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import { sharesRecords } from '../cluster-format.ts';
+import { sharesRecords, skipsRepeats } from '../cluster-format.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
@@ -124,14 +125,18 @@ export function publish(
     holders: [],
   };
   const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const predecessor = state.format >= LOADS_FORMAT && (same ? same.predecessor : current?.id);
+  const wayBack = set && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
+  const predecessor =
+    state.format >= LOADS_FORMAT && (same ? same.predecessor : (wayBack ?? current)?.id);
+  // Its versioned path may have readers, and it takes no room of its own.
+  const uncounted = wayBack && keepCount > 1 && current;
   const all = [
     ...others,
     { id, createdAtMs, ...content, holders, ...(predecessor && { predecessor }) },
   ];
   const own = all.filter((each) => each.madeBy === madeBy);
-  const surplus = inOrderOfKeeping(all)
-    .filter((each) => own.includes(each))
+  const surplus = inOrderOfKeeping({ current: id, snapshots: all })
+    .filter((each) => own.includes(each) && each !== uncounted)
     .slice(keepCount);
   const snapshots = all.map((each) =>
     own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
@@ -140,15 +145,11 @@ export function publish(
   return withStep(withSet(state, { root, current: id, ...owner, snapshots }), root);
 }
 
-/** The newest snapshot and its line of predecessors, then the others from new to old. */
-function inOrderOfKeeping(snapshots: readonly SnapshotRecord[]): SnapshotRecord[] {
-  const line = new Set<SnapshotRecord>();
-  for (let next = snapshots.at(-1); next && !line.has(next);) {
-    line.add(next);
-    const { predecessor } = next;
-    next = snapshots.find(({ id }) => id === predecessor);
-  }
-  return [...new Set([...line, ...snapshots.toReversed()])];
+/** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */
+function beforeRepeats(set: SnapshotSet, digest: string): SnapshotRecord | undefined {
+  const current = currentOf(set);
+  if (current.digest !== digest) return undefined;
+  return set.snapshots.find((each) => each.id === current.predecessor && each.digest !== digest);
 }
 
 /** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */

@@ -42,7 +42,7 @@ export interface SnapshotRecord extends Copies {
   /** The principal. */
   readonly madeBy: string;
   readonly holders: readonly SnapshotHolder[];
-  /** Id of the snapshot that readers were on when this one was published. From format 8 on. */
+  /** Id of the snapshot that readers were on when these files were published. From format 8 on. */
   readonly predecessor?: string;
   /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
   readonly isSurplus?: true;
@@ -147,4 +147,16 @@ export function setsAround(
   return [...snapshots.values()].filter(
     ({ root }) => isAtOrBelow(root, path) || isAtOrBelow(path, root),
   );
+}
+
+/** The current snapshot and its line of predecessors, then the others from new to old. */
+export function inOrderOfKeeping({
+  current,
+  snapshots,
+}: Pick<SnapshotSet, 'current' | 'snapshots'>): SnapshotRecord[] {
+  const named = (id?: string): SnapshotRecord | undefined => snapshots.find((it) => it.id === id);
+  const line = new Set<SnapshotRecord>();
+  for (let next = named(current); next && !line.has(next); next = named(next.predecessor))
+    line.add(next);
+  return [...new Set([...line, ...snapshots.toReversed()])];
 }

@@ -186,6 +186,19 @@ test('limits: snapshots count with their copies, for their maker and for who hol
   t.throws(() => publish('four', 26), { message: /maxKept/ });
 });
 
+test('limits: a load counts beside the snapshots that it will keep, also after a repeat', (t) => {
+  const w = new Team({ maxKept: 100 });
+  w.state = { ...w.state, format: 9 };
+  const publish = (name: string, bytes: number): void => {
+    w.value(w.load(name, undefined, { path: 's3://b/s', snapshot: true, keepSnapshots: 3 }));
+    w.value(w.claim(name, bytes));
+    w.end(name, { listed: { fileCount: 1, bytes, digest: name[0] } });
+  };
+  for (const name of ['a', 'b', 'c1', 'c2']) publish(name, 30);
+  t.is(w.keptBytes, 90);
+  t.throws(() => publish('d', 41), { message: /maxKept/ });
+});
+
 test('limits: only limits and owned pins need the new cluster format', (t) => {
   const w = new Team({ maxJobs: 1 });
   const bob = { owner: 'bob' };

@@ -81,6 +81,27 @@ test('snapshot state: a snapshot that was rolled back goes before those that rea
   t.deepEqual(world.publish('last').kept, ['next', 'last']);
 });
 
+test('snapshot state: loads without a change keep the way back', (t) => {
+  const after = (format: number, keepSnapshots: number, ...ids: string[]): Snapshots => {
+    const world = new Snapshots().found('p1');
+    world.state = { ...world.state, format };
+    for (const id of ids) {
+      const load = world.load(id);
+      world.value({ ...load, spec: { ...load.spec, keepSnapshots } });
+      world.value(world.succeed(id, id[0]));
+    }
+    return world;
+  };
+  const world = after(9, 2, 'a', 'b1', 'b2', 'b3');
+  t.deepEqual(world.kept, ['a', 'b2', 'b3']);
+  t.is(currentOf(world.set).predecessor, world.set.snapshots[0]?.id);
+  t.deepEqual(world.publish('c').kept, ['b3', 'c']);
+  t.deepEqual(after(9, 2, 'a1', 'a2', 'a3').kept, ['a2', 'a3']);
+  t.deepEqual(after(9, 1, 'a', 'b1', 'b2').kept, ['b2']);
+  t.deepEqual(after(9, 3, 'a', 'b', 'c1', 'c2', 'd').kept, ['b', 'c2', 'd']);
+  t.deepEqual(after(8, 2, 'a', 'b1', 'b2').kept, ['b1', 'b2'], 'as peers of 0.5.0 apply it');
+});
+
 test('snapshot state: a run of a schedule with the same files pushes out no snapshot', (t) => {
   const world = new Snapshots().found('p1').publish('a', 'b');
   const before = currentOf(world.set);
