@@ -70,9 +70,11 @@ export class FileCacheRoom {
     const names = retention.pinnedPaths.filter(isPinned);
     const named =
       names.length > 0 ? ` (${names.slice(0, 3).join(', ')}${names.length > 3 ? ', …' : ''})` : '';
+    // No bytes can also mean that the caller counts no snapshot.
+    const held = heldBytes > 0 ? `snapshots hold ${formatSize(heldBytes)} and ` : '';
     return {
       bytes,
-      reason: `of its ${formatSize(capacityBytes)}, snapshots hold ${formatSize(heldBytes)} and rules pin ${formatSize(pinnedBytes)}${named}`,
+      reason: `of its ${formatSize(capacityBytes)}, ${held}rules pin ${formatSize(pinnedBytes)}${named}`,
     };
   }
 

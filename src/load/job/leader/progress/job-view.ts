@@ -1,5 +1,5 @@
 /** Builds the status of a job from its record and, on the leader, from its live run. */
-import type { WireError } from '../../../../base/errors.ts';
+import { fromWireError, type WireError } from '../../../../base/errors.ts';
 import type { PeerId, Term } from '../../../../base/ids.ts';
 import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
 import {
@@ -249,6 +249,8 @@ function removalWarnings(
   }
   const hasListingFailed = failure?.code.startsWith('ufs_') === true && !checkpoint?.listingDone;
   if (!hasListingFailed || (spec as JobSpec).keepDeleted) return [];
+  // During an outage the caches are all that readers have.
+  if (fromWireError(failure).retryable) return [];
   return [`the listing was empty or incomplete, so no deleted file was removed: ${FREE_ADVICE}`];
 }
 

@@ -1,4 +1,5 @@
 import test from 'ava';
+import type { ErrorCode } from '../../../../../src/base/errors.ts';
 import type { PeerId } from '../../../../../src/base/ids.ts';
 import { epoch, term } from '../../../../../src/base/ids.ts';
 import { averageRates, progressView } from '../../../../../src/cli/progress/view.ts';
@@ -54,6 +55,16 @@ test('job view: a load that ends with every file filtered has a warning', (t) =>
   const run = { counters } as RunView;
   t.regex(viewOf({}, [], { state: 'SUCCEEDED', spec }, run).warning ?? '', /^no file matches/);
   t.is(viewOf({}, [], { state: 'RUNNING', spec }, run).warning, undefined);
+});
+
+test('job view: an outage of the store brings no advice to free the path', (t) => {
+  const warningAfter = (code: ErrorCode): string =>
+    viewJob(jobOf('j', { state: 'FAILED', failure: { code, message: 'list' } }), undefined, {
+      ...{ state: stateOf([]), term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+      failuresSavedTo: undefined,
+    }).warning ?? '';
+  t.regex(warningAfter('ufs_not_found'), /cache free/);
+  t.notRegex(warningAfter('ufs_unavailable') + warningAfter('ufs_throttled'), /cache free/);
 });
 
 test('job view: amplification is what all peers read over what was loaded', (t) => {
