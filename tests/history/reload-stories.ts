@@ -12,9 +12,13 @@ async function watch(it: Reloads): Promise<void> {
 }
 
 /** @returns the member that is away, and has missed the second load */
-async function missLoad(it: Reloads, change: Parameters<Reloads['change']>[0]): Promise<number> {
+async function missLoad(
+  it: Reloads,
+  change: Parameters<Reloads['change']>[0],
+  member?: number,
+): Promise<number> {
   await it.load({ copies: 1 });
-  const absent = await it.strike('kill');
+  const absent = await it.strike('kill', member);
   it.change(change);
   await it.load({ copies: 1 });
   return absent;
@@ -73,10 +77,14 @@ export const RELOAD_STORIES = {
     await watch(it);
   },
   'a member misses deletes, and the job expires': async (it) => {
-    const absent = await missLoad(it, { deleted: 1 });
-    await it.expire();
-    await it.bringBack(absent);
-    await watch(it);
+    // One member alone may have only files of which the others know too.
+    for (const member of it.present.slice(0, 2)) {
+      it.change({ written: 1 });
+      await missLoad(it, { deleted: 1 }, member);
+      await it.expire();
+      await it.bringBack(member);
+      await watch(it);
+    }
   },
   'a member sleeps through a load, and is cut off from the next': async (it) => {
     await it.load({ copies: 2 });

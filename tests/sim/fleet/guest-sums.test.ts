@@ -62,7 +62,8 @@ for (const [kind, fields] of Object.entries(KINDS)) {
         }
         const beside = await costsAt(scene, guest, () => scene.load({ on: POOL }));
         t.like(beside, { got: { length: 0 }, written: FILE_COUNT });
-        t.true(beside.read < 400, `${beside.read} records are read`);
+        // The changed files of a subset name no selector, so both walks read their shelf of 256.
+        t.true(beside.read < 100 + (fields.on ? 0 : 2 * 256), `${beside.read} records are read`);
         guest.powerOff();
         t.like(await costsAt(scene, guest, () => scene.restart(guest)), {
           got: { length: 0 },

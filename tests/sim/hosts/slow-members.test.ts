@@ -227,7 +227,8 @@ test.serial(
     // A reader that did without the member would get these versions.
     scene.store('one');
     life.pause();
-    scene.world.time.after(2900, () => life.resume());
+    // It is suspect 3 s after its last ping, which can be 0.5 s old.
+    scene.world.time.after(2400, () => life.resume());
     const sole = Promise.all(one.map(read));
     const ms = await scene.timed(() =>
       Promise.all(two.flatMap((file) => [read(file), atMember.stat(file.path)])),
