@@ -1,6 +1,6 @@
 /** Each story of hosts that come and go, with one seed; `npm run sim:hosts` runs any number. */
 import test from 'ava';
-import { inCampaign } from '../../support/campaign.ts';
+import { IS_CAMPAIGN } from '../../support/depth.ts';
 import { runStory, STORIES, storyOf } from './stories.ts';
 
 const VARIANTS = new Set<keyof typeof STORIES>([
@@ -10,7 +10,8 @@ const VARIANTS = new Set<keyof typeof STORIES>([
 ]);
 
 for (const seed of Object.keys(STORIES).keys()) {
-  (VARIANTS.has(storyOf(seed)) ? inCampaign : test.serial)(`hosts: ${storyOf(seed)}`, async (t) => {
+  if (!IS_CAMPAIGN && VARIANTS.has(storyOf(seed))) continue;
+  test.serial(`hosts: ${storyOf(seed)}`, async (t) => {
     t.timeout(300_000);
     t.is(await runStory(seed), undefined);
   });
