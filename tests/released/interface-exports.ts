@@ -14,6 +14,7 @@ export type ReleasedExports = [
     {
       peers: readonly string[];
       token?: string | (() => string | undefined);
+      clusterId?: string;
       ca?: string;
       timeoutMs: number;
       signal?: AbortSignal;
@@ -38,8 +39,10 @@ export type ReleasedExports = [
       fullDisks?: readonly unknown[];
       openRest?: readonly unknown[];
       snapshotsAtRisk?: readonly unknown[];
+      keptPaths?: readonly unknown[];
       losses?: readonly unknown[];
       lossesUncounted?: boolean;
+      failedLoads?: readonly unknown[];
       differences?: readonly unknown[];
       troubles?: readonly unknown[];
       ailments?: readonly unknown[];
@@ -129,7 +132,9 @@ export type ReleasedExports = [
       isGuestCopy?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
+      isUncomparable?: boolean;
       space?: string;
+      spaces?: readonly unknown[];
       snapshot?: string;
       ifMissing?: object;
       replicaCount: number;
@@ -140,6 +145,7 @@ export type ReleasedExports = [
   >,
   Gives<
     {
+      isUnsure?: boolean;
       source: string;
       path: string;
       sizeBytes: number;
@@ -158,7 +164,9 @@ export type ReleasedExports = [
       isGuestCopy?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
+      isUncomparable?: boolean;
       space?: string;
+      spaces?: readonly unknown[];
       snapshot?: string;
       ifMissing?: object;
       replicaCount: number;
@@ -172,40 +180,40 @@ export type ReleasedExports = [
     {
       id: string;
       spec: object;
-      scheduleId?: string;
-      snapshotId?: string;
       state: string;
-      queuePlace?: number;
-      warning?: string;
-      storeWaitMs?: number;
-      bottleneck?: string;
-      limitingSettings?: readonly unknown[];
-      stalledMs?: number;
-      caveats?: readonly unknown[];
-      failure?: object;
       createdAtMs: number;
-      endedAtMs?: number;
       elapsedMs: number;
       counters: object;
-      fit?: object;
       listingDone: boolean;
       pass: number;
       retryQueueLength: number;
       peers: readonly unknown[];
-      missedPeers?: readonly unknown[];
-      guests?: object;
-      amplification?: number;
       trafficIncomplete: boolean;
-      digest?: string;
-      certificate?: object;
       failedFiles: readonly unknown[];
       recentFailedTasks: readonly unknown[];
       recentRetryingTasks: readonly unknown[];
-      failedFilesSavedTo?: string;
       term: number;
       epoch: number;
-      leaderId?: string;
       stale: boolean;
+      scheduleId?: string;
+      snapshotId?: string;
+      queuePlace?: number;
+      bottleneck?: string;
+      limitingSettings?: readonly unknown[];
+      stalledMs?: number;
+      failure?: object;
+      endedAtMs?: number;
+      fit?: object;
+      guests?: object;
+      missedPeers?: readonly unknown[];
+      amplification?: number;
+      digest?: string;
+      certificate?: object;
+      failedFilesSavedTo?: string;
+      warning?: string;
+      storeWaitMs?: number;
+      caveats?: readonly unknown[];
+      leaderId?: string;
     },
     ringload.JobStatus,
     Required<ringload.JobStatus>
@@ -243,8 +251,12 @@ export type ReleasedExports = [
       fileCount: number;
       bytes: number;
       isWhole: boolean;
+      lack?: object;
       replicaCount: number;
       on?: readonly unknown[];
+      pathState?: string;
+      reason?: string;
+      hasAllBytes?: boolean;
     },
     ringload.PathLoad,
     Required<ringload.PathLoad>
@@ -266,6 +278,7 @@ export type ReleasedExports = [
       job: (...values: never) => unknown;
       jobOf: (...values: never) => unknown;
       jobs: (...values: never) => unknown;
+      unfinishedLoadAt: (...values: never) => unknown;
       loadsOf: (...values: never) => unknown;
       stop: (...values: never) => unknown;
       retry: (...values: never) => unknown;
@@ -287,10 +300,12 @@ export type ReleasedExports = [
       rules: (...values: never) => unknown;
       setRule: (...values: never) => unknown;
       stat: (...values: never) => unknown;
+      lookUp: (...values: never) => unknown;
       placement: (...values: never) => unknown;
       listFiles: (...values: never) => unknown;
       children: (...values: never) => unknown;
       openChanges: (...values: never) => unknown;
+      avoid: (...values: never) => unknown;
       learnAddresses: (...values: never) => unknown;
       openContent: (...values: never) => unknown;
       openEvents: (...values: never) => unknown;
@@ -322,10 +337,10 @@ export type ReleasedExports = [
       keep?: string;
       path?: string;
       paths?: readonly string[];
-      index?: string;
-      alias?: string;
       replicas?: number | 'all';
       on?: string | readonly string[];
+      index?: string;
+      alias?: string;
       segmentSize?: string | number;
       segmented?: boolean;
       skipIfExists?: boolean;
