@@ -174,20 +174,15 @@ export class RingloadClient implements AsyncDisposable {
       .jobs;
   }
 
-  /** A load around the path that may have left files out. @throws not_found at a peer of 0.5.0 */
+  /** A load around the path that may have left files out. */
   async unfinishedLoadAt(path: string): Promise<UnfinishedLoad | undefined> {
     return (await this.#value(call('GET /v1/loads/unfinished', jobs.unfinishedLoad, { path })))
       .load;
   }
 
-  /** The ended loads that cover a path, newest first. A peer before 0.5.0 knows none. */
+  /** The ended loads that cover a path, newest first. */
   async loadsOf(path?: string): Promise<readonly PathLoad[]> {
-    try {
-      return (await this.#value(call('GET /v1/loads', jobs.pathLoads, { path }))).loads;
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'not_found') return [];
-      throw thrown;
-    }
+    return (await this.#value(call('GET /v1/loads', jobs.pathLoads, { path }))).loads;
   }
 
   /** Stops a job. Returns false when it was not running. */

@@ -70,7 +70,7 @@ export interface Peer {
   /** Known while owners are spread over zones. */
   zone?: string | undefined;
   fetchedBytes: number;
-  /** It has refused `GET /v1/files/ranges` since the ring last changed, as a peer of 0.5.0 does. */
+  /** It has refused `GET /v1/files/ranges` since the ring last changed. */
   refusesRanges: boolean;
 }
 
@@ -171,7 +171,7 @@ export class PeerChoice {
     this.#ring = members.length > 0 ? Ring.from(spec, this.#ring) : undefined;
   }
 
-  /** Takes over `liveness.peerPatienceMs` of the cluster. Peers of 0.5.0 do not tell it. */
+  /** Takes over `liveness.peerPatienceMs` of the cluster. */
   setPatience(peerMs: number | undefined): void {
     if (peerMs !== undefined) this.sources.timers = shortTimers({ peerMs });
   }

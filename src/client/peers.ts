@@ -135,7 +135,7 @@ export class Peers {
       );
     } catch (thrown) {
       const { code } = this.choice.noted(peer, thrown);
-      if (code === 'not_found' || code === 'payload_too_large') peer.refusesRanges = true;
+      if (code === 'payload_too_large') peer.refusesRanges = true;
     }
     wait?.end();
     return bodyBytes;

@@ -15,8 +15,6 @@ import { StoredMarks, type StoredMarksOptions } from './stored-marks.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { rootsOf } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
-import type { FileCatalog } from '../cache/file-catalog.ts';
-import { serveOldSums } from './old-sums.ts';
 
 export interface OldFiles {
   readonly notes: readonly WriteNote[];
@@ -28,7 +26,7 @@ export interface OldFiles {
 export interface CompatOptions {
   readonly cluster: ClusterParts;
   readonly files: OldFiles;
-  readonly catalog: StoredMarksOptions['catalog'] & Pick<FileCatalog, 'damageCount'>;
+  readonly catalog: StoredMarksOptions['catalog'];
   /** What the serving threads share. */
   readonly shared: { forget(path: string): void };
   readonly logger: Logger;
@@ -44,7 +42,6 @@ export class Compat {
     this.#options = options;
     this.#notes = new OldNotes(cluster.bindCalls(NOTE_CALLS).notes, files.notes);
     this.#followFrees();
-    serveOldSums(cluster, options.catalog);
   }
 
   /** Waits until the state has this start of the peer, and so all loads. */

@@ -34,13 +34,6 @@ test('loaded paths: get and explain know of a stopped load whose job has left th
     return true;
   };
   t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
-  const { fault } = peer;
-  peer.fault = (request, response) => {
-    // A peer of 0.5.0 lacks the route.
-    request.url = request.url?.replace('/unfinished', '/unknown');
-    return fault(request, response);
-  };
-  t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
 });
 
 test('loaded paths: a volume starts after a load of all bytes, also if it has met a dangling link or its job is gone', async (t) => {

@@ -8,6 +8,8 @@ import { missingFor, nameOf, releasesFrom, unpack } from './releases.ts';
 
 const PACKAGE = 'python/src/ringload';
 const missingPython = spawnSync('python3', ['--version']).status === 0 ? undefined : 'python3';
+/** Their `load` leaves the number of copies to the peer. */
+const WITHOUT_NUMBER = releasesFrom('8dfca0f');
 
 for (const release of releasesFrom('2cd6583')) {
   requires(missingPython ?? missingFor(release))(
@@ -16,7 +18,8 @@ for (const release of releasesFrom('2cd6583')) {
       await using folder = await tempFolder('python');
       unpack(release, [PACKAGE], folder.path);
       const released = factsOf(join(folder.path, PACKAGE));
-      t.like(released, { __init__: { load: { defaults: { replicas: '1' } } } });
+      const replicas = WITHOUT_NUMBER.includes(release) ? 'None' : '1';
+      t.like(released, { __init__: { load: { defaults: { replicas } } } });
       // Without a number, the peer makes that one copy.
       const promised = JSON.stringify(released).replace('"replicas":"1"', '"replicas":"None"');
       t.deepEqual(differences(JSON.parse(promised) as Facts, factsOf(PACKAGE)), []);

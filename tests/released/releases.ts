@@ -52,6 +52,11 @@ export const RELEASES: readonly Release[] = [
     commit: '7d370f48f8ce39d65a5ef7c52c90c2d110df9197',
     version: '0.5.0',
   },
+  // Cluster state 9, file catalogue 3, `swept.json`, `totals.json`, `mount-points.json`, `repaired` 1.
+  {
+    commit: '8dfca0fbe8134a122ad3af843f77aeded502331b',
+    version: '0.6.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */

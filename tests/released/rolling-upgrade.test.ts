@@ -1,4 +1,5 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
+import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
 import { expectBytesFromCache, expectLoaded } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
@@ -11,7 +12,7 @@ import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back until the first load after the upgrade', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back until the cluster uses a newer format', async (t) => {
   t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
@@ -64,7 +65,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     [guest, DEFAULT_PROGRAM],
     [guest, released],
     [third, DEFAULT_PROGRAM],
-    // Only the guest keeps the cluster in format 8.
+    // Only the guest keeps the cluster in the format of the release.
     [second, released],
     [second, DEFAULT_PROGRAM],
     [guest, DEFAULT_PROGRAM],
@@ -90,9 +91,19 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
-  await second.stop(60_000);
-  second.program = released;
-  await second.start();
-  t.not((await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data')).code, 0);
-  t.regex(second.logs(), /the cluster uses format 9|newer version|catalog: its format is 3/);
+  // The last load has begun the format of this version, if it has one of its own.
+  if (CLUSTER_FORMAT > Number(PREVIOUS_RELEASE.format)) {
+    await second.stop(60_000);
+    second.program = released;
+    await second.start();
+    const { code } = await stage.cluster.waitFor(
+      () => second.exit,
+      'the release to refuse the data',
+    );
+    t.not(code, 0);
+    t.regex(second.logs(), new RegExp(`the cluster uses format ${CLUSTER_FORMAT}|newer version`));
+  } else {
+    await replace(t, second, released);
+    await expectBytesFromCache(t, stage, cached.keys, peers);
+  }
 });

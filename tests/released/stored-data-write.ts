@@ -6,9 +6,10 @@
  * Its peers write the data, which is packed, and then answer on it. Needs root.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdir, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { format } from 'oxfmt';
+import { openNoteFile } from '../../src/base/io/note-file.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { releasedProgram, RELEASES } from './releases.ts';
 import { onStoredData, storedFilesOf } from './stored-data.ts';
@@ -19,6 +20,12 @@ const program = releasedProgram(release);
 await mkdir(dirname(files.archive), { recursive: true });
 await using folder = await tempFolder('stored');
 const written = await onStoredData('write', program, folder.path);
+// The other mount points tell of the host that writes the data.
+for (const name of await readdir(folder.path, { recursive: true })) {
+  if (basename(name) !== 'mount-points.json') continue;
+  const file = await openNoteFile<[string, number][]>(join(folder.path, name));
+  await file.write(file.found?.filter(([point]) => point === '/' || point === '/proc'));
+}
 execFileSync('tar', ['-czf', files.archive, '-C', folder.path, '.']);
 const responses = await onStoredData('read', program, folder.path);
 const { guest, guestAlone = {}, readThrough = {} } = responses;

@@ -210,6 +210,7 @@ async function write(): Promise<Written> {
       put(`loaded/${name}`, sizeBytes);
     }
     await load(first, 'loaded', 'SUCCEEDED');
+    await repairCatalogue(second);
 
     for (const name of ['good', 'refused']) put(`failed/${name}`, 10_000);
     const refusal = { kind: 'status', status: 403, code: 'AccessDenied' } as const;
@@ -263,11 +264,17 @@ async function write(): Promise<Written> {
     const run = await waitFor(() => first.api.newestJobOf(scheduled.path), { what: 'a run' });
     await ends(first, run.id, 'SUCCEEDED');
 
-    for (const name of ['first', 'second']) {
-      put(`snapshots/${name}`, 4_000);
+    // The last snapshot repeats the one before it, and shares its records.
+    for (const name of ['first', 'second', undefined]) {
+      if (name) put(`snapshots/${name}`, 4_000);
       const made = await first.api.submit({ path: SNAPSHOTS, replicas: 2, snapshot: true });
       await ends(first, made.jobId, 'SUCCEEDED');
     }
+
+    // The second load inherits its copies, and stamps the unchanged records.
+    for (let number = 0; number < 6; number++) put(`unchanged/${number}`, 1_000);
+    await load(first, 'unchanged', 'SUCCEEDED');
+    await ends(first, (await first.api.submit({ path: `${ROOT}/unchanged` })).jobId, 'SUCCEEDED');
 
     for (const name of ['noted', 'unsent', 'unordered']) {
       for (const key of [`mounted/${name}/stays`, `mounted/${name}/goes`]) {
@@ -315,6 +322,20 @@ async function write(): Promise<Written> {
   } finally {
     await Promise.all([...peers, guest].map((peer) => peer.stop()));
   }
+}
+
+/** Makes the peer repair its catalogue, which loses no record, and note that it has checked them. */
+async function repairCatalogue(peer: Peer): Promise<void> {
+  const catalogue = join(peer.dataDir, 'catalog');
+  await peer.stop();
+  await writeFile(join(catalogue, 'CURRENT'), 'MANIFEST-999999\n');
+  await peer.start();
+  await peer.waitReady(DEADLINE_MS);
+  await waitFor(() => readFile(join(catalogue, 'repaired'), 'utf8').then((text) => text !== ''), {
+    what: 'the check of the repaired catalogue',
+    deadlineMs: DEADLINE_MS,
+    context: () => peer.logs(),
+  });
 }
 
 /** Runs a job of `ringload run` that reads one file. Its store has the same file each time. */

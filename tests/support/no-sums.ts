@@ -1,7 +1,7 @@
 import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
 import { ringRangesOf } from '../../src/versions/sums/ring-sums.ts';
 
-/** Members that refuse sums, as those of 0.5.0 do. Everything is then looked at by name. */
+/** Members that refuse sums, as one does that is starting. Everything is then looked at by name. */
 export const noSums = ringRangesOf({
   calls: { sums: { askAll: async (failed) => ({ responses: new Map(), failed }) } },
   state: { current: EMPTY_STATE },

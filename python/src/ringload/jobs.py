@@ -38,7 +38,7 @@ class Job:
     def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
         """Waits for the end and returns the status.
 
-        Beside peers of 0.5.0, a load that has joined a job that does less, such as one with a
+        Before cluster format 9, a load that has joined a job that does less, such as one with a
         filter, is submitted again after that job, and ``id`` changes.
 
         :param timeout: seconds; the load goes on after it

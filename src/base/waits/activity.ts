@@ -12,8 +12,14 @@ import { groupBy } from '../collections/group-by.ts';
  */
 export const WAIT_SOURCES = ['store', 'lookup', 'peer', 'disk'] as const;
 export const BYTE_SOURCES = ['hit', 'remote', 'miss'] as const;
-export const READ_KINDS = ['read', ...WAIT_SOURCES, ...BYTE_SOURCES] as const;
-export const ENTRY_KINDS = [...READ_KINDS, 'check', 'write', 'failed'] as const;
+export const ENTRY_KINDS = [
+  'read',
+  ...WAIT_SOURCES,
+  ...BYTE_SOURCES,
+  'check',
+  'write',
+  'failed',
+] as const;
 /** The subject of a `lookup` that lists a directory. */
 export const LISTING = 'listing';
 export type EntryKind = (typeof ENTRY_KINDS)[number];

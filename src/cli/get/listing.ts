@@ -6,7 +6,6 @@ import type { ChildrenPage, FileChanges } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { ON_SELECTED, type PlacedFile } from '../../client/peer-choice.ts';
-import { ifNotFound } from '../../client/responses.ts';
 import type { Evidence, Gaps } from '../../stores/absence.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
@@ -108,12 +107,7 @@ async function unfinishedLoadOf(
   path: string,
 ): Promise<UnfinishedLoad | undefined> {
   try {
-    const told = await client.unfinishedLoadAt(path).then((load) => ({ load }), ifNotFound);
-    if (told) return told.load;
-    // A peer of 0.5.0 only lists its loads.
-    const newest =
-      (await client.jobOf({ path }).catch(ifNotFound)) ?? (await client.loadsOf(path))[0];
-    return newest && newest.state !== 'SUCCEEDED' ? { state: newest.state, path } : undefined;
+    return await client.unfinishedLoadAt(path);
   } catch (thrown) {
     if (toRingloadError(thrown).code === 'cancelled') throw thrown;
     return undefined;

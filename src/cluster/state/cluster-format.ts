@@ -34,7 +34,7 @@ export const FIRST_FORMAT = 1;
 export const CLUSTER_FORMAT = 9;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
-export const PREVIOUS_RELEASE = { version: '0.5.0', format: 8 } as const;
+export const PREVIOUS_RELEASE = { version: '0.6.0', format: 9 } as const;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
@@ -44,7 +44,7 @@ export const SHARED_RECORDS_FORMAT = 9;
 const RELATED_JOBS_FORMAT = 9;
 const REPEATS_FORMAT = 9;
 
-/** While it is false, a peer stores nothing that 0.5.0 cannot read. */
+/** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
 }

@@ -21,7 +21,7 @@ export type FetchNames = (directory: string, after: string) => Promise<string | 
 
 /** Misses that pay for one page. */
 const PRICE = 16;
-/** After a page has failed. A peer of 0.5.0 has none. */
+/** After a page has failed. */
 const FAILED_PRICE = 4096;
 const JUMP_INTERVAL = 4;
 const SPAN_MAX_COUNT = 16_384;

@@ -11,7 +11,6 @@ import type { RingloadClient } from '../../client/client.ts';
 import type { PeerStatus } from '../../client/peer-choice.ts';
 import type { FuseReport } from '../../contract/requests.ts';
 import { LEAVE_MAX_MS, type FuseSettings } from '../settings.ts';
-import { READ_KINDS, type Activity } from '../../base/waits/activity.ts';
 import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
 import type { Surroundings } from '../../base/waits/cause.ts';
 
@@ -99,16 +98,7 @@ export class MountWaits {
 
   async #send(report = this.#report()): Promise<void> {
     this.#isAwaited = report.recent.entries.length > 0;
-    const { readers } = this.#options.client;
-    const sent = readers.report(report).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
-      return readers.report({
-        ...report,
-        recent: readsOf(report.recent),
-        total: readsOf(report.total),
-      });
-    });
-    await sent.catch((thrown: unknown) => {
+    await this.#options.client.readers.report(report).catch((thrown: unknown) => {
       if (!toRingloadError(thrown).retryable) this.#refusedMs = performance.now();
     });
     this.#sending = undefined;
@@ -136,10 +126,4 @@ export class MountWaits {
       this.meter.entryOf('disk', root).amount += DEVICE_BLOCK_BYTES * (fsRead - this.#deviceBlocks);
     this.#deviceBlocks = fsRead;
   }
-}
-
-/** A peer of 0.5.0 refuses the other entries. */
-function readsOf(activity: Activity): Activity {
-  const entries = activity.entries.filter(({ kind }) => READ_KINDS.some((it) => it === kind));
-  return { ...activity, entries };
 }

@@ -9,7 +9,7 @@ import { isResent } from './directory-renames.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, type Drafts, type Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 
-/** `invalid_argument`: the file is too large, or the peer too old. */
+/** `invalid_argument`: the file is too large. */
 const UNABLE: readonly ErrorCode[] = ['method_not_allowed', 'invalid_argument'];
 
 /** Rust's `object_store`, below Lance and delta-rs, stages a file under the first free name of this form. */

@@ -83,7 +83,7 @@ export class AwayMembers {
       ...away.map(({ id }) => id),
       // A new snapshot has all its copies, unless one of their peers has just gone.
       ...(away.some(isOnRing) ? Array.from(snapshots.values(), ({ current }) => current) : []),
-      // A peer of 0.5.0 tells neither of its losses, nor what it has counted.
+      // Before format 9 a member that starts does not tell of its losses.
       ...(sharesRecords(state.current) ? [] : [epoch, starts]),
     ];
     const now = { copies: copies.join(), starts, ring: epoch };

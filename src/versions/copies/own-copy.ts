@@ -3,7 +3,7 @@
  * It takes part in the comparison of `sums/ring-sums.ts` as one more home. Where a short range differs, digests tell
  * which of its files do, so no record of an equal file is sent.
  *
- * What is unknown is never equal. So a member that fails, is behind, or runs 0.5.0 costs only time.
+ * What is unknown is never equal. So a member that fails or is behind costs only time.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';

@@ -6,7 +6,7 @@
  * A former home keeps the records of snapshots. These strays leave a range equal while the first keepers
  * (`snapshot-shelf.ts`) have as many files as the whole snapshot.
  *
- * What is unknown is never equal. So a member that fails, is behind, or runs 0.5.0 costs only time.
+ * What is unknown is never equal. So a member that fails or is behind costs only time.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';

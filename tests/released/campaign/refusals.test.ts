@@ -30,7 +30,7 @@ const REFUSALS = [400, 401, 403, 405, 411, 413, 415, 500];
 const SLOW = /^\/v1\/(?:bench|doctor$)/;
 
 /** Requests that this build has given a meaning. */
-const ADDED = ['/v1/loads?'];
+const ADDED: readonly string[] = [];
 
 function* variantsOf(usual: Values, names: string[], odd: unknown[]): Generator<Values> {
   for (const name of names) for (const value of odd) yield { ...usual, [name]: value };

@@ -1,4 +1,4 @@
-/** A snapshot of the previous release shares no records. Peers of both versions prove and rescue it. */
+/** Peers of both versions prove and rescue a snapshot of the previous release. */
 import { numbered, SnapshotStage } from '../../fault/snapshot-stage.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';

@@ -145,7 +145,7 @@ test.serial(
   },
 );
 
-test.serial('guest sums: members that refuse them, as 0.5.0 does, are asked by name', async (t) => {
+test.serial('guest sums: members that refuse them are asked by name', async (t) => {
   const scene = await open(t);
   const guest = await scene.guest();
   await scene.load({ on: POOL });

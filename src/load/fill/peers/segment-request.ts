@@ -35,7 +35,7 @@ export interface SegmentRequest {
    * Fill the segment from the under store when it is missing: its length, and the size of its file.
    */
   readonly fill?: { readonly lengthBytes: number; readonly fileSizeBytes: number };
-  /** The peer may decline that fill. One of 0.5.0 ignores this. */
+  /** The peer may decline that fill. */
   readonly mayDecline?: boolean;
   /** If a fill of the segment runs, send its bytes as they arrive. */
   readonly follows?: boolean;

@@ -16,7 +16,6 @@ import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
 import { differencesOf } from '../../../repair/differences.ts';
 import { LossNews } from '../../../repair/loss-news.ts';
 import { RepairLoop } from '../../../repair/repair-loop.ts';
@@ -114,8 +113,7 @@ export function openRepairParts(context: Context): RepairParts {
     hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
     onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),
     witnesses,
-    // A peer of 0.5.0 takes no moves.
-    ownersAt: (epoch) => (sharesRecords(state.current) ? ring.ownersAt(epoch) : undefined),
+    ownersAt: (epoch) => ring.ownersAt(epoch),
     clock: local.clock,
     settleDelayMs: SETTLE_DELAY_MS,
   });

@@ -237,11 +237,11 @@ test('commit: a member that starts again meanwhile is looked at again', async (t
 
 test('commit: a peer that is too old is neither admitted nor announced, and hears what to do', async (t) => {
   const { world, a, b } = await pair();
-  const member = announcementOf('c', { reads: { format: 7, generation: 1 } });
+  const member = announcementOf('c', { reads: { format: 8, generation: 1 } });
   for (const kind of ['member.admit', 'member.announce'] as const) {
     const error = await errorOf(world.settle(a.proposer.commit({ kind, member, atMs: 0 }, 5000)));
     t.is(error.code, 'peer_refused');
-    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.5\.0 first/);
+    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.6\.0 first/);
   }
   t.deepEqual(b.consensus.proposed, []);
   await world.close();
