@@ -35,7 +35,7 @@ export const AT = {
   key: 40,
 } as const;
 /** A MOVED record has the place of its node's LATER one in place of the parent. */
-export const [DIRECTORY, SHADOWED, KEPT, MOVED, LATER] = [1, 2, 4, 8, 16];
+export const [DIRECTORY, SHADOWED, KEPT, MOVED, LATER, RETIRED] = [1, 2, 4, 8, 16, 32];
 export const ID_BYTES = 4;
 export const ALIGNMENT = 8;
 /** Lower ids are for the root, and for the offsets of `.` and `..` in a listing. */

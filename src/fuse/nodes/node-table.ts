@@ -12,6 +12,9 @@
  * A node that is renamed, or whose directory is, keeps its id. It gets a later record, which ends with that id, and its
  * first record leads there.
  *
+ * A name can get a version again that it has had, because on S3 equal bytes have equal versions. A node that may
+ * show other bytes by then is *retired*: it serves those who have it open, and no name leads to it.
+ *
  * The format outlives an upgrade of the daemon. Further fields may be appended to a record.
  */
 import { fstatSync, ftruncateSync, readSync } from 'node:fs';
@@ -37,6 +40,7 @@ import {
   ownerOf,
   placeOf,
   RECORD_MAX_BYTES,
+  RETIRED,
   SHADOWED,
   type Node,
   type NodeFacts,
@@ -142,12 +146,13 @@ export class NodeTable {
     return this.get(next);
   }
 
-  /** The newest node with this path and version, if there is one. */
+  /** The newest node with this path and version that is not retired, if there is one. */
   find(facts: NodeFacts, hash = hashOf(facts)): Node | undefined {
     for (let id = this.#heads[hash % BUCKET_COUNT] ?? 0; id !== 0;) {
       const record = this.#read(id);
       const previous = record.readUInt32LE(AT.previous);
-      if (record.readUInt32LE(AT.hash) === hash && !(record.readUInt8(AT.flags) & MOVED)) {
+      const isInUse = !(record.readUInt8(AT.flags) & (MOVED | RETIRED));
+      if (isInUse && record.readUInt32LE(AT.hash) === hash) {
         const node =
           this.#cached.get(ownerOf(record, 0, id)) ?? decodeNode(this.root.path, record, 0, id);
         if (isSame(node, facts)) return node;
@@ -190,6 +195,14 @@ export class NodeTable {
     this.flush();
     this.#rewrite(this.#recordOf(id), (record) => {
       record.writeUInt8((record.readUInt8(AT.flags) & ~KEPT) | (isKept ? KEPT : 0), AT.flags);
+    });
+  }
+
+  /** For ever, also if it is moved. */
+  retire(id: number): void {
+    this.flush();
+    this.#rewrite(this.#recordOf(id), (record) => {
+      record.writeUInt8(record.readUInt8(AT.flags) | RETIRED, AT.flags);
     });
   }
 
@@ -285,6 +298,7 @@ export class NodeTable {
 
   /** @param owner the node whose later record this is */
   #append(facts: NodeFacts, hash: number, owner?: number): Node {
+    const retired = owner ? this.#read(this.#recordOf(owner)).readUInt8(AT.flags) & RETIRED : 0;
     const key = facts.path.slice(this.root.path.length);
     const keyBytes = Buffer.byteLength(key);
     const versionBytes = Buffer.byteLength(facts.version);
@@ -298,7 +312,7 @@ export class NodeTable {
     bytes.writeUInt16LE(length, at + AT.length);
     bytes.writeUInt16LE(keyBytes, at + AT.keyLength);
     bytes.writeUInt16LE(versionBytes, at + AT.versionLength);
-    bytes.writeUInt8(flags | (owner ? LATER : 0), at + AT.flags);
+    bytes.writeUInt8(flags | (owner ? LATER | retired : 0), at + AT.flags);
     bytes.writeUInt32LE(hash, at + AT.hash);
     bytes.writeUInt32LE(this.#heads[hash % BUCKET_COUNT] ?? 0, at + AT.previous);
     bytes.writeUInt32LE(facts.parentId, at + AT.parent);

@@ -105,6 +105,11 @@ export class Content {
     return this.#log && { log: this.#log, etag: this.#expected.etag };
   }
 
+  /** The nodes that have just its bytes, and would follow its appends. */
+  get wholeIds(): number[] {
+    return this.#origin ? [this.#origin.id] : [...(this.#log?.wholeIds ?? [])];
+  }
+
   /** Whether these are the bytes that were last read from the store, or sent there. */
   continues(stored: Node): boolean {
     const expected = this.#expected;
@@ -127,7 +132,7 @@ export class Content {
     if (offset < (this.#upload?.sizeBytes ?? 0)) await this.#upload?.ended;
     const { logs, uploads } = this.#parts;
     let file = this.#file ?? (await this.#spooled());
-    if (appends && offset === file.sizeBytes && path !== undefined && this.#lostBytes === 0)
+    if (appends && offset === file.sizeBytes && this.#lostBytes === 0)
       this.#log ??= logs.begin(file, this.#origin);
     else if (this.#log) file = await this.#endLog(this.#log, file.sizeBytes);
     this.#origin = undefined;

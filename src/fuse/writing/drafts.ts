@@ -188,7 +188,9 @@ export class Drafts implements DraftOwner {
 
   /** Deletes or replaces the object at a path. Its draft, if it has one, is not stored any more. */
   async remove(path: string, work: () => Promise<unknown>): Promise<void> {
-    await (this.at(path)?.unlink(work) ?? work());
+    const draft = this.at(path);
+    const written = draft?.content.wholeIds ?? [];
+    await this.#parts.logs.remove(path, written, () => draft?.unlink(work) ?? work());
     this.#uploads.delete(path);
     this.#dropped.delete(path);
     // A repeated open may have made one of the old version meanwhile.

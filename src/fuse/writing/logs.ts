@@ -3,8 +3,8 @@
  * append need not fetch it, and so that readers see it grow.
  *
  * A node of the table *follows* a log if its bytes are the beginning of that log. The kernel then gets the size
- * and the bytes of the log for it. A node that has grown stands for no version any more, so the table gets a new
- * node for that version, which the store may have again one day.
+ * and the bytes of the log for it. A node that has grown stands for no version any more, so it is retired. So is one
+ * through which the readers of a removed file would follow the next file of its name.
  *
  * A log lives while a draft writes it or a reader has one of its nodes open. After that it *rests*, until newer
  * logs or open files need its room.
@@ -138,13 +138,27 @@ export class Logs {
   grown(log: Log): void {
     const { table, channel } = this.#parts;
     for (const id of log.wholeIds) {
-      table.intern(table.get(id), () => true);
-      table.flush();
+      table.retire(id);
       channel.send(notifications.dropAttributes(id));
     }
     log.wholeIds.clear();
     log.sizeBytes = log.file.sizeBytes;
     log.mtimeMs = Date.now();
+  }
+
+  /**
+   * @param written the nodes that would follow a writer of the file
+   * @param work deletes or replaces the file at the path, or renames it
+   */
+  async remove(path: string, written: number[], work: () => Promise<unknown>): Promise<void> {
+    const { table } = this.#parts;
+    const isThere = (id: number): boolean => table.get(id).path === path;
+    const read = [...this.#openCounts.keys()]
+      .flatMap((id) => [id, ...(this.#byNode.get(id)?.wholeIds ?? [])])
+      .concat(written)
+      .filter(isThere);
+    await work();
+    for (const id of read.filter(isThere)) table.retire(id);
   }
 
   /** Its writer leaves it, with its file. */

@@ -107,7 +107,7 @@ export class WrittenFolder implements Overlay {
     const isRepeated = this.#drafts.endReopen(pid);
     if (!writes(flags)) {
       const { logs } = this.#parts;
-      logs.opened(nodeId);
+      if (nodeId < DRAFT_END_ID) logs.opened(nodeId);
       request.respond(openResponse(logs.handleId, OPEN_FLAG.KEEP_CACHE | OPEN_FLAG.NOFLUSH));
       return;
     }

@@ -4,6 +4,9 @@ import { startProxy } from '../../fuse/proxies.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { PRELUDE } from '../../fuse/scripts.ts';
+import { DRAWN_LOGS } from '../../fuse/drawn-logs.ts';
+import { IS_CAMPAIGN } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
 import { cluster, further, peer, requested, withFuse } from './cluster.ts';
 
 withFuse(
@@ -27,8 +30,28 @@ same(sorted(os.listdir('logs/7')), ['events', 'staged']); append(LOG, b'.')`);
     // A process that stands still within an open looks the names up again.
     t.true(asked.length <= 3 * 20 + 10, asked.join('\n'));
     await python(`same(read(LOG), b'head' + b'.' * 21)`);
+    await python(`
+os.makedirs('rotated/in'); os.chdir('rotated/in'); append('log', b'head'); first = open('log', 'rb', buffering=0)
+append('log', b' one'); os.rename('log', 'log.1'); os.rename('../in', '../out')
+append('log', b'head'); os.rename('log', 'log.2'); append('log', b'head')
+same([read(name) for name in ('log.1', 'log.2', 'log')], [b'head one', b'head', b'head'])
+third = open('log', 'rb', buffering=0); writer = open('log', 'ab', buffering=0); same(third.read(), b'head')
+os.unlink('log'); append('log', b'head'); append('log', b' four'); writer.write(b' three')
+same((first.read(), third.read(), read('log')), (b'head one', b' three', b'head four'))`);
   },
 );
+
+withFuse('drawn appends, renames, links and reopened files equal a local directory', async (t) => {
+  await using folder = await Folder.mount(peer(), 's3://demo', ['--write']);
+  await using other = await Folder.mount(cluster.peers[1]!.restUrl, 's3://demo');
+  for (const seed of seeds(IS_CAMPAIGN ? 20 : 1)) {
+    t.timeout(120_000);
+    const drawn = { DRAWN_SEED: String(seed), DRAWN_COUNT: '120' };
+    const env = { ...drawn, N: other.path, S: '', SOURCE: PRELUDE + DRAWN_LOGS };
+    const { code, stderr } = await folder.try('python3 -c "$SOURCE"', { env });
+    t.is(code, 0, `SEED=${seed}\n${stderr}`);
+  }
+});
 
 further('link is refused, with the reason, at a store that ignores conditions', async (t) => {
   await using store = await startProxy(cluster.peers[0]!.s3Url, ({ headers }) => {
