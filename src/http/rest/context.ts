@@ -25,6 +25,8 @@ export interface HttpState {
   /** Undefined if the request has no valid token. */
   caller: Principal | undefined;
   use: Use;
+  /** Whether the caller has got other paths since the request began, or has lost its token. */
+  hasOtherPaths: () => boolean;
   /** What several protocols share, as the caller may use it. */
   services: { readonly files: PermittedFiles; readonly jobs: CallerJobs };
   /** True if all errors include the member `message`, which Alluxio's clients read. */

@@ -1,4 +1,5 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Middleware } from 'koa';
 import {
   ANYONE,
@@ -65,9 +66,15 @@ export function admission(services: HttpServices, { requestLimits, clock }: Http
 /** Admits the owner of the request's token. It refuses nothing: some routes are open to everybody. */
 export function findCaller(callers: Callers, admit: Admit): Middleware<HttpState> {
   return async (ctx, next) => {
-    const token = callers.wantsTokens ? tokenOf(ctx.get('Authorization')) : undefined;
-    const owner = token === undefined ? undefined : callers.find(token);
-    admit(ctx, callers.wantsTokens ? owner : ANYONE);
+    const find = (): Principal | undefined => {
+      if (!callers.wantsTokens) return ANYONE;
+      const token = tokenOf(ctx.get('Authorization'));
+      return token === undefined ? undefined : callers.find(token);
+    };
+    const caller = find();
+    admit(ctx, caller);
+    ctx.state.hasOtherPaths = () =>
+      !isDeepStrictEqual((find() ?? NOBODY).paths, (caller ?? NOBODY).paths);
     await next();
   };
 }

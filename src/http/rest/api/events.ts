@@ -75,6 +75,8 @@ async function follow(
   }
   try {
     for (let number = after; !gone.aborted && !events.isClosed;) {
+      // The client opens a new stream, which has its new rights.
+      if (ctx.state.hasOtherPaths()) break;
       const page = events.since(number);
       const accepted = page.events.filter(accepts);
       mark = '';

@@ -14,9 +14,8 @@ import * as schemas from '../../../contract/schemas/files.ts';
 import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
 import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
 import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
-import { partsOf, type Principal } from '../../../read/rights/principal.ts';
-import type { FileChanges } from '../../../contract/values.ts';
 import { readWantedRanges } from '../../../base/net/places.ts';
+import { changesFor } from '../access/caller-changes.ts';
 import { requirePart } from '../access/use.ts';
 
 const path = z
@@ -168,7 +167,7 @@ export const FILE_ROUTES = [
   route('GET /v1/files/changes', {
     right: { role: 'read', paths: 'own' },
     summary:
-      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed',
+      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed. The stream ends when the paths of the caller change',
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
@@ -181,7 +180,7 @@ export const FILE_ROUTES = [
       else {
         requirePart(caller, path);
         const begin = (gone: AbortSignal) =>
-          changesFor(caller, services.changes.follow(path, gone));
+          changesFor(caller, services.changes.follow(path, gone), ctx.state.hasOtherPaths);
         await streamLines(ctx, deps, begin, deps.requestLimits.watches);
       }
     },
@@ -212,20 +211,3 @@ export const FILE_ROUTES = [
     run: ({ path, from }, { services }) => services.files.placement(path, from),
   }),
 ] satisfies readonly Route[];
-
-/** Of a change or rule above its own paths, a caller is told as if it were at those paths. */
-async function* changesFor(caller: Principal, lines: AsyncIterable<FileChanges>) {
-  const own = (path: string): readonly string[] => partsOf(caller, path);
-  for await (const { changed, freshness, ...rest } of lines) {
-    // Of two rules for one path the later one counts, so the outer one comes first.
-    const rules = freshness
-      ?.toSorted((a, b) => a.path.length - b.path.length)
-      .flatMap(({ path, value }) => own(path).map((part) => ({ path: part, value })));
-    const paths = changed?.flatMap(own) ?? [];
-    yield {
-      ...rest,
-      ...(rules && { freshness: rules }),
-      ...(paths.length > 0 && { changed: paths }),
-    };
-  }
-}
