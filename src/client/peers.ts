@@ -2,7 +2,7 @@
  * Fetches bytes from the peers over the project's own HTTP client: a range of one version, or many small
  * files as batches. `peer-choice.ts` says which peer is asked.
  */
-import type { RingloadError } from '../base/errors.ts';
+import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import type { WaitMeter } from '../base/waits/wait-meter.ts';
 import { entityTagOf } from '../contract/conditions.ts';
 import type { WantedFile } from './batch-body.ts';
@@ -75,7 +75,8 @@ export class Peers {
         );
         const wait = this.#options.meter?.begin('peer', node.path, peer.host);
         try {
-          const send = (id: number) => this.#range(asked, { node, offset, target, silenceMs, id });
+          const send = (id: number) =>
+            this.#rangeOrReason(asked, { node, offset, target, silenceMs, id });
           if (await this.#unlessLeft(peer, candidates, left, send)) return;
         } catch (thrown) {
           failed.add(peer);
@@ -168,6 +169,24 @@ export class Peers {
     } finally {
       watch.cancel();
       request.ended();
+    }
+  }
+
+  /**
+   * A peer that cannot get a later byte, such as one of a changed file, can only cut its response. A request
+   * for that byte brings the reason, so the peer is not taken for unreachable.
+   */
+  async #rangeOrReason(peer: Peer, wanted: WantedRange): Promise<void> {
+    try {
+      await this.#range(peer, wanted);
+    } catch (thrown) {
+      const { code, details } = toRingloadError(thrown);
+      const at = details['receivedBytes'];
+      if (code === 'peer_unreachable' && typeof at === 'number') {
+        const target = wanted.target.subarray(at, at + 1);
+        await this.#range(peer, { ...wanted, offset: wanted.offset + at, target });
+      }
+      throw thrown;
     }
   }
 

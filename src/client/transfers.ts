@@ -1,9 +1,9 @@
 /** Sends the requests of one thread to peers, and receives their bytes into the caller's memory. */
 import { errorText, RingloadError } from '../base/errors.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
-import type { BodyTaker, HttpResponse } from '../base/net/io/http-connection.ts';
+import type { HttpResponse } from '../base/net/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
-import { problemOf } from './exchange.ts';
+import { problemOf, transportError } from './exchange.ts';
 import { PeerConnections, type Limits, type Turn } from './peer-connections.ts';
 
 /** Plain values, which can be posted to a thread. */
@@ -22,6 +22,7 @@ export interface RangeTransfer extends Transfer {
 
 /** Nothing is written into the memory after a call has ended. They throw what peers or connections report. */
 export interface Carrier {
+  /** @throws with the detail `receivedBytes` if the body has broken off */
   range(transfer: RangeTransfer, target: Buffer): Promise<void>;
   /** @returns the length of the body, which may be shorter than `target` */
   ranges(transfer: Transfer, target: Buffer): Promise<number>;
@@ -33,6 +34,17 @@ export interface Carrier {
 
 const RECEIVED_BYTES = 512 * 1024;
 
+class BrokenBody extends Error {
+  readonly code: string | undefined;
+  readonly receivedBytes: number;
+
+  constructor(reason: string, code: string | undefined, receivedBytes = 0) {
+    super(reason);
+    this.code = code;
+    this.receivedBytes = receivedBytes;
+  }
+}
+
 export class Transfers implements Carrier {
   readonly #connections: PeerConnections;
   /** One for all batches: their bytes are copied out as they arrive. */
@@ -42,15 +54,22 @@ export class Transfers implements Carrier {
     this.#connections = new PeerConnections(signal);
   }
 
-  range(transfer: RangeTransfer, target: Buffer): Promise<void> {
+  async range(transfer: RangeTransfer, target: Buffer): Promise<void> {
     const { origin, endpoint } = transfer;
-    return this.#connections.run(origin, endpoint, transfer, (turn) =>
-      this.#receive(turn, transfer.request, 206, (response) =>
-        response.head.status === 206 && response.bodyBytes === target.length
-          ? target
-          : refusalOf(origin, transfer, response),
-      ),
-    );
+    try {
+      await this.#connections.run(origin, endpoint, transfer, (turn) =>
+        this.#receive(turn, transfer.request, 206, (response) =>
+          response.head.status === 206 && response.bodyBytes === target.length
+            ? target
+            : refusalOf(origin, transfer, response),
+        ),
+      );
+    } catch (thrown) {
+      if (!(thrown instanceof BrokenBody)) throw thrown;
+      const { code, message, details } = transportError(origin, thrown);
+      const { receivedBytes } = thrown;
+      throw new RingloadError(code, message, { details: { ...details, receivedBytes } });
+    }
   }
 
   async ranges(transfer: Transfer, target: Buffer): Promise<number> {
@@ -109,7 +128,7 @@ export class Transfers implements Carrier {
             connection.flow({
               room: () => (filledBytes < target.length ? target.subarray(filledBytes) : undefined),
               took,
-              broke: rejecting(reject),
+              broke: (reason, code) => reject(new BrokenBody(reason, code, filledBytes)),
             });
             took(response.rest);
             return;
@@ -145,7 +164,11 @@ export class Transfers implements Carrier {
           return !connection.isClosed;
         };
         const room = (): Buffer | undefined => (body.isComplete ? undefined : this.#received);
-        connection.flow({ room, took, broke: rejecting(reject) });
+        connection.flow({
+          room,
+          took,
+          broke: (reason, code) => reject(new BrokenBody(reason, code)),
+        });
         took(rest);
       };
       connection.begin(request, {
@@ -156,12 +179,6 @@ export class Transfers implements Carrier {
       });
     });
   }
-}
-
-function rejecting(reject: (error: Error) => void): BodyTaker['broke'] {
-  return (reason, code) => {
-    reject(Object.assign(new Error(reason), { code }));
-  };
 }
 
 function refusalOf(

@@ -194,7 +194,7 @@ export interface PortRules {
 
 /** A response that stays in the thread, as a part of a body that the thread produces. */
 export interface InnerResponse extends PlannedHead {
-  /** Each chunk belongs to the reader. An error means that the response was cut. */
+  /** Each chunk belongs to the reader. An error says why the response was cut. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 

@@ -11,6 +11,7 @@ import type {
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { SUITE_HEADERS } from './suite-token.ts';
 import { isPauseRefusal } from './living-client.ts';
+import { framesOf } from './frames.ts';
 
 const CALL_DEADLINE_MS = 10_000;
 /** Asked again and again, so a probe that hangs must not hold up the next. */
@@ -146,6 +147,17 @@ export class PeerApi {
       throw new Error(`read ${path}: ${announced} bytes were announced, ${body.length} came`);
     }
     return body;
+  }
+
+  /** The frames of a batch of whole files. */
+  async batch(files: readonly string[]): Promise<ReturnType<typeof framesOf>> {
+    const target = '/v1/files/batch';
+    const { isOk, status, body } = await this.#ask(target, {
+      ...{ method: 'POST', headers: { 'content-type': 'application/json' }, deadlineMs: 60_000 },
+      body: JSON.stringify({ files, format: 'frames' }),
+    });
+    if (!isOk) throw new PeerAnswerError(target, status, String(body));
+    return framesOf(body);
   }
 
   async metrics(): Promise<string> {

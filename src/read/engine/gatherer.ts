@@ -7,7 +7,7 @@
 import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { FoundFile } from './records/store-lookups.ts';
-import type { WantedPart } from './door.ts';
+import { ATTEMPT_MAX_COUNT, takesOtherVersion, type WantedPart } from './door.ts';
 
 /** A file, or a part of it. */
 export interface WantedRange {
@@ -90,8 +90,9 @@ class EarlyRead {
   constructor(read: ReadRange, wanted: WantedRange | RingloadError, room: ByteRoom) {
     this.#room = room;
     room.take(this.#heldBytes);
-    const opening = wanted instanceof RingloadError ? Promise.reject(wanted) : read(wanted);
-    this.settled = this.#run(opening).then(
+    const running =
+      wanted instanceof RingloadError ? Promise.reject(wanted) : this.#run(() => read(wanted));
+    this.settled = running.then(
       (result) => (this.result = result),
       (thrown: unknown) => (this.result = toRingloadError(thrown)),
     );
@@ -111,8 +112,20 @@ class EarlyRead {
     this.#heldBytes = bytes;
   }
 
-  async #run(opening: Promise<GatheredRange>): Promise<GatheredRange> {
-    const opened = await opening;
+  /** No byte of a short range has left when its file turns out to have changed, so it is read anew. */
+  async #run(open: () => Promise<GatheredRange>): Promise<GatheredRange> {
+    for (let attemptCount = 1; ; attemptCount++) {
+      const opened = await open();
+      try {
+        return await this.#readAhead(opened);
+      } catch (thrown) {
+        const isLast = this.#isClosed || attemptCount === ATTEMPT_MAX_COUNT;
+        if (isLast || !takesOtherVersion(toRingloadError(thrown))) throw thrown;
+      }
+    }
+  }
+
+  async #readAhead(opened: GatheredRange): Promise<GatheredRange> {
     const { length } = opened;
     if (!(Symbol.asyncIterator in opened.chunks)) {
       if (!this.#isClosed) this.#hold(length);

@@ -5,7 +5,7 @@ import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { expectBytes, pathOf } from '../../fault/expect.ts';
 import { expectResident } from '../../fault/held.ts';
 import { SEGMENT_BYTES, type FileSet } from '../../fault/stage.ts';
-import { cli } from '../../fault/commands.ts';
+import { cli, somePeer } from '../../fault/commands.ts';
 import { post, load, sumOf, filesOf } from '../../fault/fit-loads.ts';
 import { stage } from './cluster.ts';
 import { MIB } from '../../../src/base/units.ts';
@@ -68,6 +68,28 @@ test.serial('fit: a part is planned, loaded, read, verified and explained', asyn
     'another load keeps the part',
   );
 });
+
+test.serial(
+  'fit: a batch gives the new version of a partly cached file, or says that it is gone',
+  async (t) => {
+    const { path, keys } = filesOf(stage, 16, 4 * SEGMENT_BYTES);
+    const { fit } = await load(stage, { path, fit: '2MiB' });
+    t.true((fit?.bytes ?? 0) > MIB);
+    const isDeleted = (at: number): boolean => at % 2 === 0;
+    for (const [at, key] of keys.entries()) {
+      if (isDeleted(at)) stage.origin.objects.delete(key);
+      else stage.origin.objects.put(key, 7);
+    }
+    const frames = await somePeer(stage).api.batch(keys.map(pathOf));
+    const outcomes = frames.map(({ error, text: { length } }, at) => {
+      // The part can have all segments of a file.
+      if (length === 4 * SEGMENT_BYTES) return 'loaded';
+      return `${isDeleted(at) ? 'deleted' : 'replaced'}: ${error?.code ?? length}`;
+    });
+    const ofStore = new Set(outcomes.filter((outcome) => outcome !== 'loaded'));
+    t.deepEqual([...ofStore].sort(), ['deleted: ufs_not_found', 'replaced: 7']);
+  },
+);
 
 inCampaign('fit: a size bounds all copies, and more room only adds', async (t) => {
   await loadOther();

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
+import { versionGone } from '../../../src/read/engine/door.ts';
 import {
   Gatherer,
   SHORT_MAX_BYTES,
@@ -134,4 +135,25 @@ test('gatherer: a long range is not read before its turn, and is let go with the
   await results.return();
   await settled();
   t.is(files.openCount, 0);
+});
+
+test('gatherer: a short range whose file changes within it is read anew, unless that is final', async (t) => {
+  const outcomeOf = async (...failures: RingloadError[]): Promise<[number | string, number]> => {
+    let readCount = 0;
+    async function* chunks(failure: RingloadError | undefined): AsyncGenerator<Uint8Array> {
+      yield await Promise.resolve(new Uint8Array(1));
+      if (failure) throw failure;
+      yield new Uint8Array(1);
+    }
+    const record = { version: 'v', mtimeMs: 0 };
+    const read: ReadRange = () =>
+      Promise.resolve({ record, length: 2, chunks: chunks(failures[readCount++]) });
+    const { value } = await new Gatherer().gather([{ path: 'a' }], read).next();
+    return [await bytesOf(value!), readCount];
+  };
+  const changed = new RingloadError('ufs_changed', 'another version');
+  t.deepEqual(await outcomeOf(changed), [2, 2]);
+  t.deepEqual(await outcomeOf(changed, changed, changed), ['ufs_changed', 3]);
+  t.deepEqual(await outcomeOf(versionGone('a')), ['ufs_changed', 1]);
+  t.deepEqual(await outcomeOf(new RingloadError('ufs_not_found', 'gone')), ['ufs_not_found', 1]);
 });

@@ -1,5 +1,5 @@
 /** The body of a batch, which a serving thread makes. */
-import type { Principal } from '../../../read/rights/principal.ts';
+import { errorFor, type Principal } from '../../../read/rights/principal.ts';
 import { fromWireError, RingloadError, toWireError } from '../../../base/errors.ts';
 import { Gatherer, type GatheredRange } from '../../../read/engine/gatherer.ts';
 import type { BatchRequest } from '../../../contract/batch-request.ts';
@@ -25,7 +25,7 @@ export function batchBlocks(
   const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
   const names = items.map(({ name }) => name);
   const results = gatherer.gather(wanted, (range) => readInner(engine, principal, range));
-  return packEntries(names, results, FORMATS[format], engine.recycle);
+  return packEntries(names, results, FORMATS[format], principal, engine.recycle);
 }
 
 const ZEROS = new Uint8Array(512);
@@ -38,6 +38,7 @@ async function* packEntries(
   names: readonly string[],
   results: AsyncIterator<GatheredRange | RingloadError>,
   format: EntryFormat,
+  principal: Principal,
   recycle: (chunk: Uint8Array) => void,
 ): AsyncGenerator<Uint8Array> {
   const packer = new BlockPacker();
@@ -47,7 +48,8 @@ async function* packEntries(
       if (step.done === true) throw new RingloadError('internal', `no result for '${name}'`);
       const result = step.value;
       if (result instanceof RingloadError) {
-        yield* packer.add(format.head({ name, length: 0, error: toWireError(result) }));
+        const error = toWireError(errorFor(principal, result));
+        yield* packer.add(format.head({ name, length: 0, error }));
         continue;
       }
       const { length, record, chunks } = result;
@@ -70,6 +72,10 @@ async function* packEntries(
     }
     yield* packer.add(format.end);
     yield* packer.end();
+  } catch (thrown) {
+    // A client that gets no byte takes the peer for dead. After some, it asks again and learns the reason.
+    yield* packer.end();
+    throw thrown;
   } finally {
     await results.return?.();
   }

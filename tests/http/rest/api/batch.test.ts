@@ -95,6 +95,33 @@ test('batch: a long file that breaks in the middle cuts the connection', async (
   t.is(server.services.files.openCount, 0);
 });
 
+test('batch: a short file that breaks in the middle has the reason in its place', async (t) => {
+  await using server = await TestServer.start();
+  const { files } = server.services.files;
+  files.set('s3://b/a', { bytes: Buffer.from('a') });
+  files.set('s3://b/broken', { bytes: Buffer.alloc(5000), failAfterBytes: 2000 });
+  const response = await ask(server, { files: ['s3://b/broken', 's3://b/a'], format: 'frames' });
+  const frames = framesOf(Buffer.from(await response.arrayBuffer()));
+  t.deepEqual(
+    frames.map(({ text, error }) => error?.code ?? text),
+    ['ufs_unavailable', 'a'],
+  );
+});
+
+test('batch: the files before a cut arrive', async (t) => {
+  await using server = await TestServer.start();
+  const { files } = server.services.files;
+  files.set('s3://b/a', { bytes: Buffer.from('bytes of a') });
+  files.set('s3://b/broken', { bytes: Buffer.alloc(1_100_000), failAfterBytes: 2000 });
+  const { body } = await ask(server, { files: ['s3://b/a', 's3://b/broken'] });
+  const pieces: Uint8Array[] = [];
+  const read = async (): Promise<void> => {
+    for await (const piece of body as AsyncIterable<Uint8Array>) pieces.push(piece);
+  };
+  await t.throwsAsync(read, { message: /terminated/ });
+  t.true(Buffer.concat(pieces).includes('bytes of a'));
+});
+
 test('batch: what cannot be a request is refused with the name of the field', async (t) => {
   await using server = await TestServer.start();
   for (const [body, rule] of [

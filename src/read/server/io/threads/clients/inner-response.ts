@@ -36,6 +36,7 @@ export class InnerWriter implements ClientResponse {
   /** Each waits for the reader before more is written. */
   readonly #chunks: { readonly bytes: Uint8Array; readonly done: () => void }[] = [];
   #state: 'open' | 'ended' | 'cut' = 'open';
+  #failure: RingloadError | undefined;
   #wake: () => void = () => undefined;
   readonly #onClose: (() => void)[] = [];
 
@@ -65,6 +66,10 @@ export class InnerWriter implements ClientResponse {
       done?.();
       this.#close('ended');
     });
+  }
+
+  noteFailure(failure: RingloadError): void {
+    this.#failure = failure;
   }
 
   destroy(): void {
@@ -108,7 +113,7 @@ export class InnerWriter implements ClientResponse {
   async #next(): Promise<IteratorResult<Uint8Array>> {
     for (;;) {
       if (this.#state === 'cut') {
-        throw new RingloadError('peer_unreachable', 'no source has the rest of the file');
+        throw this.#failure ?? new RingloadError('cancelled', 'the request has ended');
       }
       const chunk = this.#chunks.shift();
       chunk?.done();

@@ -109,6 +109,7 @@ export class StreamedRead extends BodyWriter {
       if (this.sentBytes > 0) {
         this.#uses.wait?.fail(failure);
         logCut(this.#parts.logger, failure);
+        this.response.noteFailure?.(failure);
         this.response.destroy();
         return;
       }

@@ -7,6 +7,7 @@ import { fieldsOfLines, linesOfFields, SAFE_IN_HEAD } from '../../../../../base/
 import type { FixedFields, PlannedHead } from '../../../../read-plan.ts';
 import { FileBytes } from '../sending/memory-file.ts';
 import type { SocketWrite } from '../sending/socket-files.ts';
+import type { RingloadError } from '../../../../../base/errors.ts';
 import { KEEP_ALIVE_S } from '../../../../../base/http/closing.ts';
 
 /** What responses are written to: a response of `node:http`, or one of our own. */
@@ -30,6 +31,8 @@ export interface ClientResponse {
   useRoom?(room: Buffer): void;
   writeContinue(): void;
   destroy(): unknown;
+  /** Is told why `destroy` follows. A connection cannot pass that on. */
+  noteFailure?(failure: RingloadError): void;
   /** The response was sent, or the client is gone. */
   once(event: 'close', listener: () => void): unknown;
 }
