@@ -92,7 +92,8 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
   // The last load has begun the format of this version, if it has one of its own.
-  if (CLUSTER_FORMAT > Number(PREVIOUS_RELEASE.format)) {
+  const releasedFormat: number = PREVIOUS_RELEASE.format;
+  if (CLUSTER_FORMAT > releasedFormat) {
     await second.stop(60_000);
     second.program = released;
     await second.start();

@@ -23,9 +23,11 @@ export async function* changesFor(
 /** Of a change or rule above its own paths, a caller is told as if it were at those paths. */
 function lineFor(caller: Principal, line: FileChanges): Judged {
   const own = (path: string): readonly string[] => partsOf(caller, path);
-  const { isCutOff, ring, patienceMs, guest } = line;
   return {
-    ...{ isCutOff, ring, patienceMs, guest },
+    isCutOff: line.isCutOff,
+    ring: line.ring,
+    patienceMs: line.patienceMs,
+    guest: line.guest,
     // Of two rules for one path the later one counts, so the outer one comes first.
     freshness: line.freshness
       ?.toSorted((a, b) => a.path.length - b.path.length)
