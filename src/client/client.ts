@@ -2,6 +2,7 @@
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
  * (`peer-caller.ts`). A change that is sent twice happens once.
  */
+import type { Append } from '../base/net/append.ts';
 import type { SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import * as readers from '../contract/schemas/readers.ts';
@@ -127,6 +128,11 @@ export class RingloadClient implements AsyncDisposable {
       if (toRingloadError(thrown).code !== 'not_found') throw thrown;
       throw new RingloadError('peer_refused', 'the peer is too old to take writes: upgrade it');
     });
+  }
+
+  /** For FUSE mounts. */
+  async tellAppend({ path, ...append }: Append): Promise<void> {
+    await this.#value(call('POST /v1/writes/appended', files.written, { path }, append));
   }
 
   async submit(request: SubmitRequest): Promise<SubmitAnswer> {

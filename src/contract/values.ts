@@ -1,4 +1,5 @@
 /** The types of the values that the services take and return, and that clients get. */
+import type { Append } from '../base/net/append.ts';
 import type { LogIndex, PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ClusterEvent } from '../cluster/state/cluster-events.ts';
@@ -97,6 +98,7 @@ export interface FileChanges {
   readonly freshness?: readonly { readonly path: string; readonly value: string }[];
   /** Files and directories whose names or versions may have changed. */
   readonly changed?: readonly string[];
+  readonly appended?: readonly Append[];
   /** In every line while the peer is cut off, and so may not know of all changes. */
   readonly isCutOff?: true;
 }

@@ -42,6 +42,8 @@ export interface VolumeOrder {
   readonly token: string;
   readonly write: boolean;
   readonly keepWritten: boolean;
+  /** A duration with its unit. */
+  readonly maxLogPause?: string | undefined;
   /** `current`, or an id. */
   readonly snapshot?: string | undefined;
   /** In octal digits. */

@@ -179,7 +179,7 @@ class Mounter {
 
   /** Resolves when the mount serves requests. */
   async #start(order: VolumeOrder): Promise<void> {
-    const { target, path, write, keepWritten, snapshot, fileMode, dirMode } = order;
+    const { target, path, write, keepWritten, maxLogPause, snapshot, fileMode, dirMode } = order;
     const { flags, writeFlags } = this.#options;
     await this.#endKeeper(target);
     await this.#storeToken(order);
@@ -187,6 +187,7 @@ class Mounter {
       ...['fuse', 'mount', ...flags, '--foreground', '--json', '--allow-other', '--cover'],
       ...(write ? ['--write', '--any-writer', ...writeFlags] : ['--needs-files']),
       ...(write && keepWritten ? ['--keep-written'] : []),
+      ...(write && maxLogPause ? [`--max-log-pause=${maxLogPause}`] : []),
       ...(snapshot === undefined ? [] : [`--snapshot=${snapshot}`]),
       ...(fileMode === undefined ? [] : [`--file-mode=${fileMode}`]),
       ...(dirMode === undefined ? [] : [`--dir-mode=${dirMode}`]),

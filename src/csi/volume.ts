@@ -14,6 +14,7 @@ const ATTRIBUTES = [
   'on',
   'write',
   'keepWritten',
+  'maxLogPause',
   'snapshot',
   'fileMode',
   'dirMode',
@@ -71,7 +72,7 @@ export function volumeOf(request: PublishRequest): Volume {
     const rule = 'must be three octal digits, such as "755"';
     throw invalidArgument(`the attribute ${name} ${rule}, not ${quoted(value)}`);
   };
-  const { path: typed = '', replicas, on, snapshot } = attributes;
+  const { path: typed = '', replicas, on, snapshot, maxLogPause } = attributes;
   if (!/^[a-z][a-z\d+]*:\/\//i.test(typed)) {
     throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
   }
@@ -83,6 +84,11 @@ export function volumeOf(request: PublishRequest): Volume {
     flag('keepWritten'),
   ];
   if (keepWritten && !writes) throw invalidArgument('the attribute keepWritten needs write');
+  if (maxLogPause !== undefined && !(writes && /^[1-9]\d{0,3}[smh]$/.test(maxLogPause))) {
+    throw invalidArgument(
+      'the attribute maxLogPause needs write, and must be a duration such as 30s, 5m or 1h',
+    );
+  }
   if (replicas !== undefined && !(loads && /^(?:[1-9]\d{0,2}|all)$/.test(replicas))) {
     throw invalidArgument(
       'the attribute replicas needs load, and must be a whole number from 1 on, or all',
@@ -111,6 +117,7 @@ export function volumeOf(request: PublishRequest): Volume {
       token: tokenOf(request),
       write: writes && !isReadOnly,
       keepWritten,
+      maxLogPause,
       snapshot,
       fileMode: mode('fileMode'),
       dirMode: mode('dirMode'),

@@ -4,6 +4,7 @@ import { MountWaits } from './reading/mount-waits.ts';
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
 import { RingloadClient } from '../client/client.ts';
 import { followAccess } from './access.ts';
+import { Followers } from './appends/followers.ts';
 import { Changes } from './nodes/changes.ts';
 import { Channel, type FuseRequest } from './kernel/channel.ts';
 import { Grants } from './grants/grants.ts';
@@ -143,7 +144,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     onListed: (nodes) => local.locator.listed(nodes),
     onStoreChanged: (path) => changes.dropListingsBelow(path),
   });
-  const changes = new Changes({ ...shared, tree, local, grants });
+  const followers = new Followers({ ...shared, peers, grants });
+  const changes = new Changes({ ...shared, tree, local, grants, followers });
   const onReplaced = (path: string): void => changes.report(path);
   const versions = new KeptVersions({ ...shared, peers: local, onReplaced });
   const reader = new Reader({
@@ -158,7 +160,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const pooled = { ...shared, ...access, deviceFd: fd, tree, changes, local, peers, reader };
   const pool =
     spareCount > 0
-      ? new ReadPool({ ...pooled, threadMaxCount: Math.min(READ_THREAD_MAX_COUNT, coreCount - 1) })
+      ? new ReadPool({
+          ...pooled,
+          followers,
+          threadMaxCount: Math.min(READ_THREAD_MAX_COUNT, coreCount - 1),
+        })
       : undefined;
   // The kernel would go on serving the names and pages that it has, and only those.
   const onLost = (): void => changes.report(settings.path);
@@ -197,7 +203,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       ...(lastError && { lastError }),
     };
   };
-  const parts = { ...shared, peers, tree, changes, reader, pool, status, waits };
+  const parts = { ...shared, peers, tree, changes, followers, reader, pool, status, waits };
   if (settings.write) {
     const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads.ts'),
@@ -218,7 +224,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     new Promise((go) => setTimeout(go, RULES_WAIT_MS)),
   ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
-  channel.serve(writing?.operations ?? readingOperations(parts));
+  channel.serve(followers.over(writing?.operations ?? readingOperations(parts)));
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) return;

@@ -6,6 +6,7 @@
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import type { MountWaits } from './reading/mount-waits.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { Followers } from './appends/followers.ts';
 import type { Changes } from './nodes/changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
 import { isAlias, shownName } from './nodes/names.ts';
@@ -43,6 +44,7 @@ export interface ReadingParts {
   /** Absent on a host with few cores. */
   readonly pool: ReadPool | undefined;
   readonly changes: Changes;
+  readonly followers: Followers;
   readonly counters: Counters;
   readonly status: () => DaemonStatus;
   readonly waits: Pick<MountWaits, 'meter' | 'status'>;
@@ -100,7 +102,7 @@ export function readingOperations(parts: ReadingParts): Operations {
       }
       const known = !overlay && tree.names.find(request.nodeId, name);
       if (known) {
-        request.respond(entryResponse(known.node, settings, Infinity));
+        request.respond(entryResponse(shown(parts, known), settings, Infinity));
         return;
       }
       const parent = table.get(request.nodeId);
@@ -146,8 +148,10 @@ export function readingOperations(parts: ReadingParts): Operations {
           );
         await reader.read(request, node, wanted);
       } catch (thrown) {
+        if (toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
+        if (parts.followers.has(node.id)) return parts.followers.read(request, wanted);
         // The next open gets the version that is there.
-        if (toRingloadError(thrown).code === 'ufs_changed') changes.report(node.path);
+        changes.report(node.path);
         throw thrown;
       }
     },
@@ -157,8 +161,8 @@ export function readingOperations(parts: ReadingParts): Operations {
   };
 }
 
-function shown({ overlay }: ReadingParts, { node }: Entry): Attributes {
-  return overlay?.attributesOf(node) ?? node;
+function shown({ overlay, followers }: ReadingParts, { node }: Pick<Entry, 'node'>): Attributes {
+  return followers.shown(node, overlay?.attributesOf(node) ?? node);
 }
 
 async function list(

@@ -5,6 +5,7 @@
  */
 import type { AuditEntry } from '../base/model/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
+import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
 import type { DiskShortage } from '../base/model/disk-shortage.ts';
 import type { SnapshotRisk } from '../base/model/snapshot-risk.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
@@ -164,6 +165,8 @@ export const PEER_CALLS = {
   changesApplied: call<number, boolean>('changes.applied', 3000),
   /** A group for which there is no quorum. A stopped peer loses its link within the deadline. */
   changesTell: call<ChangeGroup>('changes.tell', 3000),
+  /** For the FUSE mounts that follow the peer, or one of its guests. */
+  appended: call<Append>('changes.appended', APPEND_TELL_MS),
   /** A guest has a member run its renames. */
   renameReady: call<boolean>('rename.ready', 10_000),
   rename: call<{ rename: Rename; principal: string | undefined }, RenameProgress>(

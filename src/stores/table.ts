@@ -57,3 +57,20 @@ export function isOwnFile(path: string): boolean {
 export function hasLinks(path: string): boolean {
   return kindOf(path)?.isDirectory === true;
 }
+
+/** @param fields of the store's response to a write. Suspended versioning gives the id `null`. */
+export function versioningIn(
+  path: string,
+  fields: Iterable<readonly [name: string, value: string]>,
+): { hasVersionId?: boolean } {
+  if (kindOf(path)?.keepsReplaced !== 'with version ids') return {};
+  return { hasVersionId: (new Map(fields).get('x-amz-version-id') ?? 'null') !== 'null' };
+}
+
+/**
+ * Whether the store keeps, and bills, the objects that writes replace. In doubt it does.
+ * @param hasVersionId undefined: the store does not tell, or the peer is of 0.6.0
+ */
+export function keepsReplaced(path: string, hasVersionId: boolean | undefined): boolean {
+  return kindOf(path)?.keepsReplaced !== undefined && hasVersionId !== false;
+}

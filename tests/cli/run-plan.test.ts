@@ -100,6 +100,7 @@ test('run: a wrong option is refused with its value and the rule', async (t) => 
     [{ load: ['s3://b,endpoint=x'] }, /--load 's3:\/\/b': endpoint: /],
     [{ load: ['/data/set'] }, /a directory is 'file:\/\/\/data\/set'/],
     [{ load: ['docs'] }, /a directory is 'file:\/\/\/.*\/docs'/],
+    [{ maxLogPause: '1m' }, /--max-log-pause needs --write-mount/],
     [{ write: ['s3://b/w'] }, /1 --write and 0 --write-mount/],
     [{ write: ['hf://o/n'], writeMount: ['/w'] }, /hub takes no writes/],
     [{ write: ['file:///w/d'], writeMount: ['/w'] }, /--write-mount \/w would hide --write/],

@@ -229,6 +229,8 @@ further(
       [{ attributes: { path, snapshot: 'newest' } }, /^INVALID.*snapshot must be current.*newest/],
       [{ attributes: { path, snapshot: '1', load: 'true' } }, /^INVALID.*snapshot excludes load/],
       [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
+      [{ attributes: { path, maxLogPause: '1m' } }, /^INVALID.*maxLogPause needs write/],
+      [{ attributes: { path, write: 'true', maxLogPause: '60' } }, /^INVALID.*such as 30s/],
       [{ attributes: { path, write: 'true' } }, /^FAILED_PRECONDITION.*csi\.write=true/],
       [mount({ mount: { mountFlags: ['suid', 'token=token-of-x'] } }), /remove 'suid', 'token'$/],
       [mount({ mount: { fsType: 'ext4' } }), /^INVALID.*fsType/],
@@ -426,9 +428,15 @@ test('csi: mounts outlive the driver; those of a dead mounter are repaired or un
 });
 
 test('csi: a pod of any user writes, and its open files survive a new token', async (t) => {
-  const attributes = { path: rootOf('runs'), write: 'true', keepWritten: 'true' };
+  const attributes = {
+    path: rootOf('runs'),
+    write: 'true',
+    keepWritten: 'true',
+    maxLogPause: '1m',
+  };
   const volume = volumeOf('writer', { attributes });
   t.is(await node.publish(volume), 'OK');
+  t.is((await statusOf(volume)).settings.write?.logPauseMaxMs, 60_000);
   const stored = (name: string) => readFile(join(folder.path, 'store/runs', name), 'utf8');
   const save =
     'cd "$M"; mkdir 7; echo weights >7/new; chmod 600 7/new; mv 7/new 7/last; rm 1; cp -a 7 8';

@@ -282,11 +282,13 @@ further(
         'mnt-hub',
       ],
       ...['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'],
+      '--max-log-pause=90s',
     ];
     const script = `${STARTED}; ${after('go')}; ${SAME}
     for name in model other; do
       curl -fsSL -H "Authorization: Bearer $HF_TOKEN" "$HF_ENDPOINT/org/$name/resolve/main/config.json"; echo
     done
+    grep -q '"logPauseMaxMs":90000' mnt-out/~ringload-status &&
     cp copy/large mnt-out/new && mv mnt-out/new mnt-out/step-1 && echo done >> mnt-out/log`;
     const limit = (gibibytes: number): string[] => ['prlimit', `--as=${gibibytes * 2 ** 30}`];
     const job = await site.start('1', flags, script, {}, limit(8));

@@ -1,9 +1,11 @@
 /**
  * What a client needs that remembers names and asks owners directly: the ring, the rules of freshness,
- * and the paths at which loads, frees and writes have changed what this peer serves. Nothing is kept for
- * a client that is not connected.
+ * the paths at which loads, frees and writes have changed what this peer serves, and the appends among
+ * those writes. Nothing is kept for a client that is not connected.
  */
 import type { Clock } from '../../base/clock.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import type { Append } from '../../base/net/append.ts';
 import { formatFreshness } from '../../base/model/path-rule.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isActiveState, rootsOf } from '../../cluster/state/records/job-record.ts';
@@ -28,6 +30,8 @@ export interface ChangeFeedOptions {
 interface Follower {
   readonly root: string;
   readonly changed: Set<string>;
+  /** By the id of the log. */
+  readonly appended: BoundedMap<string, Append>;
   wake: () => void;
 }
 
@@ -69,6 +73,15 @@ export class ChangeFeed {
     }
   }
 
+  appended(append: Append): void {
+    for (const { root, appended, wake } of this.#followers) {
+      const isNews = append.sizeBytes > (appended.get(append.logId)?.sizeBytes ?? 0);
+      if (!isNews || !isAtOrBelow(root, append.path)) continue;
+      appended.set(append.logId, append);
+      wake();
+    }
+  }
+
   /** @throws no_leader while this peer refuses reads, so that the client follows another one */
   follow(root: string, signal: AbortSignal): AsyncIterable<FileChanges> {
     if (this.#options.currency.isRefusing) throw cutOffError();
@@ -77,7 +90,8 @@ export class ChangeFeed {
 
   async *#lines(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
     const { state, book, guest, currency, clock } = this.#options;
-    const follower: Follower = { root, changed: new Set(), wake: () => undefined };
+    const appended = new BoundedMap<string, Append>(UNSENT_MAX_COUNT);
+    const follower: Follower = { root, changed: new Set(), appended, wake: () => undefined };
     const wake = (): void => {
       follower.wake();
     };
@@ -109,9 +123,11 @@ export class ChangeFeed {
           ...(rules !== sentRules && { freshness }),
           ...(refetched.length > 0 && { refetched }),
           ...(follower.changed.size > 0 && { changed: [...follower.changed] }),
+          ...(appended.size > 0 && { appended: [...appended.values()] }),
         };
         [sentMembers, sentEpoch, sentRules] = [members, epoch, rules];
         follower.changed.clear();
+        appended.clear();
         yield line;
         if (isRefusing) return;
         const timer = clock.setTimer(HEARTBEAT_MS, wake);

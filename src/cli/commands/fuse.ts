@@ -36,7 +36,7 @@ const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };
 const GENERIC_OPTION =
   /^(?:defaults|r[ow]|_netdev|nofail|users?|(?:no)?owner|group|async|(?:no)?(?:auto|dev|suid|exec|(?:dir|rel|strict)?atime|lazytime)|x-.*|comment=.*)$/;
 /** `ro` overrules them. */
-const WRITE_OPTION = /^(?:write|keep[_-]written|spool[_-](?:dir|size)=.*)$/;
+const WRITE_OPTION = /^(?:write|keep[_-]written|(?:spool[_-](?:dir|size)|max[_-]log[_-]pause)=.*)$/;
 
 const control = () => import('../../fuse/control.ts');
 
@@ -128,7 +128,10 @@ async function writeSettingsOf(
 ): Promise<WriteSettings | undefined> {
   const [folder, bytes] = [input.text('spoolDir'), input.bytes('spoolSize')];
   const keepsWritten = input.flag('keepWritten');
+  const pause = input.text('maxLogPause');
+  const logPauseMaxMs = pause === undefined ? pause : parseTimeoutMs('--max-log-pause', pause);
   if (!input.flag('write')) {
+    if (pause !== undefined) throw invalidArgument('--max-log-pause needs --write');
     if (folder === undefined && bytes === undefined && !keepsWritten) return undefined;
     throw invalidArgument('--keep-written, --spool-dir and --spool-size need --write');
   }
@@ -137,7 +140,7 @@ async function writeSettingsOf(
   try {
     accessSync(`${spoolDir}/`, constants.W_OK);
     const spoolBytes = bytes ?? Math.floor((await diskSpace(spoolDir)).freeBytes / 2);
-    return { spoolDir, spoolBytes, keepsWritten, isForAll: input.flag('anyWriter') };
+    return { spoolDir, spoolBytes, keepsWritten, logPauseMaxMs, isForAll: input.flag('anyWriter') };
   } catch (cause) {
     const message = `the spool: ${(cause as Error).message}; name another directory with --spool-dir`;
     throw invalidArgument(message, { cause });

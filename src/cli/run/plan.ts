@@ -32,6 +32,7 @@ export interface Plan {
   readonly cpus: string;
   readonly cacheDir: string | undefined;
   readonly cacheBytes: number | undefined;
+  readonly logPauseMaxMs: number | undefined;
   readonly sharedDir: string;
   readonly startMaxMs: number;
   readonly isQuiet: boolean;
@@ -60,6 +61,9 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   if (cacheDir !== undefined && /=[\d.]+(?:[KMGT]i?B|%)$/.test(cacheDir)) {
     throw invalidArgument(`--cache-dir '${cacheDir}' takes only a directory: use --cache-size`);
   }
+  const pause = input.text('maxLogPause');
+  if (pause !== undefined && input.list('writeMount').length === 0)
+    throw invalidArgument('--max-log-pause needs --write-mount');
   const plan = {
     place: await reachablePlaceOf(input, env),
     stores: storesOf([...loads, ...writes], input.flag('hub')),
@@ -69,6 +73,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     cpus: ownCpus(),
     cacheDir: cacheDir === undefined ? undefined : folderOf('--cache-dir', cacheDir),
     cacheBytes,
+    logPauseMaxMs: pause === undefined ? pause : parseTimeoutMs('--max-log-pause', pause),
     sharedDir: folderOf('--shared-dir', input.text('sharedDir') ?? homedir()),
     startMaxMs: parseTimeoutMs('--start-timeout', input.text('startTimeout') ?? '5m'),
     isQuiet: input.flag('quiet'),

@@ -116,8 +116,9 @@ export class Services {
     const { plan, workspace } = this.#options;
     const name = `the FUSE mount ${mountpoint}`;
     const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
+    const pause = plan.logPauseMaxMs ? [`--max-log-pause=${plan.logPauseMaxMs}ms`] : [];
     const flags = isWritten
-      ? ['--write', '--spool-dir', plan.cacheDir ?? workspace]
+      ? ['--write', '--spool-dir', plan.cacheDir ?? workspace, ...pause]
       : ['--needs-files'];
     const keeper = this.#processes.start([...words, ...flags, '--json'], {
       tether: TETHER,

@@ -45,6 +45,11 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
       'with --write: maximum total size of files being written (default: half of the free space)',
   },
   {
+    flags: '--max-log-pause <duration>',
+    description:
+      'with --write: longest pause between uploads of an open log to a store that keeps old versions (default 10m)',
+  },
+  {
     flags: '--state-dir <dir>',
     description: "directory for the mount's table of inodes (default /var/tmp)",
   },

@@ -41,6 +41,10 @@ export const run: CommandSpec = {
       repeatable: true,
     },
     {
+      flags: '--max-log-pause <duration>',
+      description: 'as in fuse mount, for each --write-mount',
+    },
+    {
       flags: '--hub',
       description: 'clients of the Hugging Face hub read through the cache (HF_ENDPOINT, HF_TOKEN)',
     },

@@ -142,6 +142,7 @@ export const children = named('Children', {
 export const written = named('Written', {
   etag: optional(text, 'of the object or part'),
   upload: optional(text, 'the id of a new upload'),
+  hasVersionId: optional(flag, 'of an object on S3: whether the bucket keeps its versions'),
 });
 
 export const renamed = named('Renamed', {

@@ -203,12 +203,13 @@ export class Channel {
     this.#dispatch(request, request.length, arrivedAtMs);
   }
 
-  /** Only for messages that wait for no request. */
-  send(...parts: readonly Uint8Array[]): void {
+  /** Only for messages that wait for no request. @returns whether the kernel has taken it */
+  send(...parts: readonly Uint8Array[]): boolean {
     try {
-      writevSync(this.#options.fd, parts);
+      return writevSync(this.#options.fd, parts) > 0;
     } catch {
       // The request was aborted, or the kernel has dropped the node.
+      return false;
     }
   }
 

@@ -16,6 +16,7 @@ import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileChanges } from '../../contract/values.ts';
+import type { Followers } from '../appends/followers.ts';
 import type { Channel } from '../kernel/channel.ts';
 import { shownName } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
@@ -33,6 +34,7 @@ export interface ChangesOptions {
   readonly channel: Pick<Channel, 'notify' | 'send'>;
   readonly client: RingloadClient;
   readonly grants: Pick<Grants, 'review'>;
+  readonly followers: Pick<Followers, 'take'>;
   readonly local: Pick<LocalPeers, 'setMembers'>;
   readonly counters: Counters;
   readonly logger: Logger;
@@ -231,6 +233,7 @@ export class Changes {
       this.hasBounds = rules.some((rule) => rule.freshness !== 'immutable');
     }
     for (const each of refetched) tree.refetched.add(each);
+    for (const append of line.appended ?? []) this.#options.followers.take(append);
     this.#options.grants.review();
     counters.changes += changed.length;
     for (const path of changed) this.report(path);

@@ -78,7 +78,7 @@ export class NodeTable {
   readonly small = { count: 0, bytes: 0 };
   /** The directories that earlier daemons have marked with {@link setKept}. */
   readonly kept: Node[] = [];
-  /** Whether the node may have more bytes than its version, so that only `writing/logs.ts` may serve it. */
+  /** Whether the node may have more bytes than its version, so that only the request thread may serve it. */
   isFollower: (id: number) => boolean = () => false;
   /** The directories that this daemon has listed. */
   readonly listedIds = new Set<number>();

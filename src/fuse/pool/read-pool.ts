@@ -13,6 +13,7 @@ import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { Peer } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
 import { CHECK_MS } from '../../client/retried.ts';
+import type { Followers } from '../appends/followers.ts';
 import type { Channel, FuseRequest } from '../kernel/channel.ts';
 import { IN_HEAD_BYTES, readU64, wantedBytesIn, requestAround } from '../kernel/protocol.ts';
 import type { ChangedPaths } from '../nodes/changed-paths.ts';
@@ -47,6 +48,7 @@ export interface ReadPoolOptions {
   readonly tree: Tree;
   readonly changes: Changes;
   readonly changed: ChangedPaths;
+  readonly followers: Pick<Followers, 'plainFromId'>;
   readonly local: LocalPeers;
   readonly peers: Peers;
   readonly reader: Reader;
@@ -219,9 +221,10 @@ export class ReadPool {
   }
 
   #setTerms(): void {
-    const { changes, tree, table, local } = this.#options;
+    const { changes, tree, table, local, followers } = this.#options;
     const terms = this.#terms;
-    terms[TERM.plainFromId] = changes.hasBounds ? Infinity : tree.refetched.unmixedFromId;
+    const plainFromId = Math.max(tree.refetched.unmixedFromId, followers.plainFromId);
+    terms[TERM.plainFromId] = changes.hasBounds ? Infinity : plainFromId;
     terms[TERM.tableFd] = table.fd;
     terms[TERM.usesPlaces] = Number(local.usesPlaces);
     terms[TERM.untilMs] = changes.currentUntilMs;

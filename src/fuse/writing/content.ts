@@ -19,6 +19,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
+import type { Uploaded } from '../appends/append-notes.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { FuseSettings } from '../settings.ts';
@@ -31,7 +32,10 @@ import type { Log, Logs } from './logs.ts';
 export interface ContentParts {
   readonly spool: Spool;
   readonly logs: Logs;
-  readonly uploads: Pick<Uploads, 'put' | 'loads' | 'beginAhead' | 'sendAhead' | 'drop'>;
+  readonly uploads: Pick<
+    Uploads,
+    'put' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
+  >;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: FuseSettings;
 }
@@ -98,11 +102,14 @@ export class Content {
     return this.#changedFrom < Infinity;
   }
 
+  get gainedBytes(): number {
+    return this.sizeBytes - this.#storedBytes;
+  }
+
   /** Its log, if the store has just these bytes. */
   get storedLog(): { readonly log: Log; readonly etag: string } | undefined {
-    if (this.isDirty || this.#upload || this.#isBehind || typeof this.#expected !== 'object')
-      return undefined;
-    return this.#log && { log: this.#log, etag: this.#expected.etag };
+    const stored = this.isDirty || this.#upload ? undefined : this.#uploaded();
+    return stored && this.#log && { log: this.#log, etag: stored.etag };
   }
 
   /** The nodes that have just its bytes, and would follow its appends. */
@@ -111,9 +118,8 @@ export class Content {
   }
 
   /** Whether these are the bytes that were last read from the store, or sent there. */
-  continues(stored: Node): boolean {
-    const expected = this.#expected;
-    return !this.#isBehind && typeof expected === 'object' && expected.etag === entityTagOf(stored);
+  continues(stored: Pick<Node, 'version'>): boolean {
+    return this.#uploaded()?.etag === entityTagOf(stored);
   }
 
   async read(offset: number, length: number): Promise<Buffer> {
@@ -185,11 +191,15 @@ export class Content {
     const { sizeBytes } = this;
     const changedFrom = this.#changedFrom;
     const follows = changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0);
+    const before = changedFrom >= this.#storedBytes && this.#uploaded();
     this.#changedFrom = Infinity;
     const storing = (async () => {
       try {
         await this.#put(path, sizeBytes, findStored, follows);
         this.#storedBytes = sizeBytes;
+        const after = this.#uploaded();
+        if (before && mayFollow) this.#parts.uploads.pauses.replaced(path);
+        if (before && after) await this.#parts.uploads.appends.tell(path, before, after);
       } catch (thrown) {
         this.#changedFrom = Math.min(this.#changedFrom, changedFrom);
         throw thrown;
@@ -243,6 +253,12 @@ export class Content {
     this.dropParts();
     if (this.#log) this.#parts.logs.leave(this.#log);
     else await this.#file?.close();
+  }
+
+  /** The version that it continues, unless the store has bytes of another host. */
+  #uploaded(): Uploaded | undefined {
+    if (this.#isBehind || typeof this.#expected !== 'object') return undefined;
+    return { ...this.#expected, sizeBytes: this.#storedBytes };
   }
 
   /** @returns a file that may be changed anywhere, with at least that many bytes of the log */
@@ -303,9 +319,13 @@ export class Content {
     const ofHead = head ? { etag: entityTagOf(head) } : 'nothing';
     const expected = this.#isBehind ? ofHead : this.#expected;
     try {
-      const next = await uploads.put(path, this.#joined(head, from, end), expected, ahead);
+      const source = this.#joined(head, from, end);
+      const next = await uploads.put(path, source, expected, ahead);
       if (!this.#isBehind) this.#expected = next;
       this.#doubted = [];
+      if (!head || typeof next !== 'object') return;
+      const before = { etag: entityTagOf(head), sizeBytes: head.sizeBytes };
+      await uploads.appends.tell(path, before, { ...next, sizeBytes: source.sizeBytes });
     } catch (thrown) {
       const { code, details } = toRingloadError(thrown);
       if (expected !== 'anything' && (code !== 'ufs_changed' || details['isRepeated'] === true)) {

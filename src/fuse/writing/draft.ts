@@ -11,7 +11,7 @@
  * | an author closes its last descriptor, or exits 0 | stored | stored, unless another is the replacer  |
  * | an author is killed, or fails                   | stored | abandoned; spoiled if it's the replacer |
  * | the kernel releases the last writable handle    | stored | stored, unless it is abandoned          |
- * | time passes                                     | stored |                                         |
+ * | time passes (`output-pauses.ts`)                | stored |                                         |
  *
  * A child leaves all that to the process from which it has the descriptor, as long as that one has it.
  * An abandoned file is stored only for a further change. A spoiled one fails every call until it is
@@ -34,6 +34,7 @@ import {
   processOf,
   type WrittenFile,
 } from '../kernel/processes.ts';
+import { usualPauseMs } from './output-pauses.ts';
 import type { WrittenBytes } from './spool.ts';
 import { Turns } from './turns.ts';
 
@@ -60,9 +61,6 @@ interface Handle {
   readonly writers: Map<number, number>;
 }
 
-/** Output is stored this long after a change, and a second later for each MiB that it has. */
-const OUTPUT_WAIT_MS = 5000;
-const OUTPUT_BYTES_PER_MS = (1024 * 1024) / 1000;
 /** Besides those that are `retryable`: a timeout, and a token that is about to be renewed. */
 const PASSING: readonly ErrorCode[] = ['cancelled', 'unauthenticated'];
 
@@ -90,6 +88,8 @@ export class Draft implements Attributes {
   #replacer: number | undefined;
   #isOutput = false;
   #isAbandoned = false;
+  /** An upload has failed, and none has succeeded since. */
+  #isOverdue = false;
   #failure: RingloadError | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -354,7 +354,9 @@ export class Draft implements Attributes {
       if (!upload) return;
       try {
         await upload.done;
+        this.#isOverdue = false;
       } catch (thrown) {
+        this.#isOverdue = true;
         const error = toRingloadError(thrown);
         // A disk reports a lost write only once.
         if (error.code === 'data_dir_io' || error.code === 'cache_full') this.#failure ??= error;
@@ -390,14 +392,17 @@ export class Draft implements Attributes {
     if (!this.#isOutput || !this.hasChanges || this.#failure) {
       clearTimeout(this.#timer);
       this.#timer = undefined;
-    } else if (this.#stores.count === 0) {
-      const waitMs = OUTPUT_WAIT_MS + this.sizeBytes / OUTPUT_BYTES_PER_MS;
-      this.#timer ??= setTimeout(() => {
-        this.#timer = undefined;
-        if (this.#isOutput) void this.storeUnasked();
-        else this.#owner.onSettled(this);
-      }, waitMs);
-    }
+    } else if (this.#stores.count === 0 && !this.#timer) this.#pause(usualPauseMs(this.sizeBytes));
+  }
+
+  #pause(pauseMs: number, totalMs = pauseMs): void {
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
+      const nextMs = this.#isOverdue ? 0 : this.#parts.uploads.pauses.nextMs(this.content, totalMs);
+      if (!this.#isOutput) this.#owner.onSettled(this);
+      else if (nextMs > 0) this.#pause(nextMs, totalMs + nextMs);
+      else void this.storeUnasked();
+    }, pauseMs);
   }
 
   #spoil(pid: number): void {

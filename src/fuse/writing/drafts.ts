@@ -13,6 +13,7 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
+import type { Append } from '../../base/net/append.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import { directoryFacts, type Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
@@ -240,6 +241,17 @@ export class Drafts implements DraftOwner {
       work = () => draft.alone(inner);
     }
     await work();
+  }
+
+  /** @returns the draft that only readers keep, if the file has grown beyond it. It loses its name. */
+  handOver({ path, earlier }: Append): Draft[] {
+    const draft = this.at(path);
+    if (draft?.isIdle !== true || draft.hasChanges) return [];
+    if (!earlier.some((version) => draft.content.continues(version))) return [];
+    // The open of a writer may be on its way to it.
+    if ([...this.#reopens.values()].some((it) => it.draft === draft)) return [];
+    this.#named.delete(path);
+    return [draft];
   }
 
   /** After the unmount: stores what is still due. */

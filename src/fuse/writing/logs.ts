@@ -56,7 +56,8 @@ export class Logs {
 
   constructor(parts: LogsParts) {
     this.#parts = parts;
-    parts.table.isFollower = (id) => this.#byNode.has(id);
+    const followsStore = parts.table.isFollower;
+    parts.table.isFollower = (id) => this.#byNode.has(id) || followsStore(id);
     parts.spool.makeRoom = () => {
       const [oldest] = this.#resting.keys();
       if (oldest) this.#drop(oldest);
@@ -159,6 +160,18 @@ export class Logs {
       .filter(isThere);
     await work();
     for (const id of read.filter(isThere)) table.retire(id);
+  }
+
+  /**
+   * The store has a longer version than this node, so its log lacks bytes.
+   * @returns the node and the others of that log, which they leave
+   */
+  handOver({ id }: Node): Attributes[] {
+    const log = this.#byNode.get(id);
+    const ids = log?.wholeIds.has(id) === true ? [...log.nodeIds] : [id];
+    for (const each of ids) this.#detach(each);
+    this.#settle(log);
+    return ids.map((each) => this.inodes.shown(this.#parts.table.get(each)));
   }
 
   /** Its writer leaves it, with its file. */

@@ -80,6 +80,10 @@ export function startWriting(
     check.changed(path);
   };
   const drafts = new Drafts(parts, times);
+  parts.followers.filesBefore = (append, nodes) => [
+    ...nodes.flatMap((node) => logs.handOver(node)),
+    ...drafts.handOver(append),
+  ];
   const renames = new DirectoryRenames(parts, drafts);
   const orphans = new Orphans(parts, drafts);
   const locks = locksFd === undefined ? undefined : new Locks(locksFd);

@@ -6,8 +6,10 @@ import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../base/http/wr
 import type { RingloadClient } from '../../client/client.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
 import type { WriteOutcome } from '../../contract/values.ts';
+import { AppendNotes } from '../appends/append-notes.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
+import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
 import { PART_BYTES } from './spool-tasks.ts';
 import type { SpoolFile } from './spool.ts';
@@ -20,7 +22,7 @@ import {
 import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
-  readonly client: Pick<RingloadClient, 'submit' | 'stat'>;
+  readonly client: Pick<RingloadClient, 'submit' | 'stat' | 'tellAppend'>;
   readonly counters: Counters;
 }
 
@@ -54,6 +56,8 @@ const WRITTEN_MAX_COUNT = 16_384;
 
 export class Uploads {
   readonly loads: WrittenLoads;
+  readonly appends: AppendNotes;
+  readonly pauses: OutputPauses;
   readonly #options: UploadsOptions;
   /** Small writes do not wait behind the parts of large files. */
   readonly #requests: WriteRequests;
@@ -72,6 +76,8 @@ export class Uploads {
     const { client, logger } = (this.#options = options);
     const submit = (paths: string[]) => client.submit({ paths });
     this.loads = new WrittenLoads({ submit, logger });
+    this.appends = new AppendNotes(options);
+    this.pauses = new OutputPauses(logger, options.settings.write?.logPauseMaxMs);
     this.#requests = new WriteRequests(options);
     this.#partRequests = new WriteRequests(options);
   }
@@ -106,7 +112,9 @@ export class Uploads {
       this.#store({ path, sizeBytes, expected, inherits }, PART_BYTES, stepsOf(file), parts);
     const first =
       begun && (await this.#unlessOvertaken({ path, sizeBytes, expected }, store(begun)));
-    const { etag } = first ?? (await store());
+    const outcome = first ?? (await store());
+    const { etag } = outcome;
+    this.pauses.uploaded(path, outcome);
     this.#written.set(path, { etag, atMs: performance.now() });
     this.#options.counters.storedFiles++;
     this.#options.counters.storedBytes += sizeBytes;

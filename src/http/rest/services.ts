@@ -4,6 +4,7 @@ import type { DoctorService } from '../../admin/doctor/doctor-service.ts';
 import type { SupportService } from '../../admin/doctor/support-service.ts';
 import type { MountService } from '../../admin/mounts/mount-service.ts';
 import type { Metrics } from '../../admin/obs/metrics.ts';
+import type { AppendRelay } from '../../admin/services/append-relay.ts';
 import type { CacheService } from '../../admin/services/cache-service.ts';
 import type { ChangeFeed } from '../../admin/services/change-feed.ts';
 import type { ClusterService } from '../../admin/services/cluster-service.ts';
@@ -59,6 +60,7 @@ export interface HttpServices {
   readonly audit: AuditService;
   readonly events: Calls<EventBook>;
   readonly changes: Pick<ChangeFeed, 'follow'>;
+  readonly appends: Calls<AppendRelay>;
   readonly history: Pick<HistoryService, 'view'>;
   readonly usage: Calls<UsageService>;
   readonly readers: Omit<ReaderService, 'reports'>;

@@ -37,6 +37,7 @@ import {
 } from '../../admin/services/health-service.ts';
 import { JobService, JobWaits } from '../../admin/services/job-service.ts';
 import { resolve } from 'node:path';
+import { AppendRelay } from '../../admin/services/append-relay.ts';
 import { ChangeFeed } from '../../admin/services/change-feed.ts';
 import { EventBook } from '../../admin/services/event-book.ts';
 import { HistoryService } from '../../admin/services/history-service.ts';
@@ -256,6 +257,7 @@ export function openServices(context: Context): Services {
     audit,
     events,
     changes,
+    appends: new AppendRelay(cluster, changes),
     history,
     usage: openUsage(context, reads.readBook, rules),
     readers: openReaders(context, reads.waitBook, rules, plans),

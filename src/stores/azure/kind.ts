@@ -21,6 +21,7 @@ export type AzureMount = MountOf<typeof settings>;
 export const AZURE: StoreKind<typeof settings> = {
   title: 'Azure Blob Storage or ADLS Gen2',
   schemes: ['az'],
+  keepsReplaced: 'silently',
   form: 'az://account/container[/prefix]',
   pathFault,
   respell,

@@ -18,6 +18,7 @@ export type GcsMount = MountOf<typeof settings>;
 export const GCS: StoreKind<typeof settings> = {
   title: 'Google Cloud Storage',
   schemes: ['gs'],
+  keepsReplaced: 'silently',
   form: 'gs://bucket[/prefix]',
   pathFault: bucketFault,
   respell,

@@ -155,6 +155,7 @@ export class World {
       open: async (found, range) => respond(() => this.#open(found, range)),
     };
     return {
+      appends: { tell: () => Promise.resolve() },
       schedules: fakeSchedules(),
       snapshots: { ...NO_SNAPSHOTS, list: async () => ({ snapshots: [], stale: this.stale }) },
       setup: {

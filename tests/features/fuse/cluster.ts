@@ -25,7 +25,7 @@ export let store: StoreServer;
 export let hub: TestHub;
 /** A `file://` store that takes writes. It is the bucket `disk` of the S3 port. */
 export let disk: TempFolder;
-/** The store of `s3://demo`, which takes writes. */
+/** The store of `s3://demo`, which takes writes. Below `versioned/` it responds as one with versioning. */
 export let weed: SeaweedFs;
 /** The keys that the peers have asked {@link weed} to send. */
 export const fetched: string[] = [];
@@ -57,6 +57,9 @@ sharedByTests(
         return outage.isOn ? Promise.resolve(500) : undefined;
       }),
     );
+    proxy.prependListener('request', ({ url = '' }, response) => {
+      if (url.startsWith('/demo/versioned/')) response.setHeader('x-amz-version-id', 'id');
+    });
     const { port } = proxy.address() as AddressInfo;
     const mounts = [
       store.mount,

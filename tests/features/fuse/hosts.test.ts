@@ -94,8 +94,12 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
     ...['--token-file=/a_b', '--peer=a:1,b:2'],
   ]);
   const flagsOf = (list: string): string[] => wordsOfFstab(['s3://b', '/m', '-o', list]).slice(4);
-  t.deepEqual(flagsOf('ro,write,keep_written,spool_dir=/s,lazytime,strictatime,async'), []);
+  t.deepEqual(
+    flagsOf('ro,write,keep_written,spool_dir=/s,max_log_pause=1m,lazytime,strictatime,async'),
+    [],
+  );
   t.deepEqual(flagsOf('ro,rw,write,spool_dir=/s'), ['--write', '--spool-dir=/s']);
+  t.deepEqual(flagsOf('write,max_log_pause=1m'), ['--write', '--max-log-pause=1m']);
   t.throws(() => flagsOf('rw,remount'), { message: /remount: .*unmount it/ });
 
   // A host without the device, and wrong arguments.

@@ -1,11 +1,14 @@
 /** Logs and links on a real S3 server, where equal bytes have equal versions. */
+import type { ExecutionContext } from 'ava';
 import type { AddressInfo } from 'node:net';
 import { startProxy } from '../../fuse/proxies.ts';
 import { Cluster } from '../../support/cluster.ts';
-import { Folder } from '../../fuse/folder.ts';
+import { Folder, load } from '../../fuse/folder.ts';
 import { PRELUDE } from '../../fuse/scripts.ts';
-import { DRAWN_LOGS } from '../../fuse/drawn-logs.ts';
+import { DRAWN_LOGS, FOLLOWED_LOGS } from '../../fuse/log-scripts.ts';
 import { IS_CAMPAIGN } from '../../support/depth.ts';
+import type { Peer } from '../../support/peer-process.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
 import { seeds } from '../../support/seed.ts';
 import { cluster, further, peer, requested, withFuse } from './cluster.ts';
 
@@ -51,6 +54,59 @@ withFuse('drawn appends, renames, links and reopened files equal a local directo
     const { code, stderr } = await folder.try('python3 -c "$SOURCE"', { env });
     t.is(code, 0, `SEED=${seed}\n${stderr}`);
   }
+});
+
+/** @param peers those of the mount that appends, and of the two that follow */
+async function followLogs(t: ExecutionContext, own: Cluster, root: string, peers: Peer[]) {
+  const [first = '', second = ''] = peers.map(({ restUrl }) => restUrl);
+  let toldCount = 0;
+  await using lossy = await startProxy(first, ({ url = '' }) =>
+    /appended.*lossy/.test(url) && ++toldCount % 12 !== 1 ? Promise.resolve(405) : undefined,
+  );
+  const writer = `http://127.0.0.1:${(lossy.address() as AddressInfo).port}`;
+  await using folder = await Folder.mount(writer, root, ['--write']);
+  await using reading = await Folder.mount(second, root);
+  await using writing = await Folder.mount(second, root, ['--write']);
+  const python = (source: string): Promise<string> =>
+    folder.sh('python3 -c "$SOURCE"', {
+      env: { N: reading.path, S: writing.path, SOURCE: PRELUDE + source },
+    });
+  await python(`os.makedirs('followed/run'); append('followed/run/loaded', b'1')`);
+  await load(own, `${root}/followed/run/loaded`);
+  await python(FOLLOWED_LOGS);
+  t.is(toldCount, 13);
+  t.notRegex(reading.log() + writing.log(), /"error"/);
+}
+
+withFuse('open logs follow the appends of other mounts, and no other change', (t) =>
+  followLogs(t, cluster, 's3://demo', cluster.peers),
+);
+
+further('open logs follow appends from guest to guest, on file://', async (t) => {
+  await using store = await tempFolder('logs');
+  const root = `file://${store.path}`;
+  await using own = await Cluster.start({ peers: 2, mounts: [`${root},writes=through`] });
+  await followLogs(t, own, root, [await own.addGuest(), await own.addGuest()]);
+});
+
+withFuse('an open log is stored less often where the store keeps versions', async (t) => {
+  const mount = (path: string, ...flags: string[]) =>
+    Folder.mount(peer(), `s3://demo/${path}`, ['--write', ...flags]);
+  await using kept = await mount('versioned/a');
+  await using limited = await mount('versioned/b', '--max-log-pause', '1s');
+  await using plain = await mount('plain');
+  const SOURCE = `${PRELUDE}
+stored = lambda top: json.loads(read(f'{top}/~ringload-status'))['counters']['storedFiles']
+logs = [open(f'{top}/log', 'ab', buffering=0) for top in (M, N, S)]
+for log in logs: log.write(bytes(500_000)); os.fsync(log)
+for log in logs: log.write(b'line')
+until(lambda: stored(N) == stored(S) == 2); same(stored(M), 1)
+os.fsync(logs[0]); same(stored(M), 2)
+logs[0].write(b'last'); logs[0].close(); same(stored(M), 3)`;
+  const env = { N: limited.path, S: plain.path, SOURCE: `import json${SOURCE}` };
+  await kept.sh('python3 -c "$SOURCE"', { env });
+  t.is(kept.log().match(/may keep and bill every upload/g)?.length, 1);
+  t.notRegex(plain.log(), /may keep and bill/);
 });
 
 further('link is refused, with the reason, at a store that ignores conditions', async (t) => {

@@ -313,6 +313,7 @@ export function fakeServices(): FakeServices {
   const services: FakeServices = {
     replicated,
     events: new EventBook(replicated),
+    appends: { tell: () => Promise.resolve() },
     changes: { follow: (root) => Readable.from([{ changed: [root] }]) },
     jobs,
     schedules: fakeSchedules(),

@@ -1,6 +1,6 @@
 /** The stream of changes as a caller with paths of its own may see it. */
 import type { FileChanges } from '../../../contract/values.ts';
-import { partsOf, type Principal } from '../../../read/rights/principal.ts';
+import { mayUse, partsOf, type Principal } from '../../../read/rights/principal.ts';
 
 /** It has every field, so that a new one does not compile until it is judged here. */
 type Judged = { readonly [Name in keyof Required<FileChanges>]: FileChanges[Name] };
@@ -35,6 +35,7 @@ function lineFor(caller: Principal, line: FileChanges): Judged {
     // A mount recognises these by id and path, so the path stays the same for all callers and releases.
     refetched: unlessEmpty(line.refetched?.filter(({ path }) => own(path).length > 0)),
     changed: unlessEmpty(line.changed?.flatMap(own)),
+    appended: unlessEmpty(line.appended?.filter(({ path }) => mayUse(caller, path))),
   };
 }
 

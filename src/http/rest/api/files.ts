@@ -171,7 +171,7 @@ export const FILE_ROUTES = [
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
-        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, isSlow if it is slow, and zone under placement by zone) with `patienceMs`, `freshness` (path, value), `changed` (paths), `refetched` (id, path, hasOtherBytes: the reloads and frees that the cluster remembers). Every line of a cut-off peer has `isCutOff`',
+        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, isSlow if it is slow, and zone under placement by zone) with `patienceMs`, `freshness` (path, value), `changed` (paths), `appended` (path, and the body of `POST /v1/writes/appended`), `refetched` (id, path, hasOtherBytes: the reloads and frees that the cluster remembers). Every line of a cut-off peer has `isCutOff`',
         LINES_TYPE,
       ),
     },

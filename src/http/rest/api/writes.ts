@@ -10,6 +10,7 @@ import {
   LIKE_HEADER,
   UNORDERED_HEADER,
 } from '../../../base/http/write-headers.ts';
+import { EARLIER_MAX_COUNT } from '../../../base/net/append.ts';
 import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-path.ts';
 import { isOverLoopback } from '../access/use.ts';
 import type { HttpContext } from '../context.ts';
@@ -22,6 +23,7 @@ import { checkPreconditions } from '../../../contract/conditions.ts';
 import { withQuotes } from '../../s3/objects.ts';
 import { writeErrorOf } from '../write-errors.ts';
 import { percentDecoded } from '../../../stores/kind.ts';
+import { versioningIn } from '../../../stores/table.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
 import {
@@ -49,6 +51,15 @@ const output = {
     written,
     `the under store has done it. Without a quorum the response has \`${UNORDERED_HEADER}: true\``,
   ),
+};
+
+const TEXT_RULE = 'must be a text of 1 to 1024 characters';
+const SIZE_RULE = 'must be a whole number from 0 on';
+const EARLIER_RULE = `must be a list of up to ${EARLIER_MAX_COUNT} versions with their sizes`;
+const shortText = z.string(TEXT_RULE).min(1, TEXT_RULE).max(1024, TEXT_RULE);
+const sizedVersion = {
+  version: shortText.describe('of the file'),
+  sizeBytes: z.int(SIZE_RULE).min(0, SIZE_RULE).describe('of that version'),
 };
 
 const INHERITS = '`true`: the object keeps what a rename of the one that it replaces keeps';
@@ -87,7 +98,10 @@ export const WRITE_ROUTES = [
       };
       return run((writes, principal) =>
         writes.write(path, body, { principal, part, ...flags, ...conditionsOf(ctx) }),
-      ).then((written) => outcomeOf(ctx, written));
+      ).then((written) => ({
+        ...outcomeOf(ctx, written),
+        ...(!part && versioningIn(path, written.fields)),
+      }));
     },
   }),
 
@@ -169,7 +183,28 @@ export const WRITE_ROUTES = [
       return run((writes, principal) => {
         const options = { principal, uploadId, keep: keepOf(ctx), ...conditionsOf(ctx) };
         return writes.completeUpload(path, parts, options);
-      }).then((written) => outcomeOf(ctx, written));
+      }).then((written) => ({ ...outcomeOf(ctx, written), ...versioningIn(path, written.fields) }));
+    },
+  }),
+
+  route('POST /v1/writes/appended', {
+    right: { role: 'load', paths: 'own' },
+    summary:
+      'Tell the streams of changes that a stored version begins with earlier ones, so that open files in FUSE mounts grow',
+    input: { path },
+    body: fields('Append', {
+      ...sizedVersion,
+      logId: shortText.describe('the same for versions of which each begins with the one before'),
+      earlier: z
+        .array(z.object(sizedVersion, EARLIER_RULE), EARLIER_RULE)
+        .max(EARLIER_MAX_COUNT, EARLIER_RULE)
+        .describe('the last versions with which this one begins'),
+    }),
+    output: { 200: json(written, 'the peers in reach have it') },
+    run: async ({ path, body }, call) => {
+      await check(call, path);
+      await call.services.appends.tell({ ...body, path });
+      return {};
     },
   }),
 

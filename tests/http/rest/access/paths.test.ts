@@ -147,10 +147,12 @@ test('paths: every documented request that names a path refuses one of others', 
         }),
         ...('holder' in fields && { holder: 'host' }),
       };
+      const append = { logId: 'id', version: '2', sizeBytes: 2, earlier: [] };
+      const beside = 'etags' in fields ? { etags: [] } : 'logId' in fields ? append : undefined;
       const { status, text } = await owner.call(
         method.toUpperCase(),
         target,
-        named === undefined ? body : 'etags' in fields ? { etags: [] } : undefined,
+        named === undefined ? body : beside,
       );
       responses.push(`${method} ${route} ${status === 403 ? 'refused' : text}`);
     }

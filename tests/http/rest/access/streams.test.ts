@@ -44,7 +44,15 @@ test('streams: changes name the own paths and the directories above them, and no
   const refetched = paths.map(
     (path, at) => ({ id: `${at}/1`, path, hasOtherBytes: true }) as const,
   );
+  const appended = paths.map((path) => ({
+    path,
+    logId: 'id',
+    version: '2',
+    sizeBytes: 2,
+    earlier: [],
+  }));
   const line = {
+    appended,
     ...{ ring: [], guest: 'guest:1', patienceMs: 1, isCutOff: true, refetched, changed: paths },
     freshness: paths.map((path) => ({ path, value: 'always' })),
   } satisfies Required<FileChanges>;
@@ -53,7 +61,7 @@ test('streams: changes name the own paths and the directories above them, and no
   t.deepEqual(await linesFor(() => TEAM, [line, ofOthers]), [
     {
       ...line,
-      ...{ refetched: refetched.slice(0, 2), changed: told },
+      ...{ refetched: refetched.slice(0, 2), changed: told, appended: appended.slice(1, 2) },
       freshness: told.map((path) => ({ path, value: 'always' })),
     },
     {},

@@ -65,3 +65,54 @@ for root in ROOTS:
 same(tree(ROOTS[0]), tree(L))
 same(tree(f'{N}/{TOP}'), tree(L))
 `;
+
+/** `M` appends. `N` only reads, and `S` is a mount that writes too. Of the appends to `lossy`, few are told. */
+export const FOLLOWED_LOGS = `
+os.chdir('followed/run'); N, S = f'{N}/followed/run', f'{S}/followed/run'
+def tail(path):
+    file, seen = open(path, 'rb', buffering=0), bytearray()
+    def has(wanted):
+        until(lambda: seen.extend(file.read()) or len(seen) >= len(wanted)); same(bytes(seen), wanted)
+        return file
+    return has
+
+# A loaded file keeps its inode number, also under its name.
+has = tail(f'{N}/loaded'); inode = os.fstat(has(b'1').fileno()).st_ino
+append('loaded', b'2'); has(b'12'); append('loaded', b'3'); file = has(b'123')
+until(lambda: os.stat(f'{N}/loaded').st_size == 3)
+same((os.fstat(file.fileno()).st_ino, os.stat(f'{N}/loaded').st_ino), (inode, inode))
+
+# Readers meet versions that the store has replaced already.
+rows = [b'%d' % row * 300 for row in range(20)]
+append('busy', rows[0]); readers = [tail(f'{top}/busy') for top in (N, S)]
+for has in readers: has(rows[0])
+pid = start(lambda: [append('busy', row) for row in rows[1:]])
+for has in readers: has(b''.join(rows))
+same(wait(pid), 0)
+
+# Two hosts take turns, and the readers at one of them have come before and during its writes.
+append(f'{S}/shared', b'a'); readers = [tail(f'{top}/shared') for top in (N, S)]
+with open(f'{S}/shared', 'ab') as file: file.write(b'b'); readers.append(tail(f'{S}/shared'))
+for has in readers: has(b'ab')
+with open('shared', 'ab', buffering=0) as file:
+    file.write(b'c'); os.fsync(file)
+    for has in readers: has(b'abc')
+    append(f'{S}/shared', b'd'); file.write(b'e')
+for has in readers: has(b'abcde')
+
+append('lossy', b'.'); has = tail(f'{N}/lossy'); has(b'.')
+for _ in range(13): append('lossy', b'.')
+has(b'.' * 14)
+
+# A longer file that replaces it, a change in place, and the next log of its name are no appends.
+names = ['replaced', 'changed', 'rotated']
+for name in names: append(name, b'head')
+readers = [tail(f'{N}/{name}') for name in names]
+for name, has in zip(names, readers): has(b'head'); append(name, b' 1'); has(b'head 1')
+write('replaced', b'head 1 2')
+with open('changed', 'r+b') as file: file.write(b'HEAD 1 2')
+os.rename('rotated', 'rotated.1'); append('rotated', b'head')
+for name in names: append(name, b' more'); until(lambda: os.stat(f'{N}/{name}').st_size == os.stat(name).st_size)
+same([os.fstat(has(b'head 1').fileno()).st_size for has in readers], [6, 6, 6])
+same([read(f'{N}/{name}') for name in names], [b'head 1 2 more', b'HEAD 1 2 more', b'head more'])
+`;
