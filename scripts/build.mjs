@@ -86,7 +86,7 @@ const FOR_NODE = {
  */
 const TEST_THREADS = [
   'src/load/fill/io/lanes/lane-worker.ts',
-  'src/node/parts/stores/store-worker.ts',
+  'src/node/host/store-worker.ts',
   'src/node/ports/data-thread.ts',
   'src/node/ports/engine-thread.ts',
   'tests/support/client-thread.ts',

@@ -295,6 +295,12 @@ export interface FileCatalog {
   close(): Promise<void>;
 }
 
+/** The catalogue as a disk has it, below all views. */
+export interface StoredCatalog extends FileCatalog {
+  /** Sets the listener for records that are in the catalogue from now on. */
+  onStored(listener: (records: readonly FileRecord[]) => void): void;
+}
+
 /**
  * The range of paths that `scan` covers.
  *

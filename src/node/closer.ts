@@ -6,6 +6,7 @@ import { toRingloadError } from '../base/errors.ts';
 import type { Grace } from '../base/http/closing.ts';
 import type { Logger } from '../base/logger.ts';
 import type { StopTimes } from './limits.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 
 const PART_DEADLINE_MS = 10_000;
 /** Time for responses that stood still when the stop began. */
@@ -22,6 +23,7 @@ const GRACE_MIN_MS = 1000;
 type Close = () => Promise<void> | void;
 
 export class Closer {
+  readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #timeoutMs: number;
   readonly #parts: { readonly name: string; readonly close: Close; readonly deadlineMs: number }[] =
@@ -32,7 +34,8 @@ export class Closer {
   #untilMs = Infinity;
 
   /** @param timeoutMs for the responses of all ports together */
-  constructor(logger: Logger, timeoutMs = STALL_MS) {
+  constructor(clock: Clock, logger: Logger, timeoutMs = STALL_MS) {
+    this.#clock = clock;
     this.#logger = logger;
     this.#timeoutMs = timeoutMs;
   }
@@ -54,8 +57,8 @@ export class Closer {
 
   /** A stop begins now. What it does before {@link close} counts toward these times. */
   limit({ responsesMs, endMs }: Omit<StopTimes, 'handOverMs'>): void {
-    this.#responsesUntilMs = performance.now() + responsesMs;
-    this.#untilMs = performance.now() + endMs;
+    this.#responsesUntilMs = this.#clock.nowMs() + responsesMs;
+    this.#untilMs = this.#clock.nowMs() + endMs;
   }
 
   /** For one port. */
@@ -69,12 +72,12 @@ export class Closer {
     };
     return {
       onProgress: () => {
-        progressMs = performance.now();
+        progressMs = this.#clock.nowMs();
       },
       wait: async (done) => {
         let leftMs = GRACE_MIN_MS;
-        while (leftMs > 0 && !(await endsWithin(done, leftMs)))
-          leftMs = endMs() - performance.now();
+        while (leftMs > 0 && !(await endsWithin(this.#clock, done, leftMs)))
+          leftMs = endMs() - this.#clock.nowMs();
       },
     };
   }
@@ -86,13 +89,13 @@ export class Closer {
   }
 
   async #closeAll(): Promise<void> {
-    this.#closingSinceMs = performance.now();
+    this.#closingSinceMs = this.#clock.nowMs();
     for (let part = this.#parts.pop(); part; part = this.#parts.pop()) {
       const { name, close } = part;
-      const leftMs = Math.ceil(this.#untilMs - performance.now());
+      const leftMs = Math.ceil(this.#untilMs - this.#clock.nowMs());
       const deadlineMs = Math.max(0, Math.min(part.deadlineMs, leftMs));
       try {
-        const isClosed = await endsWithin(Promise.resolve(close()), deadlineMs);
+        const isClosed = await endsWithin(this.#clock, Promise.resolve(close()), deadlineMs);
         // The parts below this one are in its use, and all of them survive a crash.
         if (!isClosed && deadlineMs < part.deadlineMs) this.#parts.length = 0;
         if (!isClosed) throw new Error(`still open after ${String(deadlineMs)} ms`);
@@ -106,14 +109,14 @@ export class Closer {
   }
 }
 
-async function endsWithin(work: Promise<void>, timeoutMs: number): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
+async function endsWithin(clock: Clock, work: Promise<void>, timeoutMs: number): Promise<boolean> {
+  let timer: Timer | undefined;
   const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(resolve, timeoutMs, false);
+    timer = clock.setTimer(timeoutMs, () => resolve(false));
   });
   try {
     return await Promise.race([work.then(() => true), late]);
   } finally {
-    clearTimeout(timer);
+    timer?.cancel();
   }
 }

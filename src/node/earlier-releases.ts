@@ -8,9 +8,10 @@ import type { StateRules } from '../cluster/membership/consensus/replicated-stat
 import { COMPAT } from '../compat/io/open-compat.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
-import type { OpenedLocalParts } from './parts/local-parts.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import type { FileCatalog } from '../cache/file-catalog.ts';
+import type { SharedRecords } from '../cache/index/shared-records.ts';
 
 /** What the log of changes and the cached names leave to `src/compat/compat.ts`, which explains each. */
 export interface Translations {
@@ -21,7 +22,9 @@ export interface Translations {
   close(): Promise<void>;
 }
 
-interface Parts extends Pick<OpenedLocalParts, 'catalog' | 'shared'> {
+export interface EarlierParts {
+  readonly catalog: FileCatalog;
+  readonly shared: SharedRecords;
   readonly cluster: ClusterParts;
   readonly logger: Logger;
 }
@@ -30,7 +33,7 @@ interface EarlierReleases {
   readonly rules: StateRules;
   /** Orders the jobs whose passes have no numbers, from 0 on. */
   readonly jobPositions: (jobs: ClusterState['jobs']) => (job: JobId) => number | undefined;
-  readonly open: (dataDir: string, parts: Parts) => Translations;
+  readonly open: (dataDir: string, parts: EarlierParts) => Translations;
 }
 
 export const EARLIER_RELEASES: EarlierReleases | undefined = COMPAT;

@@ -15,6 +15,7 @@ import { catalogFolder } from './data-dir.ts';
 import type { NodeOptions } from './node-options.ts';
 import { descriptorShares } from './ports/descriptor-shares.ts';
 import { httpPortOf } from './ports/http-port.ts';
+import { systemClock } from './system.ts';
 
 const IDLE = 'the cluster has removed it, and it joins as a new peer at its next start';
 /** While this file exists, the data directory is between two identities. */
@@ -23,9 +24,9 @@ const MARK = 'removed';
 /** Keeps the REST port alive and not ready, until the process is told to stop. The node must be closed. */
 export async function stayIdle(options: NodeOptions, stopped: Promise<unknown>): Promise<void> {
   const { logger, loaded } = options;
-  const closer = new Closer(logger);
-  const local = { descriptors: descriptorShares(Infinity) };
-  const rest = httpPortOf('rest', { ...options, local, closer });
+  const closer = new Closer(systemClock, logger);
+  const descriptors = descriptorShares(Infinity);
+  const rest = httpPortOf('rest', { ...options, descriptors, closer });
   rest.explainWait(IDLE);
   await rest.listen(loaded.config.peer.host, loaded.config.peer.restPort);
   closer.addPort('REST port', () => rest.close());

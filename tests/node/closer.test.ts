@@ -4,9 +4,10 @@ import { loadConfig } from '../../src/admin/config/load.ts';
 import { Closer } from '../../src/node/closer.ts';
 import { stopTimesOf } from '../../src/node/limits.ts';
 import { RecordingLogger } from './support/fakes.ts';
+import { systemClock } from '../../src/node/system.ts';
 
 test('closer: closes in reverse, one after the other, and once', async (t) => {
-  const closer = new Closer(new RecordingLogger());
+  const closer = new Closer(systemClock, new RecordingLogger());
   const trace: string[] = [];
   for (const name of ['a', 'b', 'c']) {
     closer.add(name, async () => {
@@ -25,7 +26,7 @@ test('closer: closes in reverse, one after the other, and once', async (t) => {
 
 test('closer: a part that fails, in whatever way, does not keep the others open', async (t) => {
   const logger = new RecordingLogger();
-  const closer = new Closer(logger);
+  const closer = new Closer(systemClock, logger);
   const closed: string[] = [];
   closer.add('first', () => void closed.push('first'));
   closer.add('rejects', () => Promise.reject(new Error('busy')));
@@ -50,7 +51,7 @@ test('closer: a part that fails, in whatever way, does not keep the others open'
 test('closer: a part that hangs is given up after its deadline', async (t) => {
   t.timeout(30_000);
   const logger = new RecordingLogger();
-  const closer = new Closer(logger);
+  const closer = new Closer(systemClock, logger);
   const closed: string[] = [];
   closer.add('first', () => void closed.push('first'));
   closer.add('hangs', () => new Promise(() => undefined));
@@ -61,7 +62,7 @@ test('closer: a part that hangs is given up after its deadline', async (t) => {
 
 test('closer: ports share the timeout, which ends responses that make progress, and each has some time', async (t) => {
   const logger = new RecordingLogger();
-  const closer = new Closer(logger, 0);
+  const closer = new Closer(systemClock, logger, 0);
   const outcomes: string[] = [];
   const [short, endless] = [closer.newGrace(), closer.newGrace()];
   closer.addPort('last', async () => {
@@ -78,7 +79,7 @@ test('closer: ports share the timeout, which ends responses that make progress, 
 
 test('closer: a limit cuts responses that make progress, and then gives up the parts that are left', async (t) => {
   const logger = new RecordingLogger();
-  const closer = new Closer(logger, 3_600_000);
+  const closer = new Closer(systemClock, logger, 3_600_000);
   const closed: string[] = [];
   const grace = closer.newGrace();
   closer.add('in use', () => void closed.push('in use'));

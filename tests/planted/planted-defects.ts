@@ -504,9 +504,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'reads: threads go on to serve records that were deleted',
     breaks: 'S1',
-    file: 'cache/io/catalogue/level-file-catalog.ts',
-    find: 'for (const path of paths) this.#listeners?.shared.forget(path);',
-    replace: 'void paths;',
+    file: 'cache/index/shared-records.ts',
+    find: 'for (const name of names ?? []) this.forget(name);',
+    replace: '',
     tests: ['http/s3/known-objects.test.js'],
   },
   {

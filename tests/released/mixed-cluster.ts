@@ -14,6 +14,7 @@ import type { Announcement } from '../../src/cluster/state/records/member.ts';
 import { Announcer } from '../../src/cluster/membership/announcer.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { OLD_RULES } from '../../src/compat/old-log.ts';
+import { randomUUID } from 'node:crypto';
 import { Closer } from '../../src/node/closer.ts';
 import { formCluster } from '../../src/node/parts/cluster/form-cluster.ts';
 import { MemoryPeerHub } from '../support/memory/memory-peer-network.ts';
@@ -21,6 +22,9 @@ import { MemoryLogStorage } from '../support/memory/memory-log-storage.ts';
 import { pass } from '../node/support/fakes.ts';
 import { simConfig } from '../sim/cluster/sim-config.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
+import { systemClock } from '../../src/node/system.ts';
+import { StallWatch } from '../../src/base/stall-watch.ts';
+import { withSharing } from '../../src/cache/sharing/sharing-catalog.ts';
 
 export interface PeerParts {
   readonly Announcer: typeof Announcer;
@@ -36,7 +40,10 @@ export const CURRENT: PeerParts = {
   OLD_RULES,
 };
 
-const { config } = simConfig({ electionTicks: 10 }, { areFetchesFollowed: false });
+const { config } = simConfig(
+  { electionTicks: 10 },
+  { index: 0, peer: {}, takesWrites: false, areFetchesFollowed: false },
+);
 /** Peers keep no entries that a snapshot holds: what it lacks is lost when they start again. */
 const CONFIG = { ...config, raft: { ...config.raft, snapshotEveryEntries: 5 } };
 const PATIENCE_MS = 60_000;
@@ -115,7 +122,7 @@ export class MixedPeer {
   readonly #log = new MemoryLogStorage();
   #identity: Identity;
   #cluster: ClusterParts | undefined;
-  #closer = new Closer(silentLogger);
+  #closer = new Closer(systemClock, silentLogger);
 
   constructor(world: MixedCluster, name: string) {
     this.#world = world;
@@ -145,7 +152,7 @@ export class MixedPeer {
     const { clock, hub } = this.#world;
     const generation = this.#identity.generation + 1;
     this.#identity = { ...this.#identity, generation };
-    const closer = new Closer(silentLogger);
+    const closer = new Closer(systemClock, silentLogger);
     this.#closer = closer;
     const address = this.name;
     const identity = this.#identity;
@@ -158,8 +165,10 @@ export class MixedPeer {
       config: CONFIG,
       joinAddresses,
       expect: 0,
+      newId: randomUUID,
       local: {
-        catalog: new MemoryFileCatalog(),
+        ...withSharing(new MemoryFileCatalog(), clock),
+        stalls: closer.own('stall watch', new StallWatch(clock, () => undefined)),
         clock,
         random: () => new SeededRandom(address.charCodeAt(0) + generation),
         identity,

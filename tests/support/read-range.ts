@@ -10,7 +10,7 @@ import {
 } from '../../src/read/engine/door.ts';
 
 export async function readRange(
-  files: FileSource,
+  files: Pick<FileSource, 'find' | 'open'>,
   path: string,
   part?: WantedPart,
 ): Promise<OpenRange> {

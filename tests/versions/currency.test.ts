@@ -9,6 +9,7 @@ import { LEASE_MS } from '../../src/versions/leases/read-lease.ts';
 import { MOUNT } from '../sim/cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from '../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../sim/fleet/fleet.ts';
+import { statAsThread } from '../sim/cluster/thread-reads.ts';
 
 const ROOT = `${MOUNT}/data`;
 const FILE = `${ROOT}/a`;
@@ -36,7 +37,7 @@ async function open(t: ExecutionContext, config = CONFIG) {
   const read = async ({ services }: FleetPeer, path = FILE) => {
     const [fromMs, wasCutOff] = [time.nowMs, services!.order.currency.watch()];
     const end = (got: string) => ({ got, isCutOff: wasCutOff(), ms: time.nowMs - fromMs });
-    const found = services!.reader.stat(path).then(
+    const found = statAsThread(services!, path).then(
       ({ version }) => end(version),
       (thrown: unknown) => end((thrown as RingloadError).code),
     );
@@ -73,6 +74,8 @@ for (const wasCutOff of [false, true]) {
     async (t) => {
       const { fleet, peer, load, read, first } = await open(t);
       if (wasCutOff) fleet.isolated = peer.address;
+      // The load has left it a lease.
+      await fleet.pass(LEASE_MS);
       t.like(await read(peer), { got: first, isCutOff: wasCutOff });
       peer.life!.pause();
       fleet.isolated = undefined;

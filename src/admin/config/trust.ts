@@ -165,3 +165,10 @@ function checkName(own: X509Certificate, file: string, host: string): void {
     { details: { key: 'tls.certFile', file } },
   );
 }
+
+/** The names by which clients may know this peer, in lower case. */
+export function ownNames({ peer, http }: Pick<RingloadConfig, 'peer' | 'http'>): string[] {
+  return [hostname(), peer.host, peer.advertiseHost, ...http.hosts].map((name) =>
+    name.toLowerCase(),
+  );
+}

@@ -72,7 +72,8 @@ export class History<Name extends string> {
 
   #next(): Timer {
     const { clock } = this.#options;
-    return clock.setTimer(Math.max(0, this.#endMs() + STEP_MS - clock.nowMs()), () => {
+    // At least a millisecond: by rounding, a step may not have ended although no time is left of it.
+    return clock.setTimer(Math.max(1, this.#endMs() + STEP_MS - clock.nowMs()), () => {
       void this.#take().finally(() => {
         if (!this.#isClosed) this.#timer = this.#next();
       });

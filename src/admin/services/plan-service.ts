@@ -1,5 +1,4 @@
 /** Plans loads, on any peer. Every peer tells what is in its own caches. */
-import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
@@ -26,10 +25,11 @@ export interface PlanServiceOptions
   readonly ring: Pick<RingView, 'placement'>;
   readonly tasks: PlannedTasks;
   readonly readLink: Pick<ReadLink, 'holds'>;
-  readonly caches: Caches | undefined;
+  readonly caches: Caches;
   readonly limits: RunLimits;
   readonly clock: Clock;
   readonly random: Random;
+  readonly newId: () => string;
   readonly logger: Logger;
 }
 
@@ -97,7 +97,7 @@ export class PlanService {
         roomCalls: calls,
         state: state(),
         placement: { ...ring.placement(isInOrder), forGuests },
-        owners: this.#transportOf(randomUUID(), expectedFilesOf(state(), spec)),
+        owners: this.#transportOf(this.#options.newId(), expectedFilesOf(state(), spec)),
       },
       signal,
     );

@@ -20,7 +20,7 @@
 import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/collections/change-marks.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { catalogRange, type DescribedFile } from '../file-catalog.ts';
+import { catalogRange, type DescribedFile, type FileCatalog } from '../file-catalog.ts';
 import { segmentKeyOf } from '../segment-cache.ts';
 import { hashSegmentKey, type KeyHash } from './key-hash.ts';
 import { OpenReads } from './open-reads.ts';
@@ -98,6 +98,14 @@ export class SharedRecords {
     this.reads = new OpenReads(known?.reads);
     this.#nowMs = nowMs;
     this.shared = { ...this.#table.shared, reads: this.reads.memory, marks };
+  }
+
+  /** Forgets each record of the catalogue before and after it changes. Only for the main thread. */
+  follow(catalog: Pick<FileCatalog, 'onChange'>): void {
+    catalog.onChange((names) => {
+      if (!names) this.forgetAll();
+      for (const name of names ?? []) this.forget(name);
+    });
   }
 
   /** For every thread. Undefined: the main thread is to be asked. */

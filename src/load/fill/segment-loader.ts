@@ -33,6 +33,7 @@ import {
   DECLINED,
 } from './load-request.ts';
 import type { SourceChoice } from '../../base/calls/source-choice.ts';
+import type { CopySources } from './peers/copy-sources.ts';
 
 export type { LoadOutcome, LoadRequest } from './load-request.ts';
 
@@ -47,6 +48,8 @@ export interface SegmentLoaderOptions {
   /** Counts the fills that readers wait for. */
   readonly demands?: DemandCount;
 }
+
+type Sources = Pick<CopySources, keyof CopySources>;
 
 /** A request that has not ended. */
 interface Waiter {
@@ -78,12 +81,6 @@ const REPORTED_MAX_COUNT = 1024;
 export class SegmentLoader {
   /** A path has twins in at most one of them. */
   readonly twins: Twins[] = [];
-  /** Of draining members that can be reached. They own no keys, but are asked before the under store. */
-  drainingEndpoints: () => readonly string[] = () => [];
-  /** Whether the cluster suspects the peer at this endpoint. The copies of loads do not ask it. */
-  isSuspect: (endpoint: string) => boolean = () => false;
-  /** Called with the bytes that a copy has received, also if it has failed. */
-  onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #options: SegmentLoaderOptions;
   readonly #steps: FillSteps<SharedFill>;
   /** By segment name. */
@@ -91,6 +88,8 @@ export class SegmentLoader {
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
   readonly #reported = new BoundedMap<string, ObjectAttributes>(REPORTED_MAX_COUNT);
   #storedCount = 0;
+  #sources: Sources | undefined;
+  readonly #isSuspect = (endpoint: string): boolean => this.#sources?.isSuspect(endpoint) === true;
 
   constructor(options: SegmentLoaderOptions) {
     this.#options = options;
@@ -100,12 +99,18 @@ export class SegmentLoader {
       bandwidth: options.bandwidth,
       findTwin: (key) => this.#findTwin(key),
       observe: options.observe ?? (() => undefined),
-      onCopied: (endpoint, bytes) => this.onCopied(endpoint, bytes),
+      onCopied: (endpoint, bytes) => this.#sources?.noteCopied(endpoint, bytes),
       onReceived: ({ name, trail }, { attributes }) => {
         if (trail && attributes) this.#reported.set(name, attributes);
       },
       onEnded: (fill, outcome) => this.#ended(fill, outcome),
     });
+  }
+
+  /** The data endpoint needs the loader before this peer is in a cluster, and no member is known until then. */
+  connect(sources: Sources): void {
+    this.#sources = sources;
+    sources.watchSuspects((isLost) => this.#leaveSuspects(isLost));
   }
 
   /** See {@link FillSteps.waitsForCache}. */
@@ -119,7 +124,7 @@ export class SegmentLoader {
     onLoaded: (loaded: readonly Loaded<Request>[]) => void,
   ): void {
     const report = inOneTurn(onLoaded);
-    const draining = this.drainingEndpoints();
+    const draining = this.#sources?.drainingEndpoints() ?? [];
     const fills: SharedFill[] = [];
     for (const request of requests) {
       const waiter: Waiter = {
@@ -189,7 +194,7 @@ export class SegmentLoader {
    * The cluster has begun to suspect these peers, so the copies of loads leave them. A host
    * that has lost power closes no connection, and each copy from it would keep its task until a timeout.
    */
-  leaveSuspects(isLost: (endpoint: string) => boolean): void {
+  #leaveSuspects(isLost: (endpoint: string) => boolean): void {
     for (const fill of [...this.#fills.values()])
       if (fill.request.job !== undefined) fill.leave(isLost);
   }
@@ -216,7 +221,7 @@ export class SegmentLoader {
   /** @param storedCount at the time when the segment was not in the cache */
   async #beginLate(waiter: Waiter, storedCount: number): Promise<void> {
     const { request } = waiter;
-    const fill = this.#begin(waiter, this.drainingEndpoints());
+    const fill = this.#begin(waiter, this.#sources?.drainingEndpoints() ?? []);
     // A fill that has ended during the look-up may have stored this segment.
     const found =
       storedCount !== this.#storedCount && (await this.#findUsable(request).catch(toRingloadError));
@@ -241,7 +246,7 @@ export class SegmentLoader {
     const endpoints = asksDraining
       ? [...new Set([...request.peerEndpoints, ...draining])]
       : request.peerEndpoints;
-    const isSuspect = request.job === undefined ? isNobody : this.isSuspect;
+    const isSuspect = request.job === undefined ? isNobody : this.#isSuspect;
     const route =
       endpoints.length > 0
         ? new CopyRoute(request, endpoints, { hungPeers, isSuspect, logger })

@@ -1,11 +1,7 @@
 /** Connects `ringload bench` to the data plane, the cache and the links of this peer. */
-import { randomUUID } from 'node:crypto';
-import { release } from 'node:os';
 import { BENCH_CALLS } from '../../admin/doctor/bench/bench-calls.ts';
 import { BenchHost } from '../../admin/doctor/bench/bench-host.ts';
 import { BenchService } from '../../admin/doctor/bench/bench-service.ts';
-import { watchProcess } from '../../base/io/thread-times.ts';
-import { memoryLimit, usableCpuCount } from '../../base/limits/process-limits.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
 import type { NameSource } from '../../read/engine/door.ts';
 import { NodeBenchCache } from './caches/bench-cache.ts';
@@ -16,22 +12,19 @@ export function openBench(
   files: NameSource,
   isSkipped: (path: string) => boolean,
 ): BenchService {
-  const { local, cluster, metrics, closer, version } = wiring;
-  const { load, peer, tls } = wiring.loaded.config;
+  const { platform, local, cluster, metrics, closer } = wiring;
+  const { load, peer } = wiring.loaded.config;
   const calls = cluster.bindCalls(BENCH_CALLS);
   const host = new BenchHost({
     ...local,
+    plane: local.movers.plane,
     calls,
-    facts: () => ({
-      software: `Ringload ${version}, Node ${process.versions.node}, ${process.platform} ${release()} ${process.arch}, ${tls.certFile === '' ? 'no TLS' : 'TLS'}`,
-      cpuCount: usableCpuCount(),
-      memoryBytes: memoryLimit(),
-    }),
+    facts: platform.machine.facts,
     storeOf: (path) => local.stores.storeOf(path),
     segmentSizeBytes: load.segmentSizeBytes,
     cache: new NodeBenchCache(wiring, isSkipped),
-    watch: () => watchProcess(process.pid),
-    requestCount: () => local.control?.demand().requestCount ?? 0,
+    watch: platform.machine.watchProcess,
+    requestCount: () => local.control.demand().requestCount,
     onFetched: (bytes) => metrics.count('ufs_bytes_total', {}, bytes),
   });
   closer.own('bench', host);
@@ -46,7 +39,7 @@ export function openBench(
         (it) => isPresent(it) && it.id !== cluster.self,
       ),
     ],
-    newId: randomUUID,
+    newId: platform.newId,
     clock: local.clock,
   });
 }

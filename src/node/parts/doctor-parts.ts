@@ -1,11 +1,8 @@
 /** Gives the service behind `ringload doctor` the checks of this peer. */
-import { hostname } from 'node:os';
-import { isLoopback } from '../../admin/config/trust.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import { isDiskAilment } from '../../base/ailments.ts';
 import { wrong } from '../../findings/check.ts';
-import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
-import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
+import { checkExposure } from '../../admin/doctor/peer-checks.ts';
 import {
   checkGuestListings,
   checkGuestReach,
@@ -15,15 +12,13 @@ import { checkMounts, checkSetbacks } from '../../admin/doctor/mount-checks.ts';
 import { checkListings } from '../../admin/doctor/read-checks.ts';
 import { DoctorService } from '../../admin/doctor/doctor-service.ts';
 import type { ScheduleService } from '../../admin/services/schedule-service.ts';
-import { whyCopying } from './hot-memories.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
 import type { ClusterService } from '../../admin/services/cluster-service.ts';
 import type { HealthService } from '../../admin/services/health-service.ts';
+import { troublesOf } from './access-parts.ts';
 
 interface Context extends Wiring {
-  /** Of the access file and the certificate. */
-  readonly troubles: () => readonly string[];
   readonly listings: MixedListings;
   readonly services: {
     readonly cluster: ClusterService;
@@ -32,17 +27,11 @@ interface Context extends Wiring {
   };
 }
 
-export function openDoctor({
-  loaded,
-  local,
-  cluster,
-  access,
-  troubles,
-  listings,
-  services,
-}: Context): DoctorService {
+export function openDoctor(context: Context): DoctorService {
+  const { platform, loaded, local, cluster, access, listings, services } = context;
+  const { machine, disks } = platform;
   const { clock, cache, stores, health, mounted } = local;
-  const { dataDir, host, machine } = loaded.config.peer;
+  const { peer } = loaded.config;
   const checkReadiness = (): readonly CheckResult[] => [
     ...services.health
       .notReadyReasons('reads')
@@ -51,7 +40,7 @@ export function openDoctor({
       .list()
       .filter(isDiskAilment)
       .map(({ text, remedy }) => wrong('disk', text, remedy)),
-    ...troubles().map((text) =>
+    ...troublesOf(context).map((text) =>
       wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
   ];
@@ -62,7 +51,7 @@ export function openDoctor({
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
-    machine: machine || (isLoopback(host) ? '' : hostname()),
+    machine: peer.machine || machine.name,
     stalls: local.stalls,
     clock,
     groups: [
@@ -70,17 +59,15 @@ export function openDoctor({
       [
         'disk',
         (isLight) =>
-          checkDisks({
+          disks.check({
             isLight,
-            dataDir,
             usage: () => cache.usage(),
             ailments: local.ailments.list(),
-            clock,
           }),
       ],
       ['guests', () => checkGuestReach(cluster)],
-      ['limits', () => Promise.resolve(checkLimits())],
-      ['sending', () => Promise.resolve([checkSending(whyCopying(local.hot))])],
+      ['limits', () => Promise.resolve(machine.checkLimits())],
+      ['sending', () => Promise.resolve(machine.checkSending())],
       [
         'mount',
         (isLight) =>

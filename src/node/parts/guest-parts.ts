@@ -4,8 +4,6 @@ import type { PeerId } from '../../base/ids.ts';
 import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { COPY_CALLS } from '../../guests/copy-calls.ts';
 import { CopyProgress } from '../../guests/copy-progress.ts';
@@ -19,34 +17,20 @@ import type { RecordSearchOptions } from '../../read/engine/records/record-searc
 import type { OwnCache } from '../../read/engine/sources/own-cache.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
-import type { Closer } from '../closer.ts';
-import type { LocalParts } from './local-parts.ts';
 import { BorrowedRecords } from '../../guests/borrowed-records.ts';
 import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
 
 /** Of the cache, at least, for what readers read and for the ends of regions. */
 const SPARE_SHARE = 0.05;
 const SPARE_REGION_COUNT = 2;
 
-interface Context {
-  readonly local: Pick<
-    LocalParts,
-    'clock' | 'cache' | 'loader' | 'copier' | 'stores' | 'ailments' | 'snapshotRecords'
-  >;
-  readonly cluster: ClusterParts;
-  readonly order: Pick<
-    ChangeParts,
-    'checker' | 'repaired' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency' | 'ownCopy'
-  >;
+interface Context extends Wiring {
+  readonly order: ChangeParts;
   readonly readLink: ReadLink;
-  readonly regionSizeBytes: number;
-  /** Whether this peer has a certificate. */
-  readonly usesTls: boolean;
-  readonly closer: Closer;
-  readonly logger: Logger;
 }
 
 /** The parts that read, which are opened with what {@link openGuestParts} returns. */
@@ -87,7 +71,11 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   readLink.onRecord = (record) => ring.compareFiles([record]).catch(() => undefined);
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
-  const endpoint = context.usesTls ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
+  const {
+    tls,
+    cache: { regionSizeBytes },
+  } = context.loaded.config;
+  const endpoint = tls.certFile !== '' ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
   const expires = (path: string): boolean => rules.expires(path);
   const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
   const progress = closer.own('progress of copies', openProgress(context));
@@ -129,8 +117,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     repaired: context.order.repaired,
     mounts: () => stores.mounts,
     roomBytes: (isHere) =>
-      roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, context.regionSizeBytes),
-    regionSizeBytes: context.regionSizeBytes,
+      roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, regionSizeBytes),
+    regionSizeBytes,
     diskFault: () => {
       const failed = cache.usage().directories.find((each) => each.state === 'failed');
       return failed && `its cache directory ${failed.path} has failed`;

@@ -3,36 +3,28 @@
  * it is the leader.
  */
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
-import type { JobId, PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
+import type { JobId } from '../../base/ids.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { isActiveState, isJobActive } from '../../cluster/state/records/job-record.ts';
-import { isPresent, isSuspected } from '../../cluster/state/records/member.ts';
-import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
 import { sumOf } from '../../base/io/running-sum.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
-import { Executor, type ExecutorLimits } from '../../load/job/owner/executor.ts';
-import type { FailureSink } from '../../load/job/leader/effects/effect-context.ts';
-import type { CachedObjects } from '../../load/job/leader/job-lister.ts';
-import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
+import { Executor } from '../../load/job/owner/executor.ts';
 import { RangeComparer } from '../../load/job/owner/range-comparer.ts';
 import { countBeyondRing } from '../../load/job/owner/moves/held-items.ts';
 import { Mover } from '../../load/job/owner/moves/mover.ts';
 import { SurplusLeases } from '../../load/job/owner/surplus-leases.ts';
-import type { Rooms } from '../../load/job/room/rooms.ts';
+import { Rooms } from '../../load/job/room/rooms.ts';
 import { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import type { Metrics } from '../../admin/obs/metrics.ts';
-import type { Closer } from '../closer.ts';
 import { PinTimes } from '../../cluster/membership/consensus/command-times.ts';
 import { LeaderDuties } from '../../cluster/membership/leader/leader-duties.ts';
 import { SlowMembers } from '../../cluster/membership/slow-members.ts';
 import { Leadership } from '../../peers/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../load/job/owner-link.ts';
-import type { RemovalLink, RemovalLinkOptions } from '../../write/removals/removal-link.ts';
+import type { RemovalLink } from '../../write/removals/removal-link.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import { openDeadVersions, openRemovals } from './write/removal-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
@@ -43,60 +35,33 @@ import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 import { isSameCopies } from '../../base/model/copies.ts';
 import { attributesAt, versionsAt } from '../../stores/store-versions.ts';
+import { gatedStores } from '../../write/renames/rename-gate.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
+import type { ReadParts } from './read-parts.ts';
 
-interface Context {
-  readonly local: Pick<
-    LocalParts,
-    | 'clock'
-    | 'random'
-    | 'identity'
-    | 'cache'
-    | 'catalog'
-    | 'snapshotRecords'
-    | 'loader'
-    | 'copier'
-    | 'hashSegment'
-    | 'hashThreadCount'
-    | 'scan'
-    | 'demands'
-    | 'control'
-    | 'bandwidth'
-    | 'expectLoad'
-    | 'stores'
-    | 'stalls'
-    | 'ailments'
-  >;
-  readonly cluster: ClusterParts;
+interface Context extends Wiring {
+  readonly order: ChangeParts;
   readonly repair: RepairParts;
-  /** What loads go on with while a store is away. */
-  readonly names?: CachedObjects;
-  /** What loads need to remove deleted files. Absent: these stay. */
-  readonly readers?: RemovalLinkOptions['readers'];
-  /** As `FileFinder` has it. Default false. */
-  readonly mayTrustCaches?: (path: string) => boolean;
-  /** As `SnapshotReader` has it. Default false. */
-  readonly isPublished?: (path: string) => Promise<boolean>;
-  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'catalog' | 'checker' | 'repaired'>;
-  /** Absent: the peers are not asked for their room. */
-  readonly rooms?: Rooms;
-  readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
-  readonly limits: { readonly run: RunLimits; readonly owner: ExecutorLimits };
-  readonly failuresOf: (jobId: JobId) => FailureSink;
-  readonly metrics: Pick<Metrics, 'count'>;
-  readonly closer: Closer;
-  readonly logger: Logger;
+  readonly reads: Pick<ReadParts, 'files' | 'names' | 'gate'>;
 }
 
-export function openJobParts(context: Context): {
+export interface JobParts {
   readonly coordinator: Coordinator;
   readonly times: RunTimes;
-  readonly caches: RemovalLink | undefined;
+  readonly rooms: Rooms;
+  readonly caches: RemovalLink;
   readonly owners: OwnerLink;
   readonly deadVersions: DeadVersions;
   /** Whether every segment lies on its owners. Only the leader knows it. */
   readonly isPlacementInOrder: () => boolean;
-} {
-  const { local, cluster, config, closer, metrics, logger } = context;
+}
+
+export function openJobParts(wiring: Context): JobParts {
+  const { platform, cluster, reads, loaded, closer, metrics, logger } = wiring;
+  const { config, limits } = loaded;
+  // The listings of loads wait for renames.
+  const local = { ...wiring.local, stores: gatedStores(wiring.local.stores, reads.gate) };
+  const context = { ...wiring, local };
   const { self, calls, state, proposer } = cluster;
   const { clock } = local;
   const times = new RunTimes(clock);
@@ -120,22 +85,22 @@ export function openJobParts(context: Context): {
   const deadVersions = openDeadVersions(context);
   const executor = openExecutor(context, link, deadVersions);
   openMover(context, executor);
-  watchSuspects(cluster, local.loader);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
-  const caches = context.readers && openRemovals(context, context.readers);
+  const caches = openRemovals(context, reads.files);
+  const rooms = new Rooms({ ...local, calls, state: () => state.current, isOfSnapshot: isSpace });
   const comparer = new RangeComparer({ ...local, ...cluster, sums: context.repair.sums, executor });
   calls.taskCompare.handle((request) => comparer.compare(request));
   const coordinator = new Coordinator({
     stores: local.stores,
-    ...(context.names && { cached: context.names }),
-    ...(caches && { caches }),
-    isPublished: context.isPublished,
+    cached: reads.names,
+    caches,
+    isPublished: (path) => reads.files.isPublished(path),
     owners: link,
     compare: link.compare,
-    rooms: context.rooms,
+    rooms,
     commit,
-    failuresOf: context.failuresOf,
-    limits: { ...context.limits.run, ownDelayMs: () => local.stalls?.expectedDelayMs() ?? 0 },
+    failuresOf: (job) => platform.disks.openFailures(job, logger),
+    limits: { ...limits.run, ownDelayMs: () => local.stalls.expectedDelayMs() },
     limitsOf: proposer.limitsOf,
     guests: (spec) => cluster.guests.roll.waitFor(spec),
     runningMaxCount: config.load.maxRunningJobs,
@@ -182,6 +147,7 @@ export function openJobParts(context: Context): {
   return {
     coordinator,
     times,
+    rooms,
     caches,
     owners: link,
     deadVersions,
@@ -189,15 +155,15 @@ export function openJobParts(context: Context): {
   };
 }
 
-function openSlowMembers({ local, cluster, repair, config, logger }: Context): SlowMembers {
+function openSlowMembers({ local, cluster, repair, loaded, logger }: Context): SlowMembers {
   const state = () => cluster.state.current;
   const isRepaired = (): boolean => {
     const { idle, epoch } = repair.repairer.status;
     return idle && epoch === state().epoch;
   };
-  const { peerPatienceMs } = config.liveness;
+  const { peerPatienceMs } = loaded.config.liveness;
   const slow = new SlowMembers({ ...local, ...cluster, state, isRepaired, peerPatienceMs, logger });
-  if (local.stalls) local.stalls.onSample = (sample) => slow.take(sample);
+  local.stalls.onSample = (sample) => slow.take(sample);
   return slow;
 }
 
@@ -208,7 +174,7 @@ function countFiles(metrics: Context['metrics'], counters: Readonly<Record<strin
 }
 
 function openExecutor(
-  { local, cluster, repair, limits, metrics, closer, logger, mayTrustCaches }: Context,
+  { local, cluster, repair, reads, loaded, metrics, closer, logger }: Context,
   link: OwnerLink,
   deadVersions: DeadVersions,
 ): Executor {
@@ -232,7 +198,7 @@ function openExecutor(
       clock: local.clock,
       logger,
     }),
-    ...(mayTrustCaches && { mayTrustCaches }),
+    mayTrustCaches: (path) => reads.files.mayTrustCaches(path),
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
     onNarrowed: (records) => {
@@ -244,7 +210,7 @@ function openExecutor(
     onNew: (records) => news.note(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
-    limits: limits.owner,
+    limits: loaded.limits.owner,
     isStopping: () => cluster.stopping.isStopping(cluster.self),
     generation: local.identity.generation,
     address: () => state.current.members.get(cluster.self)?.address ?? '',
@@ -262,11 +228,11 @@ function openExecutor(
     },
     attributesAtStore: attributesAt(local.stores, local.clock),
     sumOf,
-    ...(local.scan && { scan: local.scan }),
-    hashThreadCount: local.hashThreadCount ?? 1,
+    scan: local.movers.scan,
+    hashThreadCount: local.movers.hashThreadCount,
     hashSegment: async (order) => {
       const { endpoint, key, fileSizeBytes: sizeBytes } = order;
-      const hashed = await local.hashSegment(order, endpoint === endpointOf(cluster.self));
+      const hashed = await local.movers.hashSegment(order, endpoint === endpointOf(cluster.self));
       if (cluster.ring.isFarEndpoint(endpoint)) {
         const bytes = segmentLengthOf({ ...key, sizeBytes }, key.index);
         metrics.count('cross_zone_bytes_total', { kind: 'hash' }, bytes);
@@ -281,14 +247,14 @@ function openExecutor(
       metrics.count('load_batches_refused_total', {});
     },
   });
-  if (local.control) local.control.onMore = () => executor.widen();
-  watchMembers(cluster, () => local.control?.membersChanged());
+  local.control.onMore = () => executor.widen();
+  watchMembers(cluster, () => local.control.membersChanged());
   let hasSeenJob = false;
   state.onChange(() => {
     executor.sweep();
     if (hasSeenJob) return;
     hasSeenJob = [...state.current.jobs.values()].some((job) => isActiveState(job.state));
-    if (hasSeenJob) local.expectLoad?.();
+    if (hasSeenJob) local.movers.expectLoad();
   });
   closer.add('executor', () => executor.close());
   return executor;
@@ -326,29 +292,6 @@ function watchMembers({ state }: ClusterParts, onChange: () => void): void {
   });
 }
 
-/** Keeps the copies of loads away from the members that the leader suspects. */
-function watchSuspects({ state, ring }: ClusterParts, loader: Context['local']['loader']): void {
-  /** By data endpoint, as the members announce it. */
-  let suspects = new Map<string, PeerId>();
-  let known: ClusterState['members'] | undefined;
-  const announced = (endpoint: string): string => endpoint.replace(/^https:/, 'http:');
-  loader.isSuspect = (endpoint) => {
-    const peer = suspects.size > 0 ? suspects.get(announced(endpoint)) : undefined;
-    return peer !== undefined && !ring.wasHeardLately(peer);
-  };
-  state.onChange(({ members }) => {
-    if (members === known) return;
-    known = members;
-    const before = suspects;
-    const present = [...members.values()].filter(isPresent);
-    suspects = new Map(present.filter(isSuspected).map((each) => [each.dataEndpoint, each.id]));
-    // A new host may have got the address of a dead one.
-    for (const each of present) if (!isSuspected(each)) suspects.delete(each.dataEndpoint);
-    const added = new Set([...suspects.keys()].filter((endpoint) => !before.has(endpoint)));
-    if (added.size > 0) loader.leaveSuspects((endpoint) => added.has(announced(endpoint)));
-  });
-}
-
 function openMover({ local, cluster, repair, closer, logger }: Context, executor: Executor): void {
   const { state, ring } = cluster;
   const mover = new Mover({
@@ -358,7 +301,7 @@ function openMover({ local, cluster, repair, closer, logger }: Context, executor
     tallies: executor.tallies,
     offered: repair.offered,
     keep: (files) => repair.keeper.keep(files),
-    notes: local.snapshotRecords?.notes,
+    notes: local.snapshotRecords.notes,
     logger,
   });
   ring.follow();

@@ -5,7 +5,12 @@ import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
 export function connectMountPoints(
-  { local: { mountPoints }, cluster: { state, calls, ring } }: Wiring,
+  {
+    platform: {
+      stores: { mountPoints },
+    },
+    cluster: { state, calls, ring },
+  }: Wiring,
   files: Pick<FileReader, 'hasRecords'>,
 ): void {
   calls.mountType.handle((location) => mountPoints.typeAt(location));

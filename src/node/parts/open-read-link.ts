@@ -1,11 +1,10 @@
 /** Opens the way to the records and segments of other members, with one judge of which of them hang. */
 import { ReadLink } from '../../read/engine/sources/read-link.ts';
-import type { Closer } from '../closer.ts';
-import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import type { LocalParts } from './local-parts.ts';
+import { CopySources } from '../../load/fill/peers/copy-sources.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
 
-export function openReadLink(local: LocalParts, cluster: ClusterParts, closer: Closer): ReadLink {
-  const { state, calls, endpointOf } = cluster;
+export function openReadLink({ local, cluster, closer, metrics }: Wiring): ReadLink {
+  const { state, ring, calls, endpointOf } = cluster;
   // A guest has no link to probe. `guests/copy-progress.ts` watches its bytes.
   closer.own('watch of hung members', local.hungPeers).probe = async (endpoint) => {
     const member = [...state.current.members.values()].find(
@@ -13,5 +12,8 @@ export function openReadLink(local: LocalParts, cluster: ClusterParts, closer: C
     );
     if (member) await calls.holds.ask(member.id, []);
   };
-  return new ReadLink({ ...local, ...cluster });
+  const onCrossZone = (bytes: number): void =>
+    metrics.count('cross_zone_bytes_total', { kind: 'copy' }, bytes);
+  local.loader.connect(new CopySources({ state, ring, endpointOf, onCrossZone }));
+  return new ReadLink({ ...local, client: local.movers.client, ...cluster });
 }

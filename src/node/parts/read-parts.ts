@@ -2,55 +2,56 @@
 import { ownersOfCopies } from '../../base/model/copies.ts';
 import { openWaitBook } from './caches/wait-parts.ts';
 import type { WaitBook } from '../../base/waits/wait-book.ts';
-import { repeat, withTimeout } from '../../base/clock.ts';
+import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
-import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { HotCopies } from '../../read/engine/sources/hot-copies.ts';
-import type { ListerParts } from '../../read/engine/listing/lister.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { fillOf, type SegmentSlice } from '../../read/engine/sources/segment-slice.ts';
 import { ownCacheOf } from '../../read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
-import { ServedView } from '../../read/engine/records/served-view.ts';
 import { usualLinesOf } from '../../http/s3/objects.ts';
 import type { MainSources, ReadWatch } from '../ports/source-calls.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
-import type { RenameParts } from './write/rename-parts.ts';
-import { BROWSE, OPEN } from './stores/store-calls.ts';
-import { SnapshotReader, type SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
+import { SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import type { ReadBook } from '../../retention/usage/read-book.ts';
 import { openKeptVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts } from './guest-parts.ts';
-import { jobOrderOf } from './caches/repair-parts.ts';
+import { jobOrderOf, type RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
-import { loadedVersionsOf, openLostParts } from './lost-parts.ts';
+import { openLostParts } from './lost-parts.ts';
 import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { shown } from '../../cache/sharing/sharing-catalog.ts';
+import { drainAwareCatalog } from '../../read/engine/records/draining.ts';
+import { ServedCurrency } from '../../read/engine/records/served-currency.ts';
+import { RenameGate } from '../../write/renames/rename-gate.ts';
+import type { Translations } from '../earlier-releases.ts';
+import { openNames, openSnapshotParts } from './caches/name-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
-/** Threads that read wake the main thread no more often than this to keep the lease. */
-const WANT_PAUSE_MS = 1000;
 const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
 interface Context extends Wiring {
   readonly readLink: ReadLink;
-  readonly names: KnownNames;
   readonly order: ChangeParts;
-  readonly renames: RenameParts;
-  readonly snapshots: SnapshotParts;
+  readonly repair: RepairParts;
+  readonly rules: RulesInForce;
+  readonly compat: Translations | undefined;
 }
 
 export interface ReadParts {
   readonly files: SnapshotReader;
+  readonly names: KnownNames;
+  /** Holds back what would show half a rename. */
+  readonly gate: RenameGate;
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
@@ -91,72 +92,6 @@ function openHotCopies(
   return hot;
 }
 
-/** Keeps the records of the serving threads true. */
-function followChanges(
-  { local: { shared, mounted }, cluster: { state, changes }, order }: Context,
-  served: ServedRecords,
-  onFreshness: (root: string) => void,
-): void {
-  const { lease, steps, takeMounts } = order;
-  changes.onChange(({ marks, roots }) => {
-    for (const root of [...marks.map(({ path }) => path), ...roots]) served.changedBelow(root);
-  });
-  const view = new ServedView({ served, enterView: (text) => shared.enterView(text), onFreshness });
-  const follow = (hasGap?: boolean): void => view.follow(state.current, mounted.inForce, hasGap);
-  follow();
-  mounted.onChange(() => follow());
-  let { snapshotSteps } = state.current;
-  state.onChange((current, { isSnapshot }) => {
-    follow(isSnapshot);
-    // Afterwards, so that the records of a step are gone before the threads serve its root again.
-    if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
-    ({ snapshotSteps } = current);
-  });
-  shared.takesWrites = (path) => lease.mountOf(path) !== undefined;
-  lease.onMounts = () => {
-    served.changed();
-  };
-  mounted.onChange(takeMounts);
-}
-
-/** Tells the serving threads for how long they may serve, and keeps the lease while they do. */
-function shareCurrency({ local: { shared, clock }, order, closer }: Context): void {
-  const { lease, steps, currency } = order;
-  const share = (): void => {
-    // First, so that no thread serves as a cut-off peer without saying so.
-    if (currency.isCutOff) shared.cutOffPhase = currency.phase;
-    shared.takeLease('cutOff', () => currency.servesCutOffForMs);
-    shared.cutOffPhase = currency.phase;
-    shared.takeLease('path', () => lease.leftMs);
-    shared.takeLease('root', steps.knownForMs);
-  };
-  share();
-  lease.onChange(share);
-  currency.onProgress = share;
-  const wanting = repeat(clock, WANT_PAUSE_MS, () => shared.untilUsed().then(() => lease.want()));
-  closer.add('lease of the serving threads', () => wanting.cancel());
-}
-
-/**
- * Lets the store thread request and parse the pages of stores, once a listing has had more than one. Until
- * it is ready the main thread does so: its start must not look like a slow store, and a peer whose clients
- * list little needs no further thread.
- */
-function browseInThread(thread: ThreadCalls): NonNullable<ListerParts['inThread']> {
-  let state: 'closed' | 'opening' | 'open' = 'closed';
-  return (mount, request) => {
-    if (state === 'open') return thread.call(BROWSE, { mount, request }).result;
-    if (state === 'closed' && request.after !== undefined) {
-      state = 'opening';
-      thread.call(OPEN, undefined).result.then(
-        () => (state = 'open'),
-        () => (state = 'closed'),
-      );
-    }
-    return undefined;
-  };
-}
-
 /** Counts the reads of all threads. */
 function watchReads(
   { cluster: { ring }, readLink, metrics }: Context,
@@ -182,11 +117,15 @@ function watchReads(
   };
 }
 
-export function openReadParts(context: Context, rules: RulesInForce): ReadParts {
-  const { local, cluster, readLink, names, loaded, metrics, closer, logger } = context;
-  const { cache, loader, stores, openStoreRange } = local;
-  const { ring, changes } = cluster;
-  const { missedWrites, lease, catalog } = context.order;
+export function openReadParts(context: Context): ReadParts {
+  const { local, cluster, readLink, rules, order, loaded, metrics, closer, logger } = context;
+  const { cache, loader, stores, shared, clock } = local;
+  const { openStoreRange, browse } = local.movers;
+  const { ring, state, changes } = cluster;
+  const { missedWrites, lease, catalog } = order;
+  const names = openNames(context, () => files);
+  const snapshots = openSnapshotParts(context);
+  const gate = new RenameGate(() => state.current.renames, clock);
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
     clock: local.clock,
@@ -201,17 +140,13 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const waitBook = openWaitBook(context);
   const readBook = openReadBook(context, rules, waitBook.meter);
   const watch = watchReads(context, hot, readBook);
-  const { regionSizeBytes } = loaded.config.cache;
-  const guest = openGuestParts(
-    { ...context, regionSizeBytes, usesTls: loaded.config.tls.certFile !== '' },
-    {
-      rules,
-      files: () => files,
-      sources: () => sources,
-      waits: waitBook.meter,
-      inOrder: (peers) => choice.order(peers),
-    },
-  );
+  const guest = openGuestParts(context, {
+    rules,
+    files: () => files,
+    sources: () => sources,
+    waits: waitBook.meter,
+    inOrder: (peers) => choice.order(peers),
+  });
   if (guest) void cache.readRest().then(guest.start);
   const sources: SegmentSources = new SegmentSources({
     ...watch,
@@ -232,8 +167,8 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       names,
       loaded: () => cluster.state.current,
       reach: local.reach,
-      renames: context.renames.gate,
-      inThread: browseInThread(local.storeThreads),
+      renames: gate,
+      inThread: browse,
       onFound: (found, learned) => {
         served.found(found, learned);
       },
@@ -268,7 +203,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       shared: local.shared,
       clock: local.clock,
     },
-    context.snapshots,
+    snapshots,
   );
   const served: ServedRecords = new ServedRecords({
     ...local,
@@ -278,15 +213,27 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     linesOf: usualLinesOf,
   });
-  local.stored.tell = (records) => {
+  local.storedCatalog.onStored((records) => {
     // Readers tend to follow a load.
     lease.want();
-    served.stored(records.map((record) => catalog.judged(record)));
-  };
-  Object.assign(local.caches, loadedVersionsOf(cluster, context.snapshots, files, rules));
+    served.stored(shown(records).map((record) => catalog.judged(record)));
+  });
+  local.cached.connect({ state: () => state.current, names: snapshots.names, files, rules });
   changes.keepCurrent(files);
-  shareCurrency(context);
-  followChanges(context, served, (root) => void kept.records.tidy(root));
+  const currency = new ServedCurrency({
+    shared,
+    served,
+    state,
+    changes,
+    mounted: local.mounted,
+    lease,
+    currency: order.currency,
+    steps: order.steps,
+    onFreshness: (root) => void kept.records.tidy(root),
+    clock,
+  });
+  closer.own('lease of the serving threads', currency);
+  local.mounted.onChange(order.takeMounts);
   closer.add('served records', () => served.close());
   const noteReads = (entries: Uint32Array, bytes: number): void => {
     if (entries.length === 0) return;
@@ -299,37 +246,13 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const forThreads = { cache, loader, network: readLink, files, watch, copy: guest?.copy };
   return {
     files,
+    names,
+    gate,
     sources: forThreads,
     served,
     noteReads,
     readBook,
     waitBook,
     guest: guest?.readiness,
-  };
-}
-
-type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;
-
-/**
- * A catalogue for readers that also finds records on draining members. These own no keys, but still hold
- * what has not been moved.
- */
-export function drainAwareCatalog(options: {
-  readonly catalog: ReadCatalog;
-  readonly drainingPeers: () => readonly PeerId[];
-  readonly recordAt: (peer: PeerId, path: string) => Promise<FileRecord | undefined>;
-}): ReadCatalog {
-  const { catalog, drainingPeers, recordAt } = options;
-  return {
-    scan: (request) => catalog.scan(request),
-    get: async (path) => {
-      const here = await catalog.get(path);
-      if (here) return here;
-      for (const peer of drainingPeers()) {
-        const record = await recordAt(peer, path).catch(() => undefined);
-        if (record) return record;
-      }
-      return undefined;
-    },
   };
 }

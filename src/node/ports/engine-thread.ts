@@ -1,6 +1,6 @@
 /** A thread that serves clients: the engine, its doors, and the server. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { meteredFiles } from './metered-sources.ts';
+import { meteredFiles } from '../parts/metered-sources.ts';
 import { WaitMeter } from '../../base/waits/wait-meter.ts';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../read/rights/principal.ts';
@@ -43,7 +43,7 @@ import type {
   ThreadEngine,
 } from '../../read/read-plan.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import { loggerOver } from '../parts/stores/store-calls.ts';
+import { loggerOver } from '../host/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { calledFiles } from './file-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';

@@ -28,12 +28,14 @@ import { Handover, httpReaderOf } from '../../read/server/io/handover.ts';
 import { descriptorCopier } from '../../read/server/io/kernel.ts';
 import { ConnectionForms } from '../../base/tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
-import type { NodeOptions } from '../node-options.ts';
 import type { DescriptorShares } from './descriptor-shares.ts';
 import { createServerCloser, listen, portOf } from './listen.ts';
+import type { LoadedConfig } from '../../admin/config/load.ts';
+import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 
-type PortContext = NodeOptions & {
-  readonly local: { readonly descriptors: DescriptorShares };
+type PortContext = Pick<Wiring, 'logger' | 'metrics'> & {
+  readonly loaded: LoadedConfig;
+  readonly descriptors: DescriptorShares;
   readonly closer: Closer;
 };
 
@@ -231,12 +233,12 @@ export class HttpPort {
 /** Opens a port of this peer as the configuration says. The caller lets it listen. */
 export function httpPortOf(
   role: PortRole,
-  { loaded: { config }, local, closer, logger, metrics }: PortContext,
+  { loaded: { config }, descriptors, closer, logger, metrics }: PortContext,
 ): HttpPort {
   return new HttpPort({
     role,
     http: config.http,
-    bounds: local.descriptors.clientGate,
+    bounds: descriptors.clientGate,
     tls: tlsOf(config),
     grace: closer.newGrace(),
     logger,

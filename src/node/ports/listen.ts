@@ -1,10 +1,8 @@
 /** Opens and closes HTTP ports. */
 import type { Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { hostname } from 'node:os';
 import { RingloadError } from '../../base/errors.ts';
 import { SocketProgress, type Grace } from '../../base/http/closing.ts';
-import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
 import { hostAndPort, listenedHost } from '../../base/text/host-port.ts';
 
 const PROGRESS_CHECK_MS = 500;
@@ -69,11 +67,4 @@ export function createServerCloser(server: Server, grace: Grace): () => Promise<
     if (open.size > 0) await grace.wait(new Promise((resolve) => (onEmpty = resolve)));
     server.closeAllConnections();
   };
-}
-
-/** The names by which clients may know this peer, in lower case. */
-export function ownNames({ peer, http }: Pick<RingloadConfig, 'peer' | 'http'>): string[] {
-  return [hostname(), peer.host, peer.advertiseHost, ...http.hosts].map((name) =>
-    name.toLowerCase(),
-  );
 }

@@ -3,7 +3,7 @@
  * them and moves the bytes. The main thread fills this cache, asks over the links, and counts.
  */
 import type { Clock } from '../../base/clock.ts';
-import { meteredPiece, meteredSegment } from './metered-sources.ts';
+import { meteredPiece, meteredSegment } from '../parts/metered-sources.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';

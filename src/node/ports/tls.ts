@@ -12,7 +12,7 @@ const DAY_MS = 86_400_000;
 const NOTICE_MS = 7 * DAY_MS;
 
 /** Something with which the peer still works. */
-interface Watched {
+export interface Watched {
   readonly trouble: string | undefined;
 }
 

@@ -7,17 +7,17 @@ import type { ClientServer } from '../../read/server/io/client-server.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 import { restCallers } from '../parts/access-parts.ts';
 import { httpPortOf } from './http-port.ts';
-import { ownNames } from './listen.ts';
 import type { LiveMounts } from '../../admin/mounts/live-mounts.ts';
 import { S3 } from '../../stores/s3/kind.ts';
 import { kindOf } from '../../stores/table.ts';
-import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
-import type { HttpServices } from '../../http/rest/services.ts';
+import { ownNames } from '../../admin/config/trust.ts';
+import type { Host } from '../host/host.ts';
+import type { Peer } from '../open-peer.ts';
 
-interface Context extends Wiring {
+interface Context extends Peer {
+  readonly host: Host;
   readonly threads: ClientServer;
-  readonly services: HttpServices;
 }
 
 /** Returns `http://host:port`, or undefined when the port stays closed. @throws address_in_use */
@@ -25,7 +25,13 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   const { loaded, local, services, closer, logger, metrics } = context;
   const { worker, peer } = loaded.config;
   if (!worker.enabled) return undefined;
-  const port = httpPortOf('worker', context);
+  const port = httpPortOf('worker', {
+    loaded,
+    logger,
+    metrics,
+    closer,
+    descriptors: context.host.descriptors,
+  });
   const doors: WorkerServices = {
     ...pathsOf(local.stores),
     mounts: () => local.stores.mounts,
@@ -39,7 +45,7 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     clock: local.clock,
     port: 'worker',
     worker: doors,
-    version: context.version,
+    version: context.platform.version,
     hosts: ownNames(loaded.config),
     callers: restCallers(loaded, context.access),
     onExchange: (exchange) => {

@@ -16,7 +16,8 @@ import {
 } from '../../cluster/state/records/renames.ts';
 import type { RenameLog, Touches } from '../../cluster/state/records/renames.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import type { BrowseRequest } from '../../stores/under-store.ts';
+import type { BrowseRequest, UnderStores } from '../../stores/under-store.ts';
+import { wrapStores, overriding } from '../../stores/wrap-stores.ts';
 
 const CLIENT_WAIT_MS = 2000;
 const POLL_MS = 20;
@@ -76,4 +77,13 @@ export class RenameGate {
       await sleep(this.#clock, POLL_MS, signal);
     }
   }
+}
+
+/** The stores as loads list them: a listing waits for the renames that it would see half done. */
+export function gatedStores(stores: UnderStores, gate: RenameGate): UnderStores {
+  return wrapStores(stores, (store) =>
+    overriding(store, (inner) => ({
+      list: (request, signal) => gate.list(request.root, signal, () => inner.list(request, signal)),
+    })),
+  );
 }

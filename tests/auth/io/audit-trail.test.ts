@@ -5,10 +5,11 @@ import test from 'ava';
 import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../src/base/model/audit.ts';
 import { presentIds } from '../../../src/cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
-import { AuditTrail } from '../../../src/auth/io/audit-trail.ts';
+import { AuditTrail } from '../../../src/auth/audit-trail.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { idOf, memberOf, RecordingLogger, stateOf } from '../../node/support/fakes.ts';
+import { AuditFileOnDisk } from '../../../src/auth/io/audit-file.ts';
 
 function entry(atMs: number, who = 'ops'): AuditEntry {
   return { atMs, who, from: '::1', action: 'free', subject: `s3://b/${atMs}` };
@@ -32,7 +33,7 @@ test('audit trail: the entries of all peers that answer, in order, also after a 
       return new AuditTrail({
         calls,
         members: () => presentIds(state.current.members),
-        dataDir,
+        file: new AuditFileOnDisk(dataDir),
         logger,
       });
     });
@@ -74,7 +75,12 @@ test('audit trail: the newest thousand are kept, and the file does not grow for 
   const net = new MemoryWorld();
   const { calls } = await net.start({ name: 'a' });
   const logger = new RecordingLogger();
-  const trail = new AuditTrail({ calls, members: () => [idOf('a')], dataDir: folder.path, logger });
+  const trail = new AuditTrail({
+    calls,
+    members: () => [idOf('a')],
+    file: new AuditFileOnDisk(folder.path),
+    logger,
+  });
   const count = 5 * AUDIT_MAX_COUNT;
   for (let atMs = 1; atMs <= count; atMs++) {
     trail.note(entry(atMs));
@@ -89,7 +95,12 @@ test('audit trail: the newest thousand are kept, and the file does not grow for 
   await writeFile(join(folder.path, 'file'), '');
   const dataDir = join(folder.path, 'file');
   const other = await net.start({ name: 'b' });
-  const lost = new AuditTrail({ calls: other.calls, members: () => [other.id], dataDir, logger });
+  const lost = new AuditTrail({
+    calls: other.calls,
+    members: () => [other.id],
+    file: new AuditFileOnDisk(dataDir),
+    logger,
+  });
   lost.note(entry(1));
   t.is((await lost.view()).entries.length, 1);
   t.true(logger.lines.some(({ level }) => level === 'warn'));

@@ -175,17 +175,12 @@ export class KnownObjectsWorld implements AsyncDisposable {
       directories: [{ path, capacityBytes }],
       ...{ regionSizeBytes: REGION, clock: wallClock, logger: silentLogger },
     });
-    const later: { world?: KnownObjectsWorld } = {};
-    const catalog = await LevelFileCatalog.open(join(folder.path, 'files'), silentLogger, {
-      shared,
-      onStored: (records) => {
-        later.world?.served.stored(records);
-      },
-    });
+    const catalog = await LevelFileCatalog.open(join(folder.path, 'files'), silentLogger);
+    shared.follow(catalog);
     const world = new KnownObjectsWorld({
       ...{ folder, catalog, cache, shared, others, threadMaxCount },
     });
-    later.world = world;
+    catalog.onStored((records) => world.served.stored(records));
     await world.#listen(others.shortMaxMs);
     return world;
   }

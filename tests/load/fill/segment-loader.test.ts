@@ -19,6 +19,7 @@ import {
   TestPlane,
   WAIT_MS,
 } from './support.ts';
+import { SetSources } from '../../support/copy-sources.ts';
 
 const fresh = (): AbortSignal => new AbortController().signal;
 const fault = (code: ErrorCode): RingloadError => new RingloadError(code, code);
@@ -317,12 +318,12 @@ test('segment loader: the copy of a load leaves a suspect peer, and does not ask
   const moved = loader.load(segment(0, both), fresh());
   const alone = loader.load(segment(1, ofLoad), fresh());
   await settle();
-  loader.leaveSuspects((endpoint) => endpoint === 'http://other');
+  const sources = SetSources.of(loader);
+  sources.suspect('http://other');
   await settle();
   t.deepEqual(plane.asked, ['http://mute', 'http://mute']);
 
-  loader.isSuspect = (endpoint) => endpoint === 'http://mute';
-  loader.leaveSuspects(loader.isSuspect);
+  sources.suspect('http://mute');
   t.is((await t.throwsAsync(alone, { instanceOf: RingloadError })).code, 'peer_unreachable');
   t.true((await moved).filled);
   t.true((await loader.load(segment(2, both), fresh())).filled);
@@ -452,7 +453,7 @@ for (const [name, { request, ufsBps, draining = [], calls }] of Object.entries(B
       for (const { key } of requests) await loader.load(requestOf({ key }), fresh());
       sizes.filled.length = 0;
     }
-    loader.drainingEndpoints = () => draining;
+    SetSources.of(loader).draining = draining;
     streams.before = ({ kind }) => {
       if (kind === 'peer') throw fault('not_found');
     };

@@ -12,6 +12,7 @@ import { CertificateFiles } from '../../support/certificate-files.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { RecordingLogger } from '../support/fakes.ts';
 import { startNode } from '../support/test-node.ts';
+import { systemClock } from '../../../src/node/system.ts';
 
 const DAY_MS = 86_400_000;
 const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS);
@@ -29,7 +30,7 @@ test('tls: a certificate that has expired or soon will is told of, and the peer 
     const { config } = await loadConfig({ env, searchPaths: [] });
     const logger = new RecordingLogger();
     const metrics = new Metrics('test');
-    const closer = new Closer(logger);
+    const closer = new Closer(systemClock, logger);
     const watched = await openTls(config, { closer, logger, metrics });
     const warnings = logger.lines.filter(({ level }) => level === 'warn');
     t.deepEqual(

@@ -54,7 +54,7 @@ export async function startNode(options: TestNodeOptions): Promise<TestNode> {
   const metrics = new Metrics('test');
   try {
     const node = await createNode({
-      ...{ loaded, logger, metrics, env: () => ({}), version: 'test', giveUp },
+      ...{ loaded, logger, metrics, env: () => ({}), version: 'test', recentLog: () => '', giveUp },
       reloads: { add: () => undefined },
     });
     return {

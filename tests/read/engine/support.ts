@@ -15,7 +15,7 @@ import { beginPiece, rangesOf } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { FileReader, type FileReaderOptions } from '../../../src/read/engine/file-reader.ts';
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
-import { openSegment } from '../../../src/node/parts/open-segment.ts';
+import { openSegment } from '../../../src/load/fill/peers/open-segment.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';

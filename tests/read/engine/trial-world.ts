@@ -15,7 +15,7 @@ import type { MemorySegmentCache } from '../../support/memory/memory-segment-cac
 import type { SegmentReader } from '../../../src/cache/segment-cache.ts';
 import { rangesOf, beginPiece } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
-import { openSegment } from '../../../src/node/parts/open-segment.ts';
+import { openSegment } from '../../../src/load/fill/peers/open-segment.ts';
 import { FileReader } from '../../../src/read/engine/file-reader.ts';
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../../src/base/model/placement.ts';

@@ -3,7 +3,6 @@ import { toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { newestJobOf } from '../../../src/cluster/state/cluster-state.ts';
 import { isActiveState, type JobRef } from '../../../src/cluster/state/records/job-record.ts';
-import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
 import { CacheClients } from './cache-clients.ts';
@@ -14,6 +13,7 @@ import type { Services, SimPeer } from './sim-peer.ts';
 import { MOUNT } from './sim-ufs.ts';
 import type { Cluster } from './strike.ts';
 import type { World } from './world.ts';
+import { readAsThread } from './thread-reads.ts';
 
 /** No question of a client to a peer that lives may stay open for longer (L5). */
 const ANSWER_MAX_MS = 90_000;
@@ -235,8 +235,8 @@ export class Clients {
     const path = `${ELSEWHERE}/d0`;
     const spec = { ...JOB_DEFAULTS, path, segmentSizeBytes: SEGMENT_BYTES, batchSize: 2 };
     const loaded = await this.ask(peer, 'a load from elsewhere', ({ jobs }) => jobs.submit(spec));
-    const read = await this.ask(peer, 'a read from elsewhere', ({ reader }) =>
-      readRange(reader, path),
+    const read = await this.ask(peer, 'a read from elsewhere', (services) =>
+      readAsThread(services, path),
     );
     this.#world.check('S9', !loaded && !read, () => `${path}, in no mount, was not refused`);
   }
@@ -252,8 +252,8 @@ export class Clients {
     const response = await this.ask(
       peer,
       `read ${path}`,
-      async ({ reader }) => {
-        const opened = await readRange(reader, path, range);
+      async (asked) => {
+        const opened = await readAsThread(asked, path, range);
         const chunks: Uint8Array[] = [];
         for await (const chunk of opened.body) chunks.push(chunk.slice());
         return { ...opened, bytes: Buffer.concat(chunks) };

@@ -32,7 +32,7 @@ const AGAIN_MS = 100;
 /** Longer than owners take to look for runs that are over. */
 const REST_MS = 3000;
 /** Set at once on a peer that does nothing. */
-const TIMER_MAX_COUNT = 16;
+const TIMER_MAX_COUNT = 20;
 
 export class Ending {
   readonly #cluster: Cluster & { readonly clients: Clients };
@@ -348,7 +348,7 @@ export class Ending {
       alone.services?.cluster.network.links().every(({ connected }) => !connected) === true;
     if (!(await this.#until(isAlone, 20_000, 'a peer is alone'))) return false;
     let open = 0;
-    const records = await alone.services.catalog.scan({ root: '', limit: 100 });
+    const records = await alone.catalog.scan({ root: '', limit: 100 });
     for (const record of records) {
       const version = world.ufs.versionOf(record.path, record.version);
       const isHeld = version && keysOf(version).every((key) => names.has(segmentName(key)));

@@ -21,7 +21,7 @@ import type { TaskBatch } from '../../../src/load/job/protocol.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { loads, rootsOfJob } from './job-roots.ts';
 import { CACHE_DIRECTORY, SEGMENT_BYTES } from './sim-config.ts';
-import { newIds, segmentName, type Running, type SimPeer } from './sim-peer.ts';
+import { segmentName, type Running, type SimPeer } from './sim-peer.ts';
 import type { Version } from './sim-ufs.ts';
 import type { World } from './world.ts';
 
@@ -47,7 +47,6 @@ const WIPE_GRACE_MS = 500;
 const DROP_GRACE_MS = 20_000;
 
 export class History {
-  readonly newJobId = newIds();
   /** Newest state that any peer has applied. */
   state: ClusterState = EMPTY_STATE;
   appliedIndex = 1;

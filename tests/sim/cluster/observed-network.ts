@@ -6,14 +6,15 @@ import type { LinkStatus, PeerAddress, PeerNetwork } from '../../../src/cluster/
 import { never } from './sim-ufs.ts';
 import type { SimPeer } from './sim-peer.ts';
 import type { World } from './world.ts';
+import type { OpenLinks } from '../../../src/node/platform.ts';
 
 export class ObservedNetwork implements PeerNetwork {
   readonly instance: string;
-  readonly #links: PeerNetwork;
+  readonly #links: OpenLinks['network'];
   readonly #peer: SimPeer;
   readonly #world: World;
 
-  constructor(links: PeerNetwork, peer: SimPeer, world: World) {
+  constructor(links: OpenLinks['network'], peer: SimPeer, world: World) {
     this.instance = links.instance;
     this.#links = links;
     this.#peer = peer;
@@ -28,6 +29,10 @@ export class ObservedNetwork implements PeerNetwork {
     const { running } = this.#peer;
     if (running && !running.life.begin()) return never();
     return this.#links.request(to, type, payload, deadlineMs);
+  }
+
+  refuseAsTooOld(peer: PeerId, instance: string): void {
+    this.#links.refuseAsTooOld(peer, instance);
   }
 
   touch(peer: PeerId): void {

@@ -2,10 +2,10 @@
 import type { JobId } from '../../../src/base/ids.ts';
 import type {
   Confirmation,
-  FileCatalog,
   FileRecord,
   HeldRecord,
   RecordInventory,
+  StoredCatalog,
 } from '../../../src/cache/file-catalog.ts';
 import { nameOf } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
@@ -36,6 +36,7 @@ export class DurableCatalog extends MemoryFileCatalog {
    */
   async loseTable(table: 'newest' | 'compacted', chance: Chance): Promise<void> {
     this.onReplaced(() => undefined);
+    this.onStored(() => undefined);
     this.repairs.uncheckedCount++;
     const names = (await this.scan(ALL)).map(nameOf);
     const older = await this.#older;
@@ -47,7 +48,7 @@ export class DurableCatalog extends MemoryFileCatalog {
 }
 
 /** One life's way to it: a batch takes a while to become durable, and then is so as a whole. */
-export class SimCatalog implements FileCatalog {
+export class SimCatalog implements StoredCatalog {
   readonly #durable: DurableCatalog;
   readonly #life: Life;
   readonly #chance: Chance;
@@ -66,6 +67,10 @@ export class SimCatalog implements FileCatalog {
 
   onReplaced(listener: (records: readonly FileRecord[]) => void): void {
     this.#durable.onReplaced(listener);
+  }
+
+  onStored(listener: (records: readonly FileRecord[]) => void): void {
+    this.#durable.onStored(listener);
   }
 
   onChange(listener: (names?: readonly string[]) => void): void {

@@ -7,7 +7,7 @@ import { VirtualTime } from '../raft/virtual-time.ts';
 import { History } from './history.ts';
 import type { Plan } from './plan.ts';
 import { RuleWatch } from './rule-watch.ts';
-import { simConfig } from './sim-config.ts';
+import { simConfig, type Settings } from './sim-config.ts';
 import { SimPeer } from './sim-peer.ts';
 import { SimUfs } from './sim-ufs.ts';
 import { SimWeather } from './sim-weather.ts';
@@ -17,10 +17,7 @@ import { World, type PlantedBug } from './world.ts';
 const FORM_MAX_MS = 20_000;
 const FIRST_GUEST_INDEX = 500;
 
-type Ground = Pick<Plan, 'electionTicks' | 'regionCount' | 'ufsLatencyMs' | 'steps'> & {
-  readonly hasDefaultLiveness?: boolean;
-  readonly jobRetentionMs?: number;
-};
+type Ground = Pick<Plan, 'regionCount' | 'ufsLatencyMs' | 'steps'> & Settings;
 
 export class SimCluster {
   readonly world: World;
@@ -82,17 +79,27 @@ export class SimCluster {
   }
 
   #newPeer(index: number, members: readonly SimPeer[], guestLabels?: readonly string[]): SimPeer {
+    const { seed, ufs } = this.world;
+    const peer = {
+      join: members.map(({ address }) => address),
+      // Every third seed has two or three zones.
+      zone: seed % 3 === 2 ? `z${index % (2 + (seed % 2))}` : '',
+      guest: guestLabels !== undefined,
+      labels: [...(guestLabels ?? [])],
+    };
+    // Why not drawn: what other seeds met stays what they meet.
+    const areFetchesFollowed = seed % 4 === 1;
     return new SimPeer({
-      ...(guestLabels && { guestLabels }),
       world: this.world,
       hub: this.#hub,
-      // Why not drawn: what other seeds met stays what they meet.
-      config: simConfig(this.#plan, { areFetchesFollowed: this.world.seed % 4 === 1 }),
+      config: simConfig(this.#plan, {
+        index,
+        peer,
+        takesWrites: ufs.takesWrites,
+        areFetchesFollowed,
+      }),
       index,
-      // Every third seed has two or three zones.
-      ...(this.world.seed % 3 === 2 && { zone: `z${index % (2 + (this.world.seed % 2))}` }),
       regionCount: this.#plan.regionCount,
-      join: members.map(({ address }) => address),
       peerAt: (address) => [...this.peers, ...this.guests].find((each) => each.address === address),
     });
   }

@@ -62,6 +62,11 @@ export interface Get {
 }
 
 export const MOUNT = 's3://b';
+export const simMount = (takesWrites: boolean) => ({
+  path: MOUNT,
+  ...(takesWrites && { writes: 'through' as const }),
+});
+
 const CHUNK_BYTES = 700;
 const STALL_MS = 4000;
 /** How old a stale page is at most. */
@@ -145,7 +150,7 @@ export class SimUfs {
     return this.lies.some((lie) => lie.path === path && lie.atMs >= sinceMs);
   }
 
-  /** Whether peers take the mount for writable. Clients change the objects here by themselves. */
+  /** Whether a store that peers open from now on has a writer. Clients change the objects here by themselves. */
   takesWrites = false;
   /** By root, when its last listing began. */
   readonly listedMs = new Map<string, number>();

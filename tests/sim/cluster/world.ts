@@ -1,5 +1,5 @@
 /** What all parts of one simulated run share. */
-import type { Chance } from '../raft/chance.ts';
+import { Chance } from '../raft/chance.ts';
 import type { VirtualTime } from '../raft/virtual-time.ts';
 import type { FaultAction } from './plan.ts';
 import type { History } from './history.ts';
@@ -50,6 +50,8 @@ export class World {
   readonly #open = new Set<{ readonly what: string; readonly life: Life }>();
   /** Lines of what happened, when somebody wants to read them. */
   readonly log: ((line: string) => void) | undefined;
+  readonly #ids: Chance;
+  #idCount = 0;
   #trace = 0x811c9dc5;
 
   constructor(options: {
@@ -59,9 +61,16 @@ export class World {
     log: ((line: string) => void) | undefined;
   }) {
     this.seed = options.seed;
+    this.#ids = new Chance(options.seed, 10);
     this.time = options.time;
     this.bug = options.bug;
     this.log = options.log;
+  }
+
+  /** A UUID, whose end counts. */
+  newId(): string {
+    const head = this.#ids.whole(2 ** 28, 2 ** 31).toString(16);
+    return `${head}-0000-4000-8000-${String(++this.#idCount).padStart(12, '0')}`;
   }
 
   count(what: string, by = 1): void {

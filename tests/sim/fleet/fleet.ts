@@ -5,7 +5,7 @@ import { ReplicatedState } from '../../../src/cluster/membership/consensus/repli
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
 import { targetVoterCount } from '../../../src/raft/membership.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
-import { SimUfs } from '../cluster/sim-ufs.ts';
+import { SimUfs, simMount, MOUNT } from '../cluster/sim-ufs.ts';
 import type { SimWeather } from '../cluster/sim-weather.ts';
 import { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
@@ -37,12 +37,13 @@ export class Fleet {
   /** The address of a peer whose packets are all lost. */
   isolated: string | undefined;
   cutOff: CutOff | undefined;
+  /** For the peers that are added from now on. Without a mount in it, the cluster has one. */
+  config: typeof CONFIG;
   readonly #hub: MemoryPeerHub;
-  readonly #config: typeof CONFIG;
   readonly #byAddress = new Map<string, FleetPeer>();
 
   constructor(seed: number, config = CONFIG) {
-    this.#config = config;
+    this.config = config;
     const time = new VirtualTime();
     const delays = new Chance(seed, 3);
     const fate = () => ({ copies: 1, delayMs: delays.between(0.1, 1) });
@@ -78,7 +79,7 @@ export class Fleet {
 
   add(): FleetPeer {
     const peerAt = (address: string) => this.#byAddress.get(address);
-    const around = { world: this.world, hub: this.#hub, config: this.#config, peerAt };
+    const around = { world: this.world, hub: this.#hub, config: this.config, peerAt };
     const peer = new FleetPeer(this.peers.length, around);
     this.peers.push(peer);
     this.#byAddress.set(peer.address, peer);
@@ -107,6 +108,8 @@ export class Fleet {
       apply({ kind: 'member.admit', member, atMs: 0 });
       apply({ kind: 'member.announce', member, atMs: 0 });
     }
+    const mounts = this.config.ufs.mounts.length > 0 ? [] : [simMount(this.world.ufs.takesWrites)];
+    for (const mount of mounts) apply({ kind: 'mount.add', mount });
     const ids = peers.map((_peer, at) => raftId(at + 1));
     const voters = ids.slice(0, targetVoterCount(count, CONFIG.raft.maxVoters));
     const configuration = { ...EMPTY_CONFIGURATION, voters, learners: ids.slice(voters.length) };
@@ -114,9 +117,23 @@ export class Fleet {
     const hardState = { term: term(1), vote: undefined, commit: logIndex(1) };
     for (const [at, peer] of peers.entries()) {
       await peer.log.replaceWith({ snapshot, hardState, entries: [] });
+      peer.files.mounts = mounts;
       peer.identity = { ...peer.identity, membership: { clusterId: CLUSTER_ID, raftId: ids[at]! } };
       this.world.time.after((1000 * at) / count, () => peer.start([]));
     }
+  }
+
+  /** Changes the mount of the cluster, and resolves when all running peers have it. */
+  async setWrites(takesWrites: boolean): Promise<void> {
+    this.world.ufs.takesWrites = takesWrites;
+    const changes = { writes: takesWrites ? 'through' : null };
+    const { proposer } = this.leader!.services!.cluster;
+    await this.settle('a mount', proposer.commit({ kind: 'mount.set', path: MOUNT, changes }));
+    await this.until('the mount at all peers', () =>
+      this.running.every(
+        ({ services }) => services?.order.lease.mounts.includes(MOUNT) === takesWrites,
+      ),
+    );
   }
 
   /** @throws when a peer has failed */

@@ -3,11 +3,11 @@ import type { ExecutionContext } from 'ava';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { GRANT_MS } from '../../../src/versions/leases/lease-grants.ts';
-import { readRange } from '../../support/read-range.ts';
 import { SEED } from '../../support/seed.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { Fleet } from './fleet.ts';
+import { readAsThread } from '../cluster/thread-reads.ts';
 
 export const POOL = ['pool=a'];
 export const FILE_BYTES = 3000;
@@ -96,7 +96,7 @@ export class Scene extends Fleet {
   read({ services }: FleetPeer, path = FILE): Promise<number | undefined> {
     const read = async () => {
       let fill: number | undefined;
-      for await (const chunk of (await readRange(services!.reader, path)).body) fill = chunk[0];
+      for await (const chunk of (await readAsThread(services!, path)).body) fill = chunk[0];
       return fill;
     };
     return this.settle('a read', read());
@@ -112,9 +112,8 @@ export class Scene extends Fleet {
   }
 
   async takeWrites(): Promise<void> {
-    this.world.ufs.takesWrites = true;
+    await this.setWrites(true);
     const leases = this.running.map(({ services }) => services!.order.lease);
-    for (const lease of leases) lease.takeMounts();
     await this.until('the leases', () => leases.every(({ leftMs }) => leftMs > 0));
     await this.write(this.leader!, 0, `${MOUNT}/first`);
     await this.pass(GRANT_MS);

@@ -8,7 +8,7 @@ import { GRANT_MS } from '../../../src/versions/leases/lease-grants.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { SEED } from '../../support/seed.ts';
 import { REGION_BYTES } from '../cluster/sim-config.ts';
-import { MOUNT } from '../cluster/sim-ufs.ts';
+import { MOUNT, simMount } from '../cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { joinCostAmong } from './guest-joins.ts';
 import { logIndex } from '../../../src/base/ids.ts';
@@ -136,6 +136,7 @@ test.serial('guests: a small one keeps whole files of the newest load, and is na
 
 test.serial('guests: one that cannot copy ends a load promptly, with the cause', async (t) => {
   const scene = await open(t);
+  scene.config = { ...CONFIG, cache: { ...CONFIG.cache, regionSizeBytes: REGION_BYTES } };
   const guest = await scene.guest();
   const { cache } = guest;
   const reserve = cache.reserve.bind(cache);
@@ -173,10 +174,8 @@ test.serial('guests: one that cannot copy ends a load promptly, with the cause',
 });
 
 test.serial('guests: one that lacks the store does not count as having the files', async (t) => {
-  const scene = await open(t);
-  const { ufs } = scene.world;
-  const storesFor = ufs.storesFor.bind(ufs);
-  ufs.storesFor = (...given) => ({ ...storesFor(...given), mounts: [] });
+  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, mounts: [simMount(false)] } });
+  scene.config = CONFIG;
   await scene.guest();
   const { warning = '' } = await scene.load({ on: POOL });
   t.regex(warning, /cannot serve .*model\/0, because it does not know that store/);
@@ -267,7 +266,7 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
         t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
       } while (guest.services!.cluster.state.current.jobs.get(id)?.state !== 'SUCCEEDED');
       await scene.pass(1000);
-      t.deepEqual([...asked].sort(), ['guest.follow', 'guest.lease']);
+      t.deepEqual([...asked].sort(), ['guest.follow', 'guest.lease', 'guest.use']);
     },
   );
 }
@@ -328,7 +327,7 @@ for (const change of ['a load', 'a free that the state has dropped'] as const) {
     scene.home.powerOff();
     await scene.pass(40_000);
     // No member has the entries from there on.
-    await guest.stateFile.write({ ...(await guest.stateFile.read())!, index: logIndex(0) });
+    await guest.files.state.write({ ...(await guest.files.state.read())!, index: logIndex(0) });
     await scene.restart(guest);
     t.is(await scene.readAll(guest), '222222');
     await scene.until(

@@ -95,8 +95,7 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
   write: async (fleet) => {
     const path = `${MOUNT}/written`;
     const peers = fleet.running.map(({ services }) => services!);
-    fleet.world.ufs.takesWrites = true;
-    for (const { order } of peers) order.lease.takeMounts();
+    await fleet.setWrites(true);
     await fleet.until('all hold leases', () => peers.every(({ order }) => order.lease.leftMs > 0));
     const { writes } = client(fleet).order;
     const notice = await fleet.settle('the start of a write', writes.begin([path], 'write'));

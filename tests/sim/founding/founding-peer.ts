@@ -15,6 +15,7 @@ import {
 } from '../../../src/cluster/membership/membership.ts';
 import { peerCalls } from '../../../src/peers/peer-calls.ts';
 import { type JoinReply, OPEN_CALLS } from '../../../src/cluster/membership/member-calls.ts';
+import { randomUUID } from 'node:crypto';
 import { respondAsMember, enterCluster } from '../../../src/node/parts/cluster/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';
@@ -109,7 +110,7 @@ export class FoundingPeer {
     else {
       const entered = await enterCluster(
         {
-          ...{ joinAddresses: join, expect, logger: silentLogger },
+          ...{ newId: randomUUID, joinAddresses: join, expect, logger: silentLogger },
           local: { clock: life.clock, random: () => new SeededRandom(generation), identity },
           ground: { remember: (remembered) => this.#remember(life, remembered) },
           giveUp: new AbortController().signal,

@@ -22,7 +22,7 @@ async function strike(
   peer.cacheDisk.strike(fault);
   const sinceMs = scene.nowMs();
   const isNamed = async () =>
-    peer.running!.ailments!.list().some(({ kind }) => kind === `disk_${fault}`);
+    peer.services!.ailments.list().some(({ kind }) => kind === `disk_${fault}`);
   await until(scene, 'an ailment', isNamed);
   it.tally.verdict('a sick disk is named', scene.nowMs() - sinceMs < NAMED_WITHIN_MS, () => fault);
   await scene.sleep(REPAIR_MS);

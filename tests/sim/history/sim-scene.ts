@@ -6,7 +6,6 @@
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
-import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import type {
   HostEnd,
@@ -32,6 +31,7 @@ import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { isUnsureError } from '../../../src/base/http/unsure.ts';
+import { watchThreadCutOff, readAsThread } from '../cluster/thread-reads.ts';
 
 const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] };
 const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
@@ -142,9 +142,9 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   read(peer: number, key: string, range?: ByteRange): Promise<Served> {
-    return this.#ask(peer, async ({ reader, order }) => {
-      const wasCutOff = order.currency.watch();
-      const opened = await readRange(reader, pathOf(key), range).catch((thrown: unknown) => {
+    return this.#ask(peer, async (services) => {
+      const wasCutOff = watchThreadCutOff(services);
+      const opened = await readAsThread(services, pathOf(key), range).catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
         return isUnsureError(thrown);
       });

@@ -7,13 +7,13 @@ import { snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
 import type { SnapshotRisk } from '../../../src/base/model/snapshot-risk.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { readRange } from '../../support/read-range.ts';
 import { keysOf } from '../cluster/history.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT, type Version } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
+import { readAsThread } from '../cluster/thread-reads.ts';
 
 const GROUND = {
   ...{ electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] },
@@ -92,7 +92,7 @@ export class HostsScene extends SimCluster {
     const { address, services } = this.chance.pick(this.living)!;
     const { reader } = services!;
     const read = async ({ path, bytes }: Version): Promise<void> => {
-      const { body } = await readRange(reader, this.#ownPath + path.slice(ROOT.length));
+      const { body } = await readAsThread(services!, this.#ownPath + path.slice(ROOT.length));
       const chunks: Uint8Array[] = [];
       for await (const chunk of body) chunks.push(chunk.slice());
       this.expect(Buffer.concat(chunks).equals(bytes), `${address} has other bytes of ${path}`);

@@ -2,12 +2,12 @@
 import type { JobId } from '../../../src/base/ids.ts';
 import { isActiveState, type JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { readRange } from '../../support/read-range.ts';
 import { keysOf } from '../cluster/history.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT, type Version } from '../cluster/sim-ufs.ts';
 import { HostsScene } from './hosts-scene.ts';
+import { readAsThread } from '../cluster/thread-reads.ts';
 
 const ROOT = `${MOUNT}/big`;
 /** One peer has room for all files. */
@@ -136,7 +136,7 @@ export class LoadScene extends HostsScene {
     this.world.ufs.isDead = true;
     const read = async ({ path, bytes }: Version): Promise<void> => {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of (await readRange(services!.reader, path)).body)
+      for await (const chunk of (await readAsThread(services!, path)).body)
         chunks.push(chunk.slice());
       this.expect(Buffer.concat(chunks).equals(bytes), `${address} has other bytes of ${path}`);
     };

@@ -2,12 +2,12 @@
 import test from 'ava';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { readRange } from '../../support/read-range.ts';
 import { SEED } from '../../support/seed.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT, type Version } from '../cluster/sim-ufs.ts';
 import { LoadScene } from './load-scene.ts';
+import { readAsThread } from '../cluster/thread-reads.ts';
 
 const STALL_MS = 1500;
 
@@ -74,7 +74,7 @@ class SlowScene extends LoadScene {
     return this.timed(async () => {
       for (const { path, bytes } of files) {
         const chunks: Uint8Array[] = [];
-        for await (const chunk of (await readRange(services!.reader, path)).body)
+        for await (const chunk of (await readAsThread(services!, path)).body)
           chunks.push(chunk.slice());
         this.expect(Buffer.concat(chunks).equals(bytes), `other bytes of ${path}`);
       }
@@ -219,7 +219,8 @@ test.serial(
     const [atGuest, atMember] = [guest.services!.reader, scene.leader()!.services!.reader];
     const read = async ({ path, bytes }: Version): Promise<void> => {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of (await readRange(atGuest, path)).body) chunks.push(chunk.slice());
+      for await (const chunk of (await readAsThread(guest.services!, path)).body)
+        chunks.push(chunk.slice());
       t.true(Buffer.concat(chunks).equals(bytes));
     };
     // Of these the guest lacks only the bytes.

@@ -8,25 +8,30 @@ import {
   withHolder,
   withLoadNumber,
   type Confirmation,
-  type FileCatalog,
   type FileRecord,
   type HeldRecord,
   type RecordInventory,
   type ScanRequest,
+  type StoredCatalog,
 } from '../../../src/cache/file-catalog.ts';
 import { compareUtf8 } from '../../../src/base/text/utf8-order.ts';
 import { isInSpan } from '../../../src/cache/sums/spans.ts';
 
-export class MemoryFileCatalog implements FileCatalog {
+export class MemoryFileCatalog implements StoredCatalog {
   readonly changeListeners: ((names?: readonly string[]) => void)[] = [];
   readonly #records = new Map<string, FileRecord>();
   /** The sorted paths. The first scan after a path was added or removed sorts them again. */
   #sortedPaths: string[] | undefined;
   readonly #holders = new Map<string, readonly JobId[]>();
+  #onStored: (records: readonly FileRecord[]) => void = () => undefined;
   #onReplaced: (records: readonly FileRecord[]) => void = () => undefined;
 
   onReplaced(listener: (records: readonly FileRecord[]) => void): void {
     this.#onReplaced = listener;
+  }
+
+  onStored(listener: (records: readonly FileRecord[]) => void): void {
+    this.#onStored = listener;
   }
 
   onChange(listener: (names?: readonly string[]) => void): void {
@@ -63,6 +68,7 @@ export class MemoryFileCatalog implements FileCatalog {
       this.#records.set(nameOf(record), { ...record });
       if (before && !isSameContent(before, record)) this.#onReplaced([before]);
     }
+    if (records.length > 0) this.#onStored(records);
     return Promise.resolve();
   }
 

@@ -1,6 +1,8 @@
 /** Counts what the peers of a fleet do with records. */
 import type { Fleet } from '../../sim/fleet/fleet.ts';
 import { PeerLinks } from '../../../src/cluster/links/peer-links.ts';
+import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
+import { replaced } from '../../sim/cluster/planted-bugs.ts';
 
 export interface Costs {
   read: number;
@@ -38,6 +40,8 @@ export async function costsOf(
   watch(PeerLinks.prototype, 'request', (...both) => {
     costs.sent += JSON.stringify(both).split('"mtimeMs"').length - 1;
   });
+  // The paced walk that refills the memory of the serving threads is no part of the work.
+  undos.push(replaced(SharedRecords.prototype, 'putAll', () => async () => undefined)());
   await work();
   await fleet.pass(5000);
   for (const undo of undos) undo();

@@ -8,6 +8,7 @@ import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../sim/fleet/fleet.ts';
 import type { ObjectChecksum } from '../../../src/stores/object-sums.ts';
+import { statAsThread } from '../../sim/cluster/thread-reads.ts';
 
 export const ROOT = `${MOUNT}/data`;
 export const PATHS = Array.from(
@@ -45,6 +46,8 @@ export class Story {
           ? story.aroundPage(request.root, () => list(request, signal))
           : list(request, signal);
       store.checksum = async ({ path }) => story.checksumOf(path);
+      // The probe of an idle store, once a minute, is not counted.
+      store.probe = async (signal) => void (await list({ root: MOUNT, limit: 1 }, signal));
       for (const name of ['list', 'stat', 'readRange'] as const) {
         const ask = store[name].bind(store) as (...given: unknown[]) => never;
         store[name] = (...given: unknown[]) => {
@@ -99,7 +102,7 @@ export class Story {
   /** The versions, or the codes of the errors. */
   read({ services }: FleetPeer): Promise<string[]> {
     const versionOf = (path: string) =>
-      services!.reader.stat(path).then(
+      statAsThread(services!, path).then(
         ({ version }) => version,
         (thrown: unknown) => (thrown as RingloadError).code,
       );

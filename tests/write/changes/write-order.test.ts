@@ -8,6 +8,7 @@ import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../sim/fleet/fleet.ts';
+import { statAsThread } from '../../sim/cluster/thread-reads.ts';
 
 const ROOT = `${MOUNT}/data`;
 const [A, B, C] = [`${ROOT}/a`, `${ROOT}/b`, `${ROOT}/c`];
@@ -69,7 +70,7 @@ class Story {
 
   /** The version, or the code of the error. */
   read({ services }: FleetPeer, path: string): Promise<string> {
-    const found = services!.reader.stat(path).then(
+    const found = statAsThread(services!, path).then(
       ({ version }) => version,
       (thrown: unknown) => (thrown as RingloadError).code,
     );
@@ -110,7 +111,7 @@ class Story {
   }
 }
 
-const countOf = ({ services }: FleetPeer, name: string) => services!.order.counts.get(name) ?? 0;
+const countOf = ({ services }: FleetPeer, name: string) => services!.counts.get(name) ?? 0;
 
 test.serial(
   'order: a current peer does not ask the store, and a write touches one file',
@@ -221,7 +222,7 @@ test.serial(
     writer.powerOff();
     fleet.isolated = undefined;
     await story.start(writer);
-    await fleet.until('an empty journal', () => writer.changeFiles.journal.stored.length === 0);
+    await fleet.until('an empty journal', () => writer.files.changes.journal.stored.length === 0);
     await story.expectTruth(t, A, B);
   },
 );
@@ -289,8 +290,9 @@ test.serial(
     await story.start(other);
     await fleet.pass(5000);
     t.is(await other.catalog.get(A), undefined);
-    for (const { services } of fleet.peers)
-      t.is(services!.order.lease.leftMs, -Infinity, 'no lease');
+    // A peer keeps a lease for half a minute after it has stored records, for the readers that may follow.
+    await fleet.pass(35_000);
+    for (const { services } of fleet.peers) t.true(services!.order.lease.leftMs < 0, 'no lease');
   },
 );
 
@@ -342,10 +344,9 @@ test.serial('order: a planned change of leader keeps the leases alive', async (t
 
 test.serial('order: a mount that has stopped taking writes needs no leader', async (t) => {
   const story = await Story.open(t);
-  const { fleet, other, ufs } = story;
+  const { fleet, other } = story;
   await story.replace(C);
-  ufs.takesWrites = false;
-  for (const { services } of fleet.peers) services!.order.takeMounts();
+  await fleet.setWrites(false);
   await fleet.pass(1000);
   story.cutOff(other);
   await fleet.pass(2 * LEASE_MS);
@@ -389,7 +390,7 @@ test.serial(
     story.put(B);
     writer.powerOff();
     for (const peer of off) await story.start(peer);
-    await fleet.until('an empty journal', () => other.changeFiles.journal.stored.length === 0);
+    await fleet.until('an empty journal', () => other.files.changes.journal.stored.length === 0);
     await story.untilCurrent();
     await story.expectTruth(t, A, B);
   },
@@ -402,11 +403,11 @@ test.serial('order: what a writer orders itself, the peers in reach do not repea
   await story.replace(B);
   other.powerOff();
   for (const peer of off) await story.start(peer);
-  await fleet.until('an empty journal', () => writer.changeFiles.journal.stored.length === 0);
+  await fleet.until('an empty journal', () => writer.files.changes.journal.stored.length === 0);
   const { changes } = writer.services!.cluster;
   const { last } = changes.log;
   await story.start(other);
-  await fleet.until('an empty journal', () => other.changeFiles.journal.stored.length === 0);
+  await fleet.until('an empty journal', () => other.files.changes.journal.stored.length === 0);
   await fleet.pass(10_000);
   t.is(changes.log.last, last);
   await story.expectTruth(t, A, B);

@@ -18,7 +18,6 @@ import {
   nameOf,
   type CatalogRepairs,
   type Confirmation,
-  type FileCatalog,
   type FileRecord,
   type HeldRecord,
   type RecordInventory,
@@ -26,8 +25,8 @@ import {
   type Span,
   withHolder,
   withLoadNumber,
+  type StoredCatalog,
 } from '../../file-catalog.ts';
-import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
 import { CatalogueDatabase } from './catalogue-database.ts';
 import {
@@ -74,14 +73,7 @@ interface ReadEntries {
   readonly sealed: readonly (string | undefined)[];
 }
 
-export interface CatalogListeners {
-  /** Forgets each record before and after it changes. */
-  readonly shared: SharedRecords;
-  /** Called for records that are in the catalogue from now on. */
-  readonly onStored: (records: readonly FileRecord[]) => void;
-}
-
-export class LevelFileCatalog implements FileCatalog {
+export class LevelFileCatalog implements StoredCatalog {
   damageCount = 0;
   readonly repairs: CatalogRepairs;
   #onReplaced: (records: readonly FileRecord[]) => void = () => undefined;
@@ -90,7 +82,7 @@ export class LevelFileCatalog implements FileCatalog {
   #lastChange: Promise<unknown> = Promise.resolve();
   /** Grows before and after each change of the database, so it is odd during one. */
   #changeCount = 0;
-  readonly #listeners: CatalogListeners | undefined;
+  #onStored: (records: readonly FileRecord[]) => void = () => undefined;
   /** The last entries that were read, as stored: often they are read again or changed next. */
   #lastRead: ReadEntries | undefined;
   readonly #held = new HeldSums(
@@ -99,16 +91,14 @@ export class LevelFileCatalog implements FileCatalog {
   );
   readonly #onChange = [(names?: readonly string[]): void => this.#held.shelves.forget(names)];
 
-  private constructor(database: CatalogueDatabase, logger: Logger, listeners?: CatalogListeners) {
+  private constructor(database: CatalogueDatabase, logger: Logger) {
     this.#database = database;
     this.repairs = database.repairs;
     this.#logger = logger;
-    this.#listeners = listeners;
     database.onRepair = () => {
       this.#changeCount += 2;
       this.damageCount += 1;
       for (const listener of this.#onChange) listener();
-      listeners?.shared.forgetAll();
     };
   }
 
@@ -117,13 +107,9 @@ export class LevelFileCatalog implements FileCatalog {
    * repaired. The repair can lose entries; their files count as not loaded.
    * @throws data_dir_locked, data_dir_foreign, data_corrupt, cache_io
    */
-  static async open(
-    directoryPath: string,
-    logger = silentLogger,
-    listeners?: CatalogListeners,
-  ): Promise<LevelFileCatalog> {
+  static async open(directoryPath: string, logger = silentLogger): Promise<LevelFileCatalog> {
     const database = await CatalogueDatabase.open(directoryPath, logger);
-    return new LevelFileCatalog(database, logger, listeners);
+    return new LevelFileCatalog(database, logger);
   }
 
   async get(path: string): Promise<FileRecord | undefined> {
@@ -149,6 +135,10 @@ export class LevelFileCatalog implements FileCatalog {
   async heldInventory(holder: JobId, root: string): Promise<RecordInventory> {
     await this.#lastChange;
     return this.#held.inventory(holder, root);
+  }
+
+  onStored(listener: (records: readonly FileRecord[]) => void): void {
+    this.#onStored = listener;
   }
 
   onReplaced(listener: (records: readonly FileRecord[]) => void): void {
@@ -401,7 +391,7 @@ export class LevelFileCatalog implements FileCatalog {
           this.#forget(planned.paths);
           this.#held.shelves.forget(planned.rewritten ?? []);
         }
-        if (planned.records) this.#listeners?.onStored(planned.records);
+        if (planned.records) this.#onStored(planned.records);
         const replaced = replacedIn(planned.steps);
         if (replaced.length > 0) this.#onReplaced(replaced);
         failpoint('catalog.batch.written');
@@ -413,7 +403,6 @@ export class LevelFileCatalog implements FileCatalog {
 
   #forget(paths: readonly string[]): void {
     for (const listener of this.#onChange) listener(paths);
-    for (const path of paths) this.#listeners?.shared.forget(path);
   }
 }
 

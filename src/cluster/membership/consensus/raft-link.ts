@@ -99,7 +99,7 @@ export class RaftLink implements RaftTransport {
 }
 
 /** In JSON a character takes one to six bytes, so a piece is far below the limit of a message. */
-const PIECE_MAX_CHARS = 512 * 1024;
+export const SNAPSHOT_PIECE_MAX_CHARS = 512 * 1024;
 const KEEP_UNFINISHED_MS = 60_000;
 
 export interface SnapshotLinkOptions {
@@ -132,7 +132,7 @@ export class SnapshotLink {
   #isClosed = false;
 
   constructor(options: SnapshotLinkOptions) {
-    const { calls, clock, pieceMaxChars = PIECE_MAX_CHARS } = options;
+    const { calls, clock, pieceMaxChars = SNAPSHOT_PIECE_MAX_CHARS } = options;
     this.#options = options;
     this.#pieceMaxChars = pieceMaxChars;
     this.#unfinished = new UnfinishedSnapshot(clock);

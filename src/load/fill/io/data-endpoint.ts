@@ -117,3 +117,17 @@ export function dataToken(secret: string, cluster: ClusterId): string {
     .update(`ringload data endpoint\0${cluster}`)
     .digest('base64url');
 }
+
+/** @param cluster has its id once this peer belongs to one */
+export function dataTokenOf(
+  secrets: readonly string[],
+  cluster: { readonly id: ClusterId | undefined },
+): PeerAccess['token'] {
+  if (secrets.length === 0) return () => undefined;
+  return () => {
+    if (cluster.id === undefined) {
+      throw new RingloadError('unauthenticated', 'this peer does not belong to a cluster yet');
+    }
+    return dataTokens(secrets, cluster.id);
+  };
+}

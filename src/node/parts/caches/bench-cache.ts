@@ -1,14 +1,10 @@
 /** What `ringload bench` does in the cache directories of this peer. It uses only room that is free. */
-import { randomBytes, randomUUID } from 'node:crypto';
-import { diskOf, keptFreeBytes } from '../../../admin/config/disk-shares.ts';
+import { randomBytes } from 'node:crypto';
 import type { MeasuredDisk, Offer } from '../../../admin/doctor/bench/bench-calls.ts';
 import type { BenchCache } from '../../../admin/doctor/bench/bench-host.ts';
-import { byDevice, measureDisk } from '../../../admin/doctor/io/disk-speed.ts';
 import { withTimeout } from '../../../base/clock.ts';
-import { errorText } from '../../../base/errors.ts';
-import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
-import { GIB, MIB } from '../../../base/units.ts';
+import { MIB } from '../../../base/units.ts';
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
 import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { HELD_PATH, type SegmentKey } from '../../../cache/segment-cache.ts';
@@ -16,7 +12,6 @@ import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
-const FILE_BYTES = { min: 4 * MIB, max: GIB };
 /** A smaller segment would measure requests, and not the link. */
 const OFFERED_BYTES = { min: MIB, max: 8 * MIB };
 const SEARCHED_MAX_COUNT = 10_000;
@@ -33,40 +28,9 @@ export class NodeBenchCache implements BenchCache {
     this.#isSkipped = isSkipped;
   }
 
-  async measureDisks(ms: number, signal: AbortSignal): Promise<MeasuredDisk[]> {
-    const { local, loaded } = this.#wiring;
-    const { directories } = local.cache.usage();
-    const disks: MeasuredDisk[] = [];
-    const fail = (directory: string, thrown: unknown): void =>
-      void disks.push({ directory, failure: errorText(thrown) });
-    const measure = async (directory: string): Promise<void> => {
-      const { usableBytes, freeBytes } = await diskOf(directory);
-      const shareBytes = (usableBytes * loaded.config.cache.keepFreePercent) / 100;
-      const keptBytes = shareBytes + (await keptFreeBytes(directory, loaded.config.peer.dataDir));
-      const { isMemory } = diskQueueOf(directory);
-      const fileBytes = Math.min(
-        isMemory ? 64 * MIB : FILE_BYTES.max,
-        Math.floor((freeBytes - keptBytes) / 2),
-      );
-      if (fileBytes < FILE_BYTES.min) throw new Error('no room for a test file without eviction');
-      const probe = { clock: local.clock, fileBytes, maxBytes: Infinity, maxMs: ms / 2, signal };
-      const {
-        writeBytesPerSecond: write,
-        readBytesPerSecond: read,
-        isDirect,
-      } = await measureDisk(directory, probe);
-      disks.push({ directory, write, read, isMemory, isDirect });
-    };
-    for (const { path, state } of directories)
-      if (state !== 'ok') fail(path, new Error('it is out of service'));
-    const devices = await byDevice(
-      directories.filter(({ state }) => state === 'ok').map(({ path }) => path),
-      fail,
-    );
-    await Promise.all(
-      devices.map(([path = '']) => measure(path).catch((thrown: unknown) => fail(path, thrown))),
-    );
-    return disks;
+  measureDisks(ms: number, signal: AbortSignal): Promise<readonly MeasuredDisk[]> {
+    const { platform, local } = this.#wiring;
+    return platform.disks.measure(local.cache.usage(), ms, signal);
   }
 
   /** A new segment is in the page cache, so the disk plays no part. A full cache offers one that it has. */
@@ -78,7 +42,12 @@ export class NodeBenchCache implements BenchCache {
     } = this.#wiring;
     const source = { kind: 'peer', endpoint: cluster.announcement.dataEndpoint } as const;
     const lengthBytes = Math.min(OFFERED_BYTES.max, loaded.config.cache.regionSizeBytes);
-    const key = { path: HELD_PATH, version: randomUUID(), segmentSizeBytes: lengthBytes, index: 0 };
+    const key = {
+      path: HELD_PATH,
+      version: this.#wiring.platform.newId(),
+      segmentSizeBytes: lengthBytes,
+      index: 0,
+    };
     const reservation =
       cache.reservations.unusedBytes(key.path) > 0
         ? await cache.reserve(key, lengthBytes, undefined, 'trial')

@@ -4,7 +4,6 @@ import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { reachesMajority } from '../cluster/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
@@ -14,21 +13,18 @@ import { summedAmong } from './copy-parts.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotNames } from '../../../read/snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../../read/snapshots/snapshot-reader.ts';
-import type { LocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 
-interface Context {
-  readonly cluster: ClusterParts;
-  readonly local: Pick<Wiring['local'], 'clock'>;
-  readonly metrics: Pick<Wiring['metrics'], 'count'>;
-  /** The reader of files is opened after the parts that use the names. */
-  readonly files: () => FileReader;
+interface Context extends Wiring {
+  readonly readLink: ReadLink;
+  readonly repair: Pick<RepairParts, 'proofs'>;
   readonly compat: Translations | undefined;
-  readonly order: Pick<ChangeParts, 'currency' | 'lease' | 'missedWrites' | 'guestNames'>;
+  readonly order: ChangeParts;
 }
 
-export function openNames(context: Context): KnownNames {
-  const { local, cluster, files, compat, order, metrics } = context;
+/** @param files the reader of files, which needs the names in its turn */
+export function openNames(context: Context, files: () => FileReader): KnownNames {
+  const { local, cluster, compat, order, metrics } = context;
   const { ring, changes } = cluster;
   const state = () => cluster.state.current;
   const reachable = () => {
@@ -74,15 +70,7 @@ export function openNames(context: Context): KnownNames {
   return names;
 }
 
-interface SnapshotContext {
-  readonly cluster: ClusterParts;
-  readonly local: Pick<LocalParts, 'clock' | 'catalog'>;
-  readonly repair: Pick<RepairParts, 'proofs'>;
-  readonly readLink: ReadLink;
-  readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites' | 'guestNames'>;
-}
-
-export function openSnapshotParts(context: SnapshotContext): SnapshotParts {
+export function openSnapshotParts(context: Context): SnapshotParts {
   const { local, cluster, readLink, order, repair } = context;
   const { clock, catalog } = local;
   const state = () => cluster.state.current;

@@ -3,13 +3,13 @@ import { hasNoDisk } from '../../../cache/segment-cache.ts';
 import { nameOf, type FileRef } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isJobActive } from '../../../cluster/state/records/job-record.ts';
-import { RuleBook, RulesInForce } from '../../../cluster/state/rule-book.ts';
+import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
-import { type JobOrder, firstNumberOf } from '../../../versions/record-order.ts';
+import type { JobOrder } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
-import type { Pins, PageOptions } from '../../../repair/repair-page.ts';
+import type { PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
-import { OwnStart, type OwnStartOptions } from '../../../peers/own-start.ts';
+import { OwnStart } from '../../../peers/own-start.ts';
 import { namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
@@ -24,21 +24,17 @@ import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { mendPath } from '../../../retention/kept/path-mender.ts';
 import { PathWatch } from '../../../retention/kept/path-watch.ts';
-import { othersAt } from '../../../cluster/state/narrow-pins.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { versionsAt } from '../../../stores/store-versions.ts';
 import { OfferedRecords } from '../../../versions/offered-records.ts';
+import { isRestOpen } from '../../../admin/config/trust.ts';
+import type { ChangeParts } from '../write/change-parts.ts';
+import { pinsOf } from '../../../repair/pins.ts';
 
 const SETTLE_DELAY_MS = 1000;
 
 interface Context extends CareContext {
-  /** As in {@link RepairReport}. Default false. */
-  readonly isRestOpen?: boolean;
-  readonly stopTotals?: OwnStartOptions['file'];
-  /** Default false. */
-  readonly isCatalogDamaged?: boolean;
-  /** Whether kept paths are restored from the store. Default true. */
-  readonly restores?: boolean;
+  readonly order: Pick<ChangeParts, 'repaired'>;
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
@@ -55,7 +51,7 @@ export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'r
 }
 
 export function openRepairParts(context: Context): RepairParts {
-  const { local, cluster, closer, logger } = context;
+  const { local, cluster, loaded, closer, logger } = context;
   const { self, state, ring, calls, consensus, changes } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
   const loop = new RepairLoop(local.clock, logger);
@@ -78,8 +74,7 @@ export function openRepairParts(context: Context): RepairParts {
   const versionAtStore = versionsAt(local.stores, local.clock);
   const witnesses = new Witnesses({ ...local, ...cluster, rules, versionAtStore });
   const offered = new OfferedRecords({ ...local, ...cluster, witnesses, jobOrder });
-  if (local.snapshotRecords)
-    local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
+  local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
   const placement = () => ring.readPlacement();
   const sums = closer.own('sums', new OwnSums({ ...local, ...cluster }));
   calls.sums.handle((request, from) => {
@@ -137,7 +132,7 @@ export function openRepairParts(context: Context): RepairParts {
     ranges: care.counting.ranges,
     network: care.counting.network,
     defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
-    restores: context.restores ?? true,
+    restores: loaded.config.cache.restore,
   });
   closer.own('states of paths', paths);
   calls.pathMend.handle((request) => mendPath(mending, request));
@@ -152,7 +147,7 @@ export function openRepairParts(context: Context): RepairParts {
       .usage()
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
-    isRestOpen: context.isRestOpen === true,
+    isRestOpen: isRestOpen(loaded.config, loaded.secrets),
     snapshotsAtRisk: risks.all(),
     ...paths.report(),
   });
@@ -185,26 +180,10 @@ export function openRepairParts(context: Context): RepairParts {
   };
 }
 
-function pinsOf(state: () => ClusterState): () => Pins {
-  let known: { readonly rules: ClusterState['rules']; readonly pins: Pins } | undefined;
-  const otherJobOf: Pins['otherJobOf'] = (record) => {
-    const others = othersAt(state(), record.path);
-    return others?.ids.find(
-      (id) => id === record.loadedBy && firstNumberOf(record) > others.afterChange,
-    );
-  };
-  return () => {
-    const { rules } = state();
-    if (known?.rules === rules) return known.pins;
-    const book = new RuleBook(rules.values());
-    const has = (path: string): boolean => book.effective(path).pinned === true;
-    return (known = { rules, pins: { roots: book.pinnedRoots(), has, otherJobOf } }).pins;
-  };
-}
-
 /** Starts repair after changes of the cluster, and tells all members what this one may have lost. */
 function openOwnStart(context: Context, repairer: Repairer, news: LossNews): OwnStart {
-  const { local, cluster, closer, stopTotals: file, isCatalogDamaged: isDamaged = false } = context;
+  const { local, cluster, order, closer } = context;
+  const [file, isDamaged] = [local.stopTotals, order.repaired.isDue];
   local.cache.disks.onChange(() => news.tell());
   const own = { generation: cluster.announcement.generation, repairer, news, file, isDamaged };
   return closer.own('totals of the stop', new OwnStart({ ...local, ...cluster, ...own }));

@@ -1,14 +1,10 @@
 /** Opens what keeps the snapshots of this peer: their leases, the rescue of last copies, and their count. */
 import type { PeerId } from '../../../base/ids.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { WHOLE_CACHE_MS } from '../../../peers/peer-calls.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotKeeper } from '../../../read/snapshots/snapshot-keeper.ts';
 import type { FileSegments, RepairNetwork } from '../../../repair/repair-network.ts';
 import { Rescue } from '../../../repair/snapshots/rescue.ts';
-import type { Closer } from '../../closer.ts';
-import type { LocalParts } from '../local-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { leaseOf, type FreezeRequest } from '../../../load/job/protocol.ts';
 import { NameProofs } from '../../../read/snapshots/name-proofs.ts';
@@ -21,20 +17,13 @@ import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { AwayMembers, type AwayMembersOptions } from '../../../repair/snapshots/away-members.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { segmentKeysOf } from '../../../cache/segment-cache.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
 
 /** A sum is awaited for about as long as it would take to go by names. */
 const NAMES_PER_MS = 10;
 
-export interface CareContext {
-  readonly local: Pick<
-    LocalParts,
-    'clock' | 'catalog' | 'copier' | 'cache' | 'snapshotRecords' | 'identity' | 'stores'
-  >;
-  readonly cluster: ClusterParts;
+export interface CareContext extends Wiring {
   readonly readLink: ReadLink;
-  readonly suspectAfterMs: number;
-  readonly closer: Closer;
-  readonly logger: Logger;
 }
 
 export interface SnapshotCare {
@@ -51,7 +40,8 @@ export interface SnapshotCare {
 }
 
 export function openSnapshotCare(context: CareContext, loop: RepairLoop): SnapshotCare {
-  const { local, cluster, readLink, suspectAfterMs, closer, logger } = context;
+  const { local, cluster, readLink, loaded, closer, logger } = context;
+  const { suspectAfterMs } = loaded.config.liveness;
   const { self, state, ring, calls, changes } = cluster;
   const { clock, catalog } = local;
   const keeper = closer.own(
@@ -106,7 +96,7 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
   const rescue = new Rescue({
     ...view,
     network: { ...networkWith(calls.repairKeepSegments.deadlineMs), records: calls.records.ask },
-    notes: local.snapshotRecords?.notes,
+    notes: local.snapshotRecords.notes,
     ring,
     stopping: cluster.stopping,
     keeper,
@@ -158,8 +148,7 @@ async function freeze(
       if (cache.leasesOf(key).some((it) => it === holder || it === space)) return true;
     return false;
   };
-  if (space && (await snapshotRecords?.freeze({ space, root, copies, sum, holder, isHeld })))
-    return;
+  if (space && (await snapshotRecords.freeze({ space, root, copies, sum, holder, isHeld }))) return;
   const message = `no snapshot of ${root} was made: writes or other loads keep changing its cached files`;
   throw new RingloadError('conflict', message);
 }

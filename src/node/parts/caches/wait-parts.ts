@@ -1,8 +1,6 @@
 /** Opens what knows whether readers wait: the book of this peer, its samples, and the service. */
 import { ReaderService, READER_CALLS } from '../../../admin/services/reader-service.ts';
 import { repeat, sleep } from '../../../base/clock.ts';
-import { diskQueues } from '../../../base/io/disk-queues.ts';
-import { busiestThreadMeter } from '../../../base/io/thread-use.ts';
 import { STEP_MS, WaitBook } from '../../../base/waits/wait-book.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
@@ -16,10 +14,11 @@ const SAMPLE_MS = 100;
 /** Covers the recent figures, with their lag. */
 const SETBACK_MS = { recent: 8000, total: Infinity };
 
-export function openWaitBook({ local, closer }: Wiring): WaitBook {
+export function openWaitBook(wiring: Wiring): WaitBook {
+  const { platform, local, closer } = wiring;
   const { clock } = local;
   const nowMs = (): number => clock.nowMs();
-  const book = new WaitBook({ nowMs, lagMs: LAG_MS, cpuMs: busiestThreadMeter() });
+  const book = new WaitBook({ nowMs, lagMs: LAG_MS, cpuMs: platform.machine.busiestThreadMeter() });
   let busyAtMs = -Infinity;
   let isSampling = false;
   let isClosed = false;
@@ -27,7 +26,7 @@ export function openWaitBook({ local, closer }: Wiring): WaitBook {
   const sampleWhileBusy = async (): Promise<void> => {
     isSampling = true;
     for (let sinceMs = nowMs(); ;) {
-      if (sample(local, book.meter, sinceMs)) busyAtMs = nowMs();
+      if (sample(wiring, book.meter, sinceMs)) busyAtMs = nowMs();
       sinceMs = nowMs();
       if (isClosed || sinceMs - busyAtMs > 2 * STEP_MS) break;
       await sleep(clock, SAMPLE_MS);
@@ -49,11 +48,15 @@ export function openWaitBook({ local, closer }: Wiring): WaitBook {
  * Notes what no serving thread sees: the disks, and the peers from which this cache copies for a reader.
  * @returns whether any of them is busy
  */
-function sample({ loader }: Wiring['local'], meter: WaitMeter, sinceMs: number): boolean {
+function sample(
+  { platform, local: { loader } }: Wiring,
+  meter: WaitMeter,
+  sinceMs: number,
+): boolean {
   const copies = loader.awaitedCopies();
-  const disks = diskQueues().filter(
-    (disk) => disk.isReading || (copies.length > 0 && !disk.isIdle),
-  );
+  const disks = platform.disks
+    .queues()
+    .filter((disk) => disk.isReading || (copies.length > 0 && !disk.isIdle));
   for (const { path, endpoint } of copies) meter.begin('peer', path, endpoint, sinceMs).end();
   for (const { memory } of disks) meter.begin('disk', '', memory.name, sinceMs).end();
   return copies.length + disks.length > 0;

@@ -1,142 +1,104 @@
-/**
- * Connects this peer to its cluster in production: opens the REST port and the links, and the files
- * for the Raft log and the identity.
- */
+/** Connects this peer to its cluster, as a member or as a guest. */
 import { invariant } from '../../../base/invariant.ts';
 import { sortedSet } from '../../../base/model/copies.ts';
-import type { AccessWatch } from '../../../auth/io/access-watch.ts';
-import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
-import type { Announcement } from '../../../cluster/state/records/member.ts';
-import { advertisedHost, tlsOf } from '../../../admin/config/trust.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import { createPeerNetwork, type WsPeerNetwork } from '../../../cluster/links/ws-peer-network.ts';
-import { openFileLogStorage } from '../../../raft/io/file-log-storage.ts';
-import type { Closer } from '../../closer.ts';
-import { formCluster, type LinkRules } from './form-cluster.ts';
-import { raftFolder, writeIdentity } from '../../../cluster/membership/io/identity.ts';
-import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
-import type { NodeOptions } from '../../node-options.ts';
 import { SecondCluster } from '../../../cluster/membership/entering/home-calls.ts';
 import { OldPeers } from '../../../cluster/membership/old-peers.ts';
-import { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
-import { httpPortOf, type HttpPort } from '../../ports/http-port.ts';
-import { EARLIER_RELEASES } from '../../earlier-releases.ts';
-import { addressesBehind } from '../../../cluster/membership/io/join-names.ts';
+import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
+import type { Announcement } from '../../../cluster/state/records/member.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
+import type { PeerConfig } from '../../peer-config.ts';
+import type { Platform, Access, OpenLinks } from '../../platform.ts';
+import type { LocalParts } from '../local-parts.ts';
+import { type ClusterBackend, type FormOptions, formCluster } from './form-cluster.ts';
 import { visitCluster } from './visit-cluster.ts';
-import { openStateFile } from '../../../guests/io/state-file.ts';
-import { hostAndPort } from '../../../base/text/host-port.ts';
 
-type Context = NodeOptions & {
-  readonly local: OpenedLocalParts;
-  readonly closer: Closer;
-};
-
-type OpenedCluster = ClusterParts & {
-  readonly rest: HttpPort;
+export interface JoinedCluster extends ClusterParts {
   readonly second: SecondCluster;
   readonly oldPeers: OldPeers;
-};
+}
 
 /** What every part gets that is opened after the cluster. */
-export interface Wiring extends Context {
-  readonly cluster: OpenedCluster;
-  readonly access: AccessWatch;
+export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> {
+  readonly platform: Platform;
+  readonly loaded: PeerConfig;
+  readonly local: LocalParts;
+  readonly access: Access;
+  readonly cluster: JoinedCluster;
 }
 
 /** @throws address_in_use, peer_refused, data_corrupt */
-export async function openClusterParts(context: Context): Promise<OpenedCluster> {
-  const { config } = context.loaded;
-  const { dataDir, join: joinAddresses } = config.peer;
-  const { closer } = context;
-  const rest = httpPortOf('rest', context);
-  let links: WsPeerNetwork | undefined;
-  const ground = {
-    openLinks: async (rules: LinkRules) => {
-      const network = (links = openLinks(context, rules));
-      network.attach(rest.server);
-      await rest.listen(config.peer.host, config.peer.restPort);
-      closer.add('serving threads', () => rest.closeThreads());
-      closer.addPort('REST port', () => rest.close());
-      return { network, announcement: announcementOf(context, rest.port) };
+export async function openClusterParts(context: Omit<Wiring, 'cluster'>): Promise<JoinedCluster> {
+  const { platform, loaded, local, access, closer, logger } = context;
+  const { disks, links, state } = platform;
+  const { config } = loaded;
+  let network: OpenLinks['network'] | undefined;
+  const ground: ClusterBackend = {
+    openLinks: async (rules) => {
+      const opened = await links.open(local.identity, rules, logger);
+      ({ network } = opened);
+      return { network, announcement: announcementOf(context, opened.address) };
     },
-    openLog: () => openFileLogStorage(raftFolder(dataDir), context.logger),
-    remember: (identity: LocalParts['identity']) => writeIdentity(dataDir, identity),
+    openLog: () => disks.openLog(logger),
+    remember: (identity) => disks.remember(identity),
   };
-  const state = new ReplicatedState(EARLIER_RELEASES?.rules);
-  const { expect } = config.cluster;
-  const onWait = (text: string): void => {
-    rest.explainWait(text);
-  };
-  const parts = await (config.peer.guest ? visitCluster : formCluster)({
-    onWait,
-    ...context,
+  const options: FormOptions = {
     config,
-    joinAddresses,
-    addressesBehind,
-    expect,
+    joinAddresses: config.peer.join,
+    addressesBehind: links.addressesBehind,
+    expect: config.cluster.expect,
+    snapshotPieceMaxChars: loaded.limits.snapshotPieceMaxChars,
+    local,
     ground,
-    stateFile: openStateFile(dataDir, context.logger),
     state,
-  });
+    access,
+    newId: platform.newId,
+    onWait: links.explainWait,
+    giveUp: platform.giveUp,
+    closer,
+    logger,
+  };
+  const parts = await (config.peer.guest
+    ? visitCluster({
+        ...options,
+        version: platform.version,
+        stateFile: disks.openStateFile(logger),
+      })
+    : formCluster(options));
   const { roll } = parts.guests;
   roll.declared = config.cluster.guestLabels;
-  context.reloads.add('labels of guests', ['cluster.guestLabels'], (next) => {
+  platform.reloads.add('labels of guests', ['cluster.guestLabels'], (next) => {
     roll.declared = next.config.cluster.guestLabels;
   });
   const second = new SecondCluster({
     own: parts.membership.clusterId,
     state: () => state.current,
     jobRetentionMs: config.load.jobRetentionMs,
-    clock: context.local.clock,
+    clock: local.clock,
   });
   parts.homes.onHome = (home) => {
     second.called(home);
   };
-  invariant(links !== undefined, 'a cluster is formed over links');
-  const oldPeers = new OldPeers({
-    ...parts,
-    network: links,
-    state: () => state.current,
-    logger: context.logger,
-  });
+  invariant(network !== undefined, 'a cluster is formed over links');
+  const oldPeers = new OldPeers({ ...parts, network, state: () => state.current, logger });
   closer.own('refusal of old peers', oldPeers);
-  return { ...parts, rest, second, oldPeers };
+  return { ...parts, second, oldPeers };
 }
 
-function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
-  const { local, loaded, logger, closer, version } = context;
-  const { secrets, config } = loaded;
-  const network = createPeerNetwork({
-    ...rules,
-    identity: { id: local.identity.peerId, generation: local.identity.generation, version },
-    secrets: secrets.clusterSecrets,
-    isSecretOptional: config.cluster.secretOptional,
-    tls: tlsOf(config),
-    clock: local.clock,
-    random: local.random(),
-    logger,
-    limits: {
-      pingIntervalMs: config.liveness.pingIntervalMs,
-      deadAfterMs: config.liveness.linkTimeoutMs,
-      idleAfterMs: config.liveness.linkIdleMs,
-    },
-  });
-  closer.add('peer links', () => network.close());
-  return network;
-}
-
-function announcementOf({ local, loaded }: Context, restPort: number): Announcement {
+function announcementOf(
+  { local, loaded }: Pick<Wiring, 'local' | 'loaded'>,
+  address: string,
+): Announcement {
   const { peer } = loaded.config;
-  const host = advertisedHost(peer);
+  const { peerId, generation } = local.identity;
   return {
-    id: local.identity.peerId,
-    address: hostAndPort(host, restPort),
-    dataEndpoint: `http://${hostAndPort(host, local.dataServer.port)}`,
+    id: peerId,
+    address,
+    dataEndpoint: local.dataEndpoint,
     weight: peer.weight,
     zone: peer.zone,
     ...(peer.labels.length > 0 && { labels: sortedSet(peer.labels) }),
     capacityBytes: local.cache.configuredBytes,
-    generation: local.identity.generation,
-    reads: { format: CLUSTER_FORMAT, generation: local.identity.generation },
+    generation,
+    reads: { format: CLUSTER_FORMAT, generation },
   };
 }

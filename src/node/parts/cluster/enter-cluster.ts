@@ -1,5 +1,4 @@
 /** Founds or joins a cluster, and stores the membership before this peer responds as a member. */
-import { randomUUID } from 'node:crypto';
 import { clusterId, type ClusterId, type RaftId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Announcement } from '../../../cluster/state/records/member.ts';
@@ -27,6 +26,7 @@ export interface EnterOptions {
     /** Resolves when the identity is durable. */
     remember(identity: Identity): Promise<void>;
   };
+  readonly newId: () => string;
   readonly logger: Logger;
   readonly giveUp: AbortSignal;
   /** Told what a peer without a cluster waits for. */
@@ -48,6 +48,7 @@ export async function enterCluster(
   homes: HomeListener,
 ): Promise<Entered> {
   const { joinAddresses: addresses, expect, local, ground, logger, giveUp, onWait } = options;
+  const newClusterId = (): ClusterId => clusterId(options.newId());
   const { agreed, ...identity } = local.identity;
   const remember = async (id: ClusterId, raftId: RaftId): Promise<Membership> => {
     const membership = { clusterId: id, raftId, isEntering: true } as const;
@@ -90,8 +91,4 @@ export async function enterCluster(
 /** Tells peers without a cluster that this one has a cluster. */
 export function respondAsMember(calls: PeerCalls): void {
   calls.meet.handle(() => ({ isMember: true }));
-}
-
-function newClusterId(): ClusterId {
-  return clusterId(randomUUID());
 }

@@ -2,7 +2,7 @@
  * Connects a peer to its cluster: membership, consensus and ring. Works over any transport and log
  * storage.
  */
-import type { ClusterId, PeerId } from '../../../base/ids.ts';
+import type { PeerId } from '../../../base/ids.ts';
 import { isPresent, type Announcement, presentIds } from '../../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { admitJoiners } from '../../../cluster/membership/entering/entrance.ts';
@@ -45,13 +45,7 @@ import { GUEST_CALLS, GUEST_JOIN } from '../../../cluster/membership/guests/gues
 import { GuestHost } from '../../../cluster/membership/guests/guest-host.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
 import { openCalls } from './open-calls.ts';
-
-/** Rules that decide which peers may connect. */
-export interface LinkRules {
-  readonly clusterId: () => ClusterId | undefined;
-  readonly isMember: (id: PeerId) => boolean;
-  readonly joinRequestTypes: readonly string[];
-}
+import type { LinkRules } from '../../platform.ts';
 
 /** The transport and storage of the cluster: sockets and files in production. */
 export interface ClusterBackend {

@@ -1,13 +1,11 @@
 /**
  * Opens the log of changes on this peer: its lease, its catalogue as changes leave it, and the steps of
- * writes and snapshots. Works over any transport and any files.
+ * writes and snapshots.
  */
 import { linkResolver } from '../../../read/rights/link-rights.ts';
 import { withTimeout } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import { isGuestId } from '../../../base/ids.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import { ChangeGroups } from '../../../write/changes/change-groups.ts';
 import { ChangeQueue } from '../../../write/changes/change-queue.ts';
 import type { ChangeFiles } from '../../../write/changes/io/change-files.ts';
@@ -29,37 +27,23 @@ import { Currency, CUT_OFF } from '../../../versions/leases/currency.ts';
 import { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import type { Metrics } from '../../../admin/obs/metrics.ts';
-import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
-import type { Closer } from '../../closer.ts';
 import { votersOf } from '../cluster/quorum.ts';
-import type { LocalParts } from '../local-parts.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../versions/leases/guest-leases.ts';
 import { knowsStart } from '../../../cluster/state/records/member.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { firstOnRing } from '../../../base/model/stand-ins.ts';
 import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 
-interface Context {
-  readonly local: Pick<
-    LocalParts,
-    'clock' | 'timers' | 'identity' | 'catalog' | 'stores' | 'reach'
-  > & {
-    readonly shared?: Pick<SharedRecords, 'reserve' | 'release'>;
-  };
-  readonly cluster: ClusterParts;
-  readonly config: { readonly peer: Pick<RingloadConfig['peer'], 'whenCutOff'> };
+interface Context extends Wiring {
   readonly files: ChangeFiles;
-  /** Absent: all peers and all stored data are of this version. */
-  readonly compat?: Translations | undefined;
-  readonly metrics: Pick<Metrics, 'count'>;
-  readonly closer: Closer;
-  readonly logger: Logger;
+  /** Undefined: all peers and all stored data are of this version. */
+  readonly compat: Translations | undefined;
 }
 
 export interface ChangeParts extends CopyParts {
@@ -166,7 +150,7 @@ function openLease({ guests, state }: ClusterParts, parts: ReadLeaseOptions): Re
 }
 
 function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Currency {
-  const { local, cluster, config, closer, logger } = context;
+  const { local, cluster, loaded, closer, logger } = context;
   const { calls, consensus, linkKeeper, guests } = cluster;
   const currency = new Currency({
     ...local,
@@ -174,7 +158,7 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     voters: votersOf(cluster),
     appliedIndex: () => consensus.status().appliedIndex,
     askLeader: () => line.ask((leader) => calls.readIndex.ask(leader, null)),
-    whenCutOff: config.peer.whenCutOff,
+    whenCutOff: loaded.config.peer.whenCutOff,
   });
   if (linkKeeper) linkKeeper.onUnled = () => currency.check();
   if (guests.follower) {

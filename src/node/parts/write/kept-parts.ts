@@ -1,17 +1,15 @@
 /** Opens the keeping of written bytes on this peer, and offers them to its loader. */
-import { randomBytes } from 'node:crypto';
 import type { PeerId } from '../../../base/ids.ts';
 import { KeptWrites } from '../../../write/objects/kept-writes.ts';
-import { handleKeeping } from '../../../write/objects/io/thread-keeper.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
-export function openKeptWrites({ local, cluster, closer, loaded }: Wiring): KeptWrites {
+export function openKeptWrites({ platform, local, cluster, closer, loaded }: Wiring): KeptWrites {
   const { self, calls, ring } = cluster;
   const isInReach = (peer: PeerId): boolean =>
     peer === self || ring.readPlacement().isReachable(peer);
   const kept = new KeptWrites({
     self,
-    idPrefix: randomBytes(9).toString('base64url'),
+    idPrefix: Buffer.from(platform.newId().replaceAll('-', ''), 'hex').toString('base64url', 7),
     cache: local.cache,
     segmentSizeBytes: loaded.config.load.segmentSizeBytes,
     notify: (notes) => {
@@ -22,7 +20,6 @@ export function openKeptWrites({ local, cluster, closer, loaded }: Wiring): Kept
     clock: local.clock,
   });
   calls.writesKept.handle((notes) => kept.learn(notes));
-  handleKeeping(local.storeThreads, kept);
   local.loader.twins.push(kept);
   return closer.own('kept writes', kept);
 }

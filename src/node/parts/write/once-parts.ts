@@ -1,18 +1,10 @@
 /** Opens what makes a client's change happen once, and not late. */
-import type { Metrics } from '../../../admin/obs/metrics.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { Attempts } from '../../../write/once/attempt.ts';
 import { Pauses } from '../../../write/once/pauses.ts';
-import type { LocalParts } from '../local-parts.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
 
-interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'stalls'>;
-  readonly cluster: ClusterParts;
-  readonly metrics: Pick<Metrics, 'count'>;
-}
-
-export function openOnceParts({ local, cluster, metrics }: Context): {
+export function openOnceParts({ local, cluster, metrics }: Wiring): {
   readonly pauses: Pauses;
   readonly attempts: Attempts;
 } {

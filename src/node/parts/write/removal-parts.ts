@@ -1,9 +1,7 @@
 /** Opens what takes outdated files and versions out of the caches: for a load, and after loads that this peer has missed. */
 import { errorFields } from '../../../base/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
 import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { COPY_CALLS } from '../../../guests/copy-calls.ts';
 import {
   dropOutdatedBytes,
@@ -16,28 +14,21 @@ import {
   type BehindRecordsOptions,
 } from '../../../versions/checks/behind-records.ts';
 import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
-import type { Closer } from '../../closer.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
-import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
 import { versionsAt } from '../../../stores/store-versions.ts';
 import { homesOf } from '../../../base/model/copies.ts';
-import { OpenReads } from '../../../cache/index/open-reads.ts';
 import { DeadVersions } from '../../../retention/versions/dead-versions.ts';
 import { VersionJudge } from '../../../retention/versions/version-judge.ts';
 import { Restarts } from '../../../retention/versions/restarts.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
 
 const CHECK_RETRY_MS = 10_000;
 
-interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
-    Partial<Pick<OpenedLocalParts, 'shared' | 'stopNote'>>;
-  readonly cluster: ClusterParts;
-  readonly repair: Pick<RepairParts, 'jobOrder' | 'offered' | 'news'>;
-  readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker' | 'repaired'>;
-  readonly closer: Closer;
-  readonly logger: Logger;
+interface Context extends Wiring {
+  readonly repair: RepairParts;
+  readonly order: ChangeParts;
 }
 
 export function openRemovals(
@@ -162,7 +153,7 @@ export function openDeadVersions(context: Context): DeadVersions {
     cache,
     catalog,
     rules,
-    reads: local.shared?.reads ?? new OpenReads(),
+    reads: local.shared.reads,
     jobOrder: repair.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });

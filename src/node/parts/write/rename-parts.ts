@@ -1,12 +1,8 @@
-/** Opens the renames of files and directories on this peer, and makes loads and writes wait for them. */
-import { RenameGate } from '../../../write/renames/rename-gate.ts';
-import { Renamer, type RenamerOptions } from '../../../write/renames/renamer.ts';
-import type { WriteOrder } from '../../../write/changes/write-order.ts';
+/** Opens the renames of files and directories on this peer, and makes writes wait for them. */
+import { Renamer } from '../../../write/renames/renamer.ts';
 import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../../../write/objects/object-writes.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
-import type { UnderStores } from '../../../stores/under-store.ts';
-import { overriding, wrapStores } from '../../../stores/wrap-stores.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
@@ -15,57 +11,43 @@ import type { Pauses } from '../../../write/once/pauses.ts';
 import { refusingAfterPauses } from '../../../write/objects/arrived-writes.ts';
 import { pollUntil, type Clock } from '../../../base/clock.ts';
 import { HOLD_MS } from '../../../cluster/membership/guests/guest-calls.ts';
+import type { ReadParts } from '../read-parts.ts';
+import type { ChangeParts } from './change-parts.ts';
 
-interface Context extends Pick<Wiring, 'closer' | 'logger'> {
-  readonly local: Pick<Wiring['local'], 'clock' | 'stores' | 'identity'>;
-  readonly cluster: ClusterParts;
-  readonly bytes: RenamerOptions['bytes'];
+interface Context extends Wiring {
+  readonly order: Pick<ChangeParts, 'writes'>;
+  readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
-  readonly cachedBelow?: RenamerOptions['cachedBelow'];
-  readonly shown?: RenamerOptions['shown'];
-  readonly isMixedSource?: RenamerOptions['isMixedSource'];
+  readonly kept: KeptWrites;
 }
 
 export interface RenameParts {
   readonly renamer: Pick<Renamer, 'ready' | 'rename'>;
-  readonly gate: RenameGate;
   /** For the writes of clients. */
   readonly notices: WriteNotices;
-  /** For loads. */
-  readonly stores: UnderStores;
 }
 
-export function openRenameParts(
-  wiring: Context,
-  writes: WriteOrder,
-  kept: Pick<KeptWrites, 'stored'>,
-): RenameParts {
-  const { local, cluster, pauses } = wiring;
-  const { clock, stores } = local;
-  const { state } = cluster;
-  const gate = new RenameGate(() => state.current.renames, clock);
+export function openRenameParts(context: Context): RenameParts {
+  const { local, cluster, order, reads, pauses } = context;
   return {
-    renamer: cluster.guests.follower
-      ? renamerOfHost(cluster, wiring.local.clock)
-      : openRenamer(wiring, writes, kept),
-    gate,
+    renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock) : openRenamer(context),
     notices: refusingAfterPauses(pauses, (paths, kind) =>
-      gate.beforeWrite(paths).then(() => writes.begin(paths, kind)),
-    ),
-    stores: wrapStores(stores, (store) =>
-      overriding(store, (inner) => ({
-        list: (request, signal) =>
-          gate.list(request.root, signal, () => inner.list(request, signal)),
-      })),
+      reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
     ),
   };
 }
 
-function openRenamer(
-  { local, cluster, pauses, bytes, shown, cachedBelow, isMixedSource, closer, logger }: Context,
-  writes: WriteOrder,
-  kept: Pick<KeptWrites, 'stored'>,
-): Renamer {
+function openRenamer(context: Context): Renamer {
+  const {
+    local,
+    cluster,
+    order,
+    reads: { files },
+    pauses,
+    kept,
+    closer,
+    logger,
+  } = context;
   const { clock, stores, identity } = local;
   const { state, self, proposer, calls } = cluster;
   const renamer = new Renamer({
@@ -75,12 +57,12 @@ function openRenamer(
     catchUp: () => catchUp({ ...cluster, clock }),
     state,
     stores,
-    writes,
-    bytes,
-    shown,
-    cachedBelow,
-    isMixedSource,
-    onMoved: (files) => kept.stored(files),
+    writes: order.writes,
+    bytes: local.movers.byteWork,
+    shown: files,
+    cachedBelow: (directory) => files.cachedBelow(directory),
+    isMixedSource: (directory) => files.isMixedSource(directory),
+    onMoved: (moved) => kept.stored(moved),
     clock,
     logger,
   });

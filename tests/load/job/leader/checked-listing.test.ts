@@ -12,8 +12,7 @@ async function listCountOfRun(
 ): Promise<number> {
   const story = await Story.open(t);
   const { fleet, leader } = story;
-  const schedules = leader.services!.openSchedules();
-  t.teardown(() => schedules.close());
+  const { schedules } = leader.services!;
   const spec = { ...JOB_DEFAULTS, path: ROOT };
   const first = await fleet.settle('a schedule', schedules.set({ spec, everyMs: 5000 }));
   await story.succeeded(first.jobId);

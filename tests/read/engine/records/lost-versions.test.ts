@@ -5,10 +5,10 @@ import { segmentKeyOf } from '../../../../src/cache/segment-cache.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../../src/load/job/spec/spec.ts';
 import { parsedLevel, type WantedPart } from '../../../../src/read/engine/door.ts';
 import { MOUNT } from '../../../sim/cluster/sim-ufs.ts';
-import type { FleetPeer } from '../../../sim/fleet/fleet-peer.ts';
+import { type FleetPeer, CONFIG } from '../../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../../sim/fleet/fleet.ts';
-import { readRange } from '../../../support/read-range.ts';
 import { collect } from '../support.ts';
+import { readAsThread } from '../../../sim/cluster/thread-reads.ts';
 
 const ROOT = `${MOUNT}/data`;
 const PATH = `${ROOT}/file`;
@@ -42,7 +42,7 @@ async function open(t: ExecutionContext, more: Partial<JobSpec> = {}) {
   const read = ({ services }: FleetPeer, part?: WantedPart): Promise<string> =>
     fleet.settle(
       'a read',
-      readRange(services!.reader, PATH, part).then(
+      readAsThread(services!, PATH, part).then(
         ({ body }) =>
           collect(body).then(
             (bytes) => String.fromCharCode(...new Set(bytes)),
@@ -186,7 +186,11 @@ test('lost versions: without both owners, an older version and a delete are unsu
   const { reader } = fleet.peers.find(({ id }) => !homes.includes(id))!.services!;
   for (const peer of fleet.peers.filter(({ id }) => homes.includes(id)))
     peer.catalog.get = () => Promise.reject(new Error('not open yet'));
-  const stat = () => fleet.settle('a lookup', reader.stat(PATH));
+  const stat = async () => {
+    // For so long a peer remembers what the store has said.
+    await fleet.pass(CONFIG.ufs.metadataMaxAgeMs);
+    return fleet.settle('a lookup', reader.stat(PATH));
+  };
   await t.throwsAsync(stat, { code: 'peer_unreachable' });
   fleet.world.ufs.put(PATH, Buffer.alloc(1), 1);
   t.like(await stat(), { sizeBytes: 1, isUnsure: true });

@@ -2,14 +2,16 @@
  * Connects the mounts of this peer with the cluster: they follow what the members have agreed on, and
  * the endpoints of the peers are compared.
  */
-import { sharedSettings } from '../../../admin/config/load.ts';
-import { allowsAnonymousS3, isWildcard } from '../../../admin/config/trust.ts';
-import type { MountFacts, PeerFacts } from '../../../peers/peer-calls.ts';
-import type { UnderStores } from '../../../stores/under-store.ts';
-import { agreedStores } from '../../../admin/mounts/agreed-stores.ts';
-import { EndpointWatch } from '../../../admin/mounts/endpoint-watch.ts';
-import { followClusterMounts } from '../../../admin/mounts/io/cluster-mounts.ts';
-import type { Wiring } from '../cluster/cluster-parts.ts';
+import { sharedSettings } from '../../admin/config/load.ts';
+import { allowsAnonymousS3, isWildcard } from '../../admin/config/trust.ts';
+import type { MountFacts, PeerFacts } from '../../peers/peer-calls.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import { agreedStores } from '../../admin/mounts/agreed-stores.ts';
+import { EndpointWatch } from '../../admin/mounts/endpoint-watch.ts';
+import { followClusterMounts } from '../../admin/mounts/cluster-mounts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
+import { troublesOf } from './access-parts.ts';
+import type { PortState } from './life-parts.ts';
 
 /** Longest wait for stores that were not used lately. */
 const STORES_WAIT_MS = 3000;
@@ -17,24 +19,28 @@ const STORES_WAIT_MS = 3000;
 const NEWS_MAX_AGE_MS = 2000;
 
 interface Context extends Wiring {
-  /** Besides those of disks and stores. */
-  readonly troubles: () => readonly string[];
-  /** `http://host:port` that the S3 port listens on; undefined while it is closed. */
-  readonly s3Endpoint: () => string | undefined;
+  readonly ports: Pick<PortState, 's3Endpoint'>;
 }
 
 /** Returns the under stores for everything that asks which version an object has. */
 export function openMountParts(context: Context): UnderStores {
-  const { loaded, local, cluster, logger, env } = context;
+  const { platform, local, cluster, logger } = context;
   const { self, network, calls, state } = cluster;
   const { mounted, clock, identity } = local;
-  const { dataDir } = loaded.config.peer;
+  const file = platform.disks.mountsFile;
   const { generation } = identity;
-  followClusterMounts(mounted, { dataDir, state, self, generation, logger });
+  followClusterMounts(mounted, { file, state, self, generation, logger });
   local.hosts.connect(cluster);
   const addressOf = (peer: string): string =>
     [...state.current.members.values()].find(({ id }) => id === peer)?.address ?? peer;
-  const endpoints = new EndpointWatch({ network, calls, mounted, env: env([]), addressOf, logger });
+  const endpoints = new EndpointWatch({
+    network,
+    calls,
+    mounted,
+    env: platform.stores.env([]),
+    addressOf,
+    logger,
+  });
   calls.facts.handle(ownFacts(context, endpoints));
   const othersOf = (path: string) => endpoints.othersOf(path);
   return agreedStores({ stores: local.stores, calls, othersOf, addressOf, self, clock });
@@ -44,7 +50,7 @@ function ownFacts(
   context: Context,
   endpoints: EndpointWatch,
 ): (request: { asksStores: boolean }) => Promise<PeerFacts> {
-  const { version, loaded, local, access, troubles } = context;
+  const { platform, loaded, local, access } = context;
   const { mounted, health, clock, cache } = local;
   const startedAtMs = clock.wallMs();
   const settings = sharedSettings(loaded.describeOrigins());
@@ -67,13 +73,13 @@ function ownFacts(
     const { capacityBytes, usedBytes } = cache.usage();
     const principals = { 'access.file': access.summary };
     return {
-      version,
+      version: platform.version,
       startedAtMs,
       settings: { ...settings, ...principals },
       mounts,
       cache: { capacityBytes, usedBytes },
       endpoints: clientEndpoints(context),
-      troubles: troubles(),
+      troubles: troublesOf(context),
       ailments: local.ailments.list(),
     };
   };
@@ -83,11 +89,11 @@ function ownFacts(
 function clientEndpoints({
   loaded: { config, secrets },
   cluster,
-  s3Endpoint,
+  ports,
 }: Context): NonNullable<PeerFacts['endpoints']> {
   const scheme = config.tls.required ? 'https' : 'http';
   const restEndpoint = `${scheme}://${cluster.announcement.address}`;
-  const listening = s3Endpoint();
+  const listening = ports.s3Endpoint;
   if (listening === undefined) return { restEndpoint };
   const s3 = new URL(listening);
   if (isWildcard(config.s3.host)) s3.hostname = new URL(restEndpoint).hostname;

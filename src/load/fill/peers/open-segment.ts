@@ -1,7 +1,7 @@
 /** Serves requests at the data endpoint of this peer. */
-import type { SegmentKey } from '../../cache/segment-cache.ts';
-import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
-import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
+import type { SegmentKey } from '../../../cache/segment-cache.ts';
+import type { SegmentLoader } from '../segment-loader.ts';
+import type { SegmentRequest } from './segment-request.ts';
 
 /**
  * Opens a segment that is in the cache. If it is missing and the request says how to load it, loads

@@ -1,20 +1,20 @@
 /** What a store thread is started with, and the calls that connect its stores with the peer. */
-import type { NearestEntry } from '../../../stores/dependencies.ts';
-import type { WireError } from '../../../base/errors.ts';
-import type { Step } from '../../../base/failpoint.ts';
-import type { LogFields, Logger } from '../../../base/logger.ts';
-import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
-import type { UfsConfig } from '../../../admin/config/schema/schema.ts';
-import type { Environment } from '../../../admin/config/sources/text-sources.ts';
-import type { DirectIo } from '../../../load/fill/io/lanes/target-files.ts';
-import type { FillParts } from '../../../load/fill/io/store-thread/thread-fills.ts';
-import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
-import type { UfsRequest } from '../../../admin/obs/metrics.ts';
-import type { StoreMemory } from '../../../stores/dependencies.ts';
-import { IoSlots } from '../../../base/io/io-slots.ts';
-import { UFS_DEFAULT_LIMITS, type MountConfig } from '../../../stores/mounts.ts';
-import type { BrowseRequest } from '../../../stores/under-store.ts';
-import type { QueueMemory } from '../../../base/limits/queue-memory.ts';
+import type { NearestEntry } from '../../stores/dependencies.ts';
+import type { WireError } from '../../base/errors.ts';
+import type { Step } from '../../base/failpoint.ts';
+import type { LogFields, Logger } from '../../base/logger.ts';
+import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
+import type { UfsConfig } from '../../admin/config/schema/schema.ts';
+import type { Environment } from '../../admin/config/sources/text-sources.ts';
+import type { DirectIo } from '../../load/fill/io/lanes/target-files.ts';
+import type { FillParts } from '../../load/fill/io/store-thread/thread-fills.ts';
+import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { UfsRequest } from '../../admin/obs/metrics.ts';
+import type { StoreMemory } from '../../stores/dependencies.ts';
+import { IoSlots } from '../../base/io/io-slots.ts';
+import { UFS_DEFAULT_LIMITS, type MountConfig } from '../../stores/mounts.ts';
+import type { BrowseRequest } from '../../stores/under-store.ts';
+import type { QueueMemory } from '../../base/limits/queue-memory.ts';
 
 export interface StoreThreadData {
   readonly isFurther: boolean;

@@ -1,10 +1,10 @@
 /** Remembers in the data directory the last `peer.revision` with which this peer was back in its cluster. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ProvenRevision } from '../admin/services/start-sync.ts';
-import { errorFields } from '../base/errors.ts';
-import { replaceFile } from '../base/io/replace-file.ts';
-import type { Logger } from '../base/logger.ts';
+import type { ProvenRevision } from '../../admin/services/start-sync.ts';
+import { errorFields } from '../../base/errors.ts';
+import { replaceFile } from '../../base/io/replace-file.ts';
+import type { Logger } from '../../base/logger.ts';
 
 export function provenRevision(
   { dataDir, revision }: { readonly dataDir: string; readonly revision: string },

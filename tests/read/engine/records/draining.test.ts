@@ -1,15 +1,16 @@
 import test from 'ava';
-import { RingloadError } from '../../../src/base/errors.ts';
-import { silentLogger } from '../../../src/base/logger.ts';
-import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
-import { planeOf } from '../../../src/load/fill/data-plane.ts';
-import { SegmentLoader, type LoadRequest } from '../../../src/load/fill/segment-loader.ts';
-import { newMutes } from '../../load/fill/support.ts';
-import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
-import { recordOf } from '../../repair/support/world.ts';
-import { idOf } from '../support/fakes.ts';
+import { RingloadError } from '../../../../src/base/errors.ts';
+import { silentLogger } from '../../../../src/base/logger.ts';
+import { nativeCrc32c } from '../../../../src/cache/io/checksums/native-crc32c.ts';
+import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
+import { MemorySegmentCache } from '../../../support/memory/memory-segment-cache.ts';
+import { planeOf } from '../../../../src/load/fill/data-plane.ts';
+import { SegmentLoader, type LoadRequest } from '../../../../src/load/fill/segment-loader.ts';
+import { newMutes } from '../../../load/fill/support.ts';
+import { recordOf } from '../../../repair/support/world.ts';
+import { idOf } from '../../../node/support/fakes.ts';
+import { drainAwareCatalog } from '../../../../src/read/engine/records/draining.ts';
+import { SetSources } from '../../../support/copy-sources.ts';
 
 const BYTES = new Uint8Array(1000).fill(7);
 const REQUEST: LoadRequest = {
@@ -54,21 +55,21 @@ test('draining: without members that drain a load is as it was asked for', async
 
 test('draining: members that drain are asked after the owners, before the under store', async (t) => {
   const { loader, tried, load } = loaderWith(['http://leaver']);
-  loader.drainingEndpoints = () => ['http://other', 'http://leaver'];
+  SetSources.of(loader).draining = ['http://other', 'http://leaver'];
   await load();
   t.deepEqual(tried, ['http://owner', 'http://other', 'http://leaver']);
 });
 
 test('draining: nobody is asked twice', async (t) => {
   const { loader, tried, load } = loaderWith([]);
-  loader.drainingEndpoints = () => ['http://owner'];
+  SetSources.of(loader).draining = ['http://owner'];
   await load();
   t.deepEqual(tried, ['http://owner', 'ufs']);
 });
 
 test('draining: a copy that names its sources, and a reload, ask nobody else', async (t) => {
   const { loader, tried, load } = loaderWith(['http://owner']);
-  loader.drainingEndpoints = () => ['http://leaver'];
+  SetSources.of(loader).draining = ['http://leaver'];
   await load({ allowUfs: false });
   await load({ reload: true, peerEndpoints: [] });
   t.deepEqual(tried, ['http://owner', 'ufs']);

@@ -1,13 +1,9 @@
 /** Opens the data plane, which fills the cache: lane threads and streams. */
 import { MIB } from '../../base/units.ts';
 import { memoryLimit, usableCpuCount } from '../../base/limits/process-limits.ts';
-import type { LoadedConfig } from '../../admin/config/load.ts';
-import type { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
-import { planeOf, type DataPlane, type StreamFiller } from '../../load/fill/data-plane.ts';
+import { planeOf, type StreamFiller } from '../../load/fill/data-plane.ts';
 import { orNowhere } from '../../load/fill/nowhere.ts';
-import type { DemandCount } from '../../load/fill/limits/demand-count.ts';
-import type { CacheUsage } from '../../cache/segment-cache.ts';
-import { DirectChoice, probeDirectory } from '../../load/fill/io/lanes/direct-choice.ts';
+import type { DirectChoice } from '../../load/fill/io/lanes/direct-choice.ts';
 import { LaneDataPlane } from '../../load/fill/io/lanes/lane-data-plane.ts';
 import { LaneThreads } from '../../load/fill/io/lanes/lane-threads.ts';
 import type { PeerAccess } from '../../load/fill/io/data-endpoint.ts';
@@ -15,66 +11,38 @@ import type { StoreThreads } from '../../load/fill/io/store-thread/store-threads
 import { ThreadDataPlane } from '../../load/fill/io/store-thread/thread-fills.ts';
 import { StreamDataPlane } from '../../load/fill/io/stream-data-plane.ts';
 import type { PeerSegments } from '../../load/fill/peers/peer-segments.ts';
-import { RequestControl } from '../../load/fill/control/request-control.ts';
 import { StreamGate } from '../../load/fill/control/stream-gate.ts';
 import { mountOf } from '../../stores/path.ts';
-import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { isOwnFile } from '../../stores/table.ts';
-import type { UnderStores } from '../../stores/under-store.ts';
-import type { Closer } from '../closer.ts';
-import type { DescriptorShares } from '../ports/descriptor-shares.ts';
-import type { NodeOptions } from '../node-options.ts';
+import type { HostOptions } from '../node-options.ts';
 import { boundsOf } from '../limits.ts';
-import { busyShareMeter, systemClock } from '../system.ts';
-import type { ShortTimers } from '../../base/short-timers.ts';
+import { systemClock } from '../system.ts';
+import type { DataPlaneParts, DataMovers } from '../platform.ts';
 
-export interface DataPlaneParts {
-  readonly cache: FileSegmentCache;
-  readonly stores: UnderStores;
+interface PlaneParts extends DataPlaneParts {
   readonly storeThreads: StoreThreads;
   readonly peers: PeerAccess;
   readonly client: PeerSegments;
-  readonly descriptors: DescriptorShares;
-  readonly bandwidth: Bandwidth;
-  readonly demands: DemandCount;
-  readonly control: RequestControl;
-  readonly timers: ShortTimers;
-  readonly closer: Closer;
-}
-
-export interface OpenedDataPlane {
-  readonly plane: DataPlane;
-  /** A job was submitted: gets ready for its first fill, while the leader lists. */
-  readonly expectLoad: () => void;
-  /** Whether a region file is written with direct I/O. */
-  readonly isDirect: (filePath: string) => boolean;
+  readonly direct: DirectChoice;
 }
 
 /** Share of the lane connections that is reserved for readers; they seldom need many at once. */
 const READERS_SOCKET_SHARE = 1 / 4;
 
-const REQUEST_START_COUNT = 16;
-/** Unless settings say less: requests to one endpoint, and the connections of all lane threads. */
-const REQUEST_MAX_COUNT = 1024;
+/** The connections of all lane threads, unless settings say less. */
 const SOCKET_MAX_COUNT = 2048;
 /** What a peer needs for each lane thread of a pool. The thread's buffers take up to an eighth of that memory. */
 const PER_THREAD = { memoryBytes: 512 * MIB, descriptorCount: 64 };
 /** A thread writes to a few cache files of each disk. */
 const OPEN_FILE_MAX_COUNT = 128;
 
-export function openControl(loaded: LoadedConfig): RequestControl {
-  return new RequestControl({
-    clock: systemClock,
-    busyShare: busyShareMeter(),
-    startCount: REQUEST_START_COUNT,
-    maxCount: boundsOf(loaded).connectionMaxCount ?? REQUEST_MAX_COUNT,
-  });
-}
-
 /** Creates lanes with streams as their fallback, or streams alone. */
-export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
-  const { cache, stores, storeThreads, peers, descriptors, bandwidth, control, closer } = parts;
-  const direct = measureDirectories(options, cache.usage().directories, closer);
+export function openDataPlane(
+  options: HostOptions,
+  parts: PlaneParts,
+): Pick<DataMovers, 'plane' | 'expectLoad'> {
+  const { loaded, descriptors, closer, logger, metrics } = options;
+  const { cache, stores, storeThreads, peers, direct, bandwidth, control } = parts;
   const placer = orNowhere(cache.reservations);
   const inThread = new ThreadDataPlane({ thread: storeThreads, placer, peers, direct });
   const here = new StreamDataPlane({ stores, peers: parts.client, writer: cache });
@@ -93,12 +61,9 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     },
     close: () => inThread.close(),
   };
-  const { loaded, logger, metrics } = options;
   const { lanes } = loaded.config;
-  const isDirect = (path: string): boolean => lanes.directIo === 'auto' && direct.allows(path);
   if (lanes.threadCount === 0) {
     return {
-      isDirect,
       plane: planeOf(streams),
       expectLoad: () => {
         storeThreads.prepare();
@@ -147,7 +112,6 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     },
   });
   return {
-    isDirect,
     plane,
     expectLoad: () => {
       threads.expectLoad();
@@ -155,26 +119,4 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
       if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThreads.prepare();
     },
   };
-}
-
-/**
- * Measures direct I/O in each cache directory, in the background. Until the result is known, direct
- * I/O is used.
- */
-function measureDirectories(
-  { loaded, logger }: NodeOptions,
-  directories: CacheUsage['directories'],
-  closer: Closer,
-): DirectChoice {
-  const { lanes } = loaded.config;
-  const direct = new DirectChoice({
-    logger,
-    probe: (directory) => probeDirectory(directory, systemClock),
-  });
-  if (lanes.directIo === 'auto') {
-    const working = directories.filter(({ state }) => state === 'ok');
-    const measured = direct.measure(working.map(({ path }) => path));
-    closer.add('probe of direct I/O', () => measured);
-  }
-  return direct;
 }

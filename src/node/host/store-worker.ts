@@ -1,44 +1,41 @@
 /** A store thread: it opens the mounts once more and handles calls. See `store-threads.ts`. */
 import { parentPort, threadId, workerData, type MessagePort } from 'node:worker_threads';
-import { toWireError } from '../../../base/errors.ts';
-import { setFailpointHook, type Step } from '../../../base/failpoint.ts';
-import { silentLogger } from '../../../base/logger.ts';
-import { BandwidthBuckets, type BucketShare } from '../../../load/fill/limits/bandwidth-buckets.ts';
-import type { Admission } from '../../../load/fill/limits/bandwidth.ts';
-import { DemandCount } from '../../../load/fill/limits/demand-count.ts';
-import { TargetFiles } from '../../../load/fill/io/lanes/target-files.ts';
-import { PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';
-import { handleScans, RegionReads } from '../../../load/fill/io/store-thread/region-reads.ts';
-import { CLOSE } from '../../../load/fill/io/store-thread/store-threads.ts';
-import { PortCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
-import { handleFills } from '../../../load/fill/io/store-thread/thread-fills.ts';
-import { handleHashes } from '../../../load/fill/io/store-thread/thread-hashes.ts';
-import {
-  admitOnMainThread,
-  handleRanges,
-} from '../../../load/fill/io/store-thread/thread-ranges.ts';
-import { lowerPriority, NICENESS } from '../../../load/fill/io/thread-priority.ts';
-import { limitStores } from '../../../load/fill/limits/limited-stores.ts';
-import { newRunningSum } from '../../../write/objects/io/running-sums.ts';
-import { keeperOver } from '../../../write/objects/io/thread-keeper.ts';
+import { toWireError } from '../../base/errors.ts';
+import { setFailpointHook, type Step } from '../../base/failpoint.ts';
+import { silentLogger } from '../../base/logger.ts';
+import { BandwidthBuckets, type BucketShare } from '../../load/fill/limits/bandwidth-buckets.ts';
+import type { Admission } from '../../load/fill/limits/bandwidth.ts';
+import { DemandCount } from '../../load/fill/limits/demand-count.ts';
+import { TargetFiles } from '../../load/fill/io/lanes/target-files.ts';
+import { PageBuffers } from '../../load/fill/io/lanes/page-buffers.ts';
+import { handleScans, RegionReads } from '../../load/fill/io/store-thread/region-reads.ts';
+import { CLOSE } from '../../load/fill/io/store-thread/store-threads.ts';
+import { PortCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import { handleFills } from '../../load/fill/io/store-thread/thread-fills.ts';
+import { handleHashes } from '../../load/fill/io/store-thread/thread-hashes.ts';
+import { admitOnMainThread, handleRanges } from '../../load/fill/io/store-thread/thread-ranges.ts';
+import { lowerPriority, NICENESS } from '../../load/fill/io/thread-priority.ts';
+import { limitStores } from '../../load/fill/limits/limited-stores.ts';
+import { newRunningSum } from '../../write/objects/io/running-sums.ts';
+import { keeperOver } from '../../write/objects/io/thread-keeper.ts';
 import {
   IS_MIXED_SOURCE,
   PATH_OF_COPY,
   withSnapshotReads,
-} from '../../../write/objects/io/thread-snapshots.ts';
-import { handleWrites } from '../../../write/objects/io/thread-writes.ts';
-import { ObjectWrites } from '../../../write/objects/object-writes.ts';
-import { handleByteWork } from '../../../write/renames/io/thread-work.ts';
-import { unframeChunks } from '../../../http/s3/writes/request-body.ts';
-import { openUnderStore } from '../../../stores/kit/open-stores.ts';
-import { browseStore } from '../../../stores/browse.ts';
-import type { MountConfig } from '../../../stores/mounts.ts';
-import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
-import { LiveMounts } from '../../../admin/mounts/live-mounts.ts';
-import { systemClock as clock, systemRandom } from '../../system.ts';
-import { meterStore } from '../../../admin/mounts/metered-stores.ts';
+} from '../../write/objects/io/thread-snapshots.ts';
+import { handleWrites } from '../../write/objects/io/thread-writes.ts';
+import { ObjectWrites } from '../../write/objects/object-writes.ts';
+import { handleByteWork } from '../../write/renames/io/thread-work.ts';
+import { unframeChunks } from '../../http/s3/writes/request-body.ts';
+import { openUnderStore } from '../../stores/kit/open-stores.ts';
+import { browseStore } from '../../stores/browse.ts';
+import type { MountConfig } from '../../stores/mounts.ts';
+import type { UnderStore, UnderStores } from '../../stores/under-store.ts';
+import { LiveMounts } from '../../admin/mounts/live-mounts.ts';
+import { systemClock as clock, systemRandom } from '../system.ts';
+import { meterStore } from '../../admin/mounts/metered-stores.ts';
 import * as calls from './store-calls.ts';
-import { kindOf } from '../../../stores/table.ts';
+import { kindOf } from '../../stores/table.ts';
 
 const data = workerData as calls.StoreThreadData;
 const main = new PortCalls(parentPort as MessagePort);

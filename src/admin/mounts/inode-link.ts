@@ -3,11 +3,11 @@
  * itself with the leader and with the members that follow it in the list of members: if any two hosts
  * differ, one of them differs from the leader. A difference is sent to all members.
  */
-import type { PeerId } from '../../../base/ids.ts';
-import { withoutSlow } from '../../../base/model/placement.ts';
-import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import type { InodeQuestion, OtherHosts } from '../../../stores/dependencies.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { withoutSlow } from '../../base/model/placement.ts';
+import { FAN_OUT } from '../../base/calls/relay-tree.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import type { InodeQuestion, OtherHosts } from '../../stores/dependencies.ts';
 
 type Cluster = Pick<ClusterParts, 'self' | 'calls' | 'state' | 'ring' | 'leader'>;
 

@@ -1,0 +1,28 @@
+/** Opens what applies the rules of paths to the cache: pins, quotas and durations. */
+import { RulesInForce } from '../../../cluster/state/rule-book.ts';
+import { RetentionKeeper } from '../../../retention/retention-keeper.ts';
+import { bytesByRuleOf } from '../../../retention/usage/pin-meter.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
+
+export function openRetention({ local, cluster, closer, logger }: Wiring): RulesInForce {
+  const { self, state, ring, calls } = cluster;
+  const { cache, clock } = local;
+  const rules = new RulesInForce(
+    () => state.current,
+    () => local.mounted.inForce,
+  );
+  const isGuest = cluster.guests.follower !== undefined;
+  const keeper = new RetentionKeeper({
+    cache,
+    state,
+    book: () => rules.book,
+    // Each guest may use a whole quota.
+    share: () => (isGuest ? 1 : (ring.ring().shares().get(self) ?? 0)),
+    ignoresPins: isGuest,
+    clock,
+    logger,
+  });
+  closer.own('retention', keeper);
+  calls.bytesByRule.handle(() => bytesByRuleOf(state.current, cache));
+  return rules;
+}

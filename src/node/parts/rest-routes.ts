@@ -1,0 +1,46 @@
+/** Puts the routes of the REST port in front of the services. */
+import type { RequestListener } from 'node:http';
+import { ownNames } from '../../admin/config/trust.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { PlaceOffer } from '../../base/net/places.ts';
+import { createHttpApp } from '../../http/app.ts';
+import { type LocalSocket, offerOf } from '../../read/server/io/place-offer.ts';
+import { restCallers } from './access-parts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
+import type { ReadParts } from './read-parts.ts';
+import type { ServiceParts } from './service-parts.ts';
+
+interface Context extends Wiring, ServiceParts {
+  readonly reads: Pick<ReadParts, 'waitBook'>;
+}
+
+/** @param socket where programs of this host may ask for the places of files */
+export function restRoutesOf(context: Context, socket: LocalSocket | undefined): RequestListener {
+  const { platform, loaded, cluster, access, reads, repositories, logger, metrics } = context;
+  const offerPlaces = (): PlaceOffer | undefined =>
+    socket && {
+      ...offerOf(socket),
+      ...(cluster.guests.follower && { guest: cluster.announcement.address }),
+    };
+  const app = createHttpApp(
+    { ...context.services, offerPlaces },
+    {
+      logger,
+      clock: platform.clock,
+      version: platform.version,
+      hosts: ownNames(loaded.config),
+      repositories,
+      callers: restCallers(loaded, access),
+      onExchange: (exchange) => {
+        metrics.httpRequest(exchange);
+        if (exchange.status === 401 && exchange.route.startsWith('/v1/files'))
+          reads.waitBook.meter.fail(
+            '',
+            new RingloadError('unauthenticated', 'the token is missing or wrong'),
+          );
+      },
+    },
+  );
+  const callback = app.callback();
+  return (request, response) => void callback(request, response);
+}

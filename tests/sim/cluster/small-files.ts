@@ -1,0 +1,59 @@
+/** The small files of a data directory, for all lives of a peer. Everything in them is durable at once. */
+import type { AuditEntry } from '../../../src/base/model/audit.ts';
+import type { NoteFile } from '../../../src/base/model/note-file.ts';
+import type { MountRecord } from '../../../src/cluster/state/records/mount-record.ts';
+import type { Disks } from '../../../src/node/platform.ts';
+import type { ChangeFiles } from '../../../src/write/changes/io/change-files.ts';
+import type { Journal, JournalEntry } from '../../../src/write/changes/journal.ts';
+import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
+import type { Life } from './life.ts';
+
+class MemoryJournal implements Journal {
+  stored: readonly JournalEntry[] = [];
+
+  async append(entry: JournalEntry): Promise<void> {
+    this.stored = [...this.stored, entry];
+  }
+
+  async clear(): Promise<void> {
+    this.stored = [];
+  }
+}
+
+export class SmallFiles {
+  readonly changes: ChangeFiles;
+  readonly state = memoryStateFile();
+  mounts: readonly MountRecord[] = [];
+  audit: readonly AuditEntry[] = [];
+  readonly notes = new Map<string, unknown>();
+
+  constructor() {
+    const swept = { stored: 0, save: async (number: number) => void (swept.stored = number) };
+    this.changes = { journal: new MemoryJournal(), swept };
+  }
+
+  /** For one life. After its end it writes no more. */
+  accessOf(life: Life) {
+    const whileAlive = async (write: () => unknown): Promise<void> => void (life.isOver || write());
+    return {
+      openNote: async <Note>(name: string): Promise<NoteFile<Note>> => ({
+        found: this.notes.get(name) as Note | undefined,
+        write: (note) => whileAlive(() => this.notes.set(name, note)),
+      }),
+      openChangeFiles: () => this.changes,
+      openEarlierData: () => undefined,
+      openStateFile: () => this.state,
+      openRevision: () => ({ isProven: () => false, prove: () => undefined }),
+      openFailures: () => ({ append: () => undefined }),
+      failureListOf: (job) => job,
+      mountsFile: {
+        read: async () => this.mounts,
+        write: (mounts) => whileAlive(() => (this.mounts = mounts)),
+      },
+      auditFile: {
+        read: async () => this.audit,
+        append: (_added, all) => whileAlive(() => (this.audit = all)),
+      },
+    } satisfies Partial<Disks>;
+  }
+}
