@@ -31,6 +31,11 @@ const OTHER_PROGRAMS = {
     programs: ['s3-clients', 'aws-cli', 'fuse'],
     files: ['s3-clients'],
   },
+  'moves of outdated directories': {
+    seconds: 200,
+    programs: ['seaweedfs', 's3-clients', 'aws-cli', 'fuse'],
+    files: ['moves'],
+  },
   'clients of the hub and of Alluxio, and libraries of Python': {
     seconds: 300,
     programs: ['hub-clients', 'alluxio-clients', 'python-readers'],

@@ -103,7 +103,7 @@ const WINGS = {
   load: ['*', 'fill', 'job'],
   read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
   repair: ['*', 'verify', 'snapshots'],
-  write: ['changes', '*', 'renames'],
+  write: ['changes', '*', 'hidden', 'renames'],
   http: ['s3', '*'],
   admin: ['*', 'config', 'obs', 'mounts', 'doctor', 'services'],
   cli: ['sample', '*'],

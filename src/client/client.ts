@@ -63,6 +63,8 @@ export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: 
 
 export type EventFilter = Omit<Routes['GET /v1/events']['input'], 'after'>;
 
+type OwnHeaders = Readonly<Record<string, string>>;
+
 /** Long enough for an attempt of 10 s, also where other peers could be asked. */
 const DOCTOR_TIMEOUT_MS = 30_000;
 
@@ -90,8 +92,8 @@ export class RingloadClient implements AsyncDisposable {
   readonly renames = {
     ready: (input: Routes['GET /v1/writes/rename']['input'] = {}) =>
       this.#value(call('GET /v1/writes/rename', files.written, input)),
-    ask: (input: Routes['POST /v1/writes/rename']['input']) =>
-      this.#value(call('POST /v1/writes/rename', files.renamed, input)),
+    ask: (input: Routes['POST /v1/writes/rename']['input'], headers: OwnHeaders = {}) =>
+      this.#value({ ...call('POST /v1/writes/rename', files.renamed, input), headers }),
   };
   readonly readers = {
     view: () => this.#value(call('GET /v1/readers', readers.readers, {}), { isQuiet: true }),
@@ -123,8 +125,9 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** @throws the refusal that a write of this path would get */
-  async checkWrite(path: string): Promise<void> {
-    await this.#value(call('GET /v1/writes', files.written, { path })).catch((thrown: unknown) => {
+  async checkWrite(path: string, headers: OwnHeaders = {}): Promise<void> {
+    const request = { ...call('GET /v1/writes', files.written, { path }), headers };
+    await this.#value(request).catch((thrown: unknown) => {
       if (toRingloadError(thrown).code !== 'not_found') throw thrown;
       throw new RingloadError('peer_refused', 'the peer is too old to take writes: upgrade it');
     });
@@ -380,8 +383,9 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Opens the stream of `FileChanges` of a directory at the best peer. */
-  async openChanges(path: string): Promise<PeerReply> {
-    return this.#caller.openBody(call('GET /v1/files/changes', {}, { path: `${path}/` }));
+  async openChanges(path: string, headers: OwnHeaders = {}): Promise<PeerReply> {
+    const request = call('GET /v1/files/changes', {}, { path: `${path}/` });
+    return this.#caller.openBody({ ...request, headers });
   }
 
   /** Lets reads leave the peers that hang. */

@@ -330,11 +330,13 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
 
 /**
  * `final`: the same request fails until a setting was changed. `isDirectory`: the name of a missing file is
- * known to be that of a directory, or known not to be.
+ * known to be that of a directory, or known not to be. `isHidden`: the change would destroy a hidden version.
  */
 function flagsIn(details: unknown): ErrorDetails {
   if (typeof details !== 'object' || details === null) return {};
-  const names = ['final', 'isDirectory'].filter((name) => Reflect.get(details, name) === true);
+  const names = ['final', 'isDirectory', 'isHidden'].filter(
+    (name) => Reflect.get(details, name) === true,
+  );
   const isNoDirectory = Reflect.get(details, 'isDirectory') === false;
   return {
     ...Object.fromEntries(names.map((name) => [name, true])),

@@ -68,14 +68,20 @@ export class StoredMarks implements LaterWrites {
     this.#follow();
   }
 
-  async has(...[snapshot, path]: Parameters<LaterWrites['has']>): Promise<boolean> {
-    const { state, catalog, writes } = this.#options;
-    if (hasStoredMarks(state.current)) {
-      await this.#untilKnown();
-      const [mark] = await catalog.getAll([nameOf({ path, space: SPACE })]);
-      if (numberOf(mark) >= snapshot.number) return true;
-    }
-    return writes.has(snapshot, path);
+  async has(...file: Parameters<LaterWrites['has']>): Promise<boolean> {
+    return (await this.#isMarked(...file)) || this.#options.writes.has(...file);
+  }
+
+  async names(...file: Parameters<LaterWrites['names']>): Promise<boolean> {
+    return (await this.#isMarked(...file)) || this.#options.writes.names(...file);
+  }
+
+  async #isMarked(...[snapshot, path]: Parameters<LaterWrites['has']>): Promise<boolean> {
+    const { state, catalog } = this.#options;
+    if (!hasStoredMarks(state.current)) return false;
+    await this.#untilKnown();
+    const [mark] = await catalog.getAll([nameOf({ path, space: SPACE })]);
+    return numberOf(mark) >= snapshot.number;
   }
 
   async list(...[snapshot, request]: Parameters<LaterWrites['list']>) {

@@ -3,6 +3,7 @@
  * deadline. Peers of the previous release use the same names and payloads, so a row never changes its
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
+import type { MountReads } from '../base/http/mount-reads.ts';
 import type { AuditEntry } from '../base/model/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
@@ -169,10 +170,10 @@ export const PEER_CALLS = {
   appended: call<Append>('changes.appended', APPEND_TELL_MS),
   /** A guest has a member run its renames. */
   renameReady: call<boolean>('rename.ready', 10_000),
-  rename: call<{ rename: Rename; principal: string | undefined }, RenameProgress>(
-    'rename.run',
-    10_000,
-  ),
+  rename: call<
+    { rename: Rename; principal: string | undefined; reads?: MountReads | undefined },
+    RenameProgress
+  >('rename.run', 10_000),
   /** Where the bytes of written files are held for their loads. */
   writesKept: call<readonly KeptNote[]>('write.kept', 3000),
 

@@ -147,6 +147,12 @@ export const WRITES = {
   values: ['refused', 'through'],
 } as const satisfies Setting;
 
+export const PROTECT_HIDDEN = {
+  description:
+    'whether peers refuse a delete, a copy or a change through a FUSE mount that would destroy a newer version than readers get. The default is true',
+  isFlag: true,
+} as const satisfies Setting;
+
 export const RESPONSE_CHECKSUMS = {
   description:
     "which of the store's checksums are compared with the bytes: verify (the default), thorough (also those that cost further requests), or ignore",

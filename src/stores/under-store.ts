@@ -204,6 +204,8 @@ export interface UnderStore {
   propertiesOf?(path: string, signal: AbortSignal): Promise<DescribedObject>;
   /** True if `list` and `stat` may respond from memory, so that their success shows no health. */
   readonly respondsFromMemory?: boolean;
+  /** By at least so much the store's clock is ahead of this host's, as its last response says. Absent: unknown. */
+  aheadMs?(): number;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */

@@ -136,8 +136,13 @@ export class ChangesInForce {
 
   /** Whether the file may have a change that the log lacks. */
   isUnordered(path: string): boolean {
-    const { changed, open } = this.unordered;
-    if (open.has(path) || changed.has(path)) return true;
+    return this.unordered.open.has(path) || this.hasUnorderedChange(path);
+  }
+
+  /** The same, without the writes that are under way. */
+  hasUnorderedChange(path: string): boolean {
+    const { changed } = this.unordered;
+    if (changed.has(path)) return true;
     return changed.size > 0 && pathsUpwards(path).some((above) => changed.get(above)?.isDeep);
   }
 
@@ -159,6 +164,11 @@ export class ChangesInForce {
     if (isDoubted) return true;
     if (this.log.last <= afterChange) return false;
     return this.numberOf(path, record.isGuestCopy) > afterChange || this.doubtsTarget(record);
+  }
+
+  /** Whether a change that has ended, with or without a number, may have come after the load of the file. */
+  isSuperseded(record: Stamped): boolean {
+    return this.doubts(record) || this.isFreed(record) || this.hasUnorderedChange(record.path);
   }
 
   /** Whether the file that symbolic links lead to may have changed after the load. */

@@ -7,13 +7,18 @@ import type { Peer } from '../support/peer-process.ts';
 /** Sees each request. It may hold it, and refuse it with a status. */
 export type Intercept = (message: IncomingMessage) => Promise<number | undefined> | undefined;
 
-export async function startProxy(endpoint: string, see: Intercept): Promise<Server> {
+/** @param endpoint a function chooses it for each request */
+export async function startProxy(
+  endpoint: string | (() => string),
+  see: Intercept,
+): Promise<Server> {
   const server = createServer((message, response) => {
     const pass = (status: number | undefined): void => {
       if (status !== undefined) return void response.writeHead(status).end();
       if (message.socket.destroyed) return;
       const { method, headers, url: path } = message;
-      const sent = request(endpoint, { method, headers, path }, (answer) => {
+      const url = typeof endpoint === 'string' ? endpoint : endpoint();
+      const sent = request(url, { method, headers, path }, (answer) => {
         answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
       });
       message.pipe(sent.on('error', () => response.destroy()));

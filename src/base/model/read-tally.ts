@@ -14,6 +14,8 @@ export interface UsagePathList {
   /** Of rules, snapshots, schedules, loads and principals. */
   readonly named: readonly string[];
   readonly mounts: readonly string[];
+  /** Grows with each change of the list. Default 0. */
+  readonly number?: number;
 }
 
 export interface CachedBytes {
@@ -28,18 +30,22 @@ export interface TalliedReads {
   readonly principal: string;
   /** As {@link UsagePaths.of} gives it. */
   readonly path: string;
-  /** Reads of one segment, or of a part of it. */
+  /** Of the first list of paths by which they were counted. */
+  readonly listNumber: number;
+  /** Reads of one segment, or of a part of it. All are 0 if bytes were only lent. */
   readonly counts: Record<ReadResult, number>;
   readonly bytes: Record<ReadResult, number>;
 }
 
 export class UsagePaths {
+  readonly number: number;
   readonly #named: PathSet;
   readonly #mounts: PathSet;
   /** The directories above all these paths. */
   readonly #above = new Set<string>();
 
-  constructor({ named, mounts }: UsagePathList = { named: [], mounts: [] }) {
+  constructor({ named, mounts, number = 0 }: UsagePathList = { named: [], mounts: [] }) {
+    this.number = number;
     this.#named = new PathSet(named);
     this.#mounts = new PathSet(mounts);
     for (const path of [...named, ...mounts]) {
@@ -111,15 +117,24 @@ export class ReadTally {
 
   /** A principal has read so many bytes of one segment of the file. */
   count(principal: string, file: string, result: ReadResult, bytes: number): void {
+    const reads = this.#readsOf(principal, file);
+    reads.counts[result] += 1;
+    reads.bytes[result] += bytes;
+  }
+
+  /** A mount has got the place of bytes of the file. It reads them by itself, and tells of that later. */
+  lend(principal: string, file: string): void {
+    this.#readsOf(principal, file);
+  }
+
+  #readsOf(principal: string, file: string): TalliedReads {
     const last = this.#last;
     const isSame =
       last?.prefix !== undefined &&
       last.paths === this.paths &&
       last.reads.principal === principal &&
       file.slice(0, last.prefix.length) === last.prefix;
-    const { reads } = isSame ? last : (this.#last = this.#entryOf(principal, file));
-    reads.counts[result] += 1;
-    reads.bytes[result] += bytes;
+    return (isSame ? last : (this.#last = this.#entryOf(principal, file))).reads;
   }
 
   /** The reads since the last call. */
@@ -137,7 +152,13 @@ export class ReadTally {
     if (!own) this.#entries.set(principal, (own = new Map<string, Entry>()));
     const known = own.get(path);
     if (known?.paths === paths) return known;
-    const reads = known?.reads ?? { principal, path, counts: none(), bytes: none() };
+    const reads = known?.reads ?? {
+      principal,
+      path,
+      listNumber: paths.number,
+      counts: none(),
+      bytes: none(),
+    };
     const entry = { reads, paths, prefix: paths.holdsAllBelow(path) ? `${path}/` : undefined };
     own.set(path, entry);
     return entry;

@@ -31,7 +31,7 @@ import { GUESTS_FORMAT } from './records/guests.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 9;
+export const CLUSTER_FORMAT = 10;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
 export const PREVIOUS_RELEASE = { version: '0.6.0', format: 9 } as const;
@@ -43,6 +43,8 @@ export const COPIES_FORMAT = 5;
 export const SHARED_RECORDS_FORMAT = 9;
 const RELATED_JOBS_FORMAT = 9;
 const REPEATS_FORMAT = 9;
+/** The first format with the setting `protectHidden`. A peer that does not know it would leave the store out. */
+const HIDDEN_FORMAT = 10;
 
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
@@ -150,6 +152,7 @@ const FORMAT_2_ENDPOINT = /^https?:\/\/[^/]+\/?$/;
  * mount at all. From format 3 on a peer stores any mount, and leaves out only those it cannot use.
  */
 function formatOfMount(path: string, { path: _path, ...settings }: MountChanges): number {
+  if (typeof settings['protectHidden'] === 'boolean') return HIDDEN_FORMAT;
   const isKnown = ([name, value]: [string, unknown]): boolean =>
     name === 'endpoint' && typeof value === 'string'
       ? FORMAT_2_ENDPOINT.test(value)

@@ -15,6 +15,7 @@ import type { Wait } from '../../base/waits/wait-meter.ts';
 import { constants } from 'node:os';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
+import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import type { Logger } from '../../base/logger.ts';
 import { copiedPayload, Intake } from './intake.ts';
 import { Notifier } from './notifier.ts';
@@ -332,7 +333,7 @@ export class Channel {
       if (thrown instanceof Refusal) request.fail(thrown.errno);
       else if (this.#pending.has(request) || (request.isKilled && request.onKilled))
         onFailure(request, thrown);
-      request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
+      request.fail(errnoOf(thrown));
     };
     if (!WITHOUT_RESPONSE.has(opcode)) this.#begin(request);
     const operation = operations[opcode];
@@ -352,4 +353,10 @@ export class Channel {
 function responseOf(unique: bigint, parts: readonly Uint8Array[]): Uint8Array[] {
   const bodyBytes = parts.reduce((sum, part) => sum + part.length, 0);
   return [responseHead(unique, 0, bodyBytes), ...parts];
+}
+
+function errnoOf(thrown: unknown): number {
+  if (!(thrown instanceof RingloadError)) return ERRNO.EIO;
+  // After ESTALE the kernel would repeat the call.
+  return isHiddenRefusal(thrown) ? ERRNO.EPERM : (ERRNO_OF[thrown.code] ?? ERRNO.EIO);
 }

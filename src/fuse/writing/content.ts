@@ -34,7 +34,7 @@ export interface ContentParts {
   readonly logs: Logs;
   readonly uploads: Pick<
     Uploads,
-    'put' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
+    'put' | 'checkReplace' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
   >;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: FuseSettings;

@@ -39,12 +39,13 @@ export function isResent({ unique }: FuseRequest): boolean {
 
 /** Asks until the cluster has ended the rename. @throws why it has failed */
 export async function untilRenamed(
-  { client, settings, logger }: WritingParts,
+  { client, settings, logger, readFiles }: WritingParts,
   ask: Parameters<Ask>[0],
 ): Promise<Versions> {
+  const headers = ask.version === undefined ? {} : readFiles.headersFor(ask.path);
   for (;;) {
     const deadlineMs = performance.now() + settings.timeoutMs;
-    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
+    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask, headers));
     if (progress.isMixed) logger.warn(MIXED_SOURCE, { path: ask.source });
     if (progress.isDone) return progress.versions;
   }

@@ -168,7 +168,9 @@ export function startWriting(
       }
       request.deadlineMs = Infinity;
       // Every change of a draft passes the page cache, so its pages stay true.
-      request.respond(openResponse(await drafts.open(request, flags), OPEN_FLAG.KEEP_CACHE));
+      const opened = openResponse(await drafts.open(request, flags), OPEN_FLAG.KEEP_CACHE);
+      parts.readFiles.opened(openDraftOf(request), flags);
+      request.respond(opened);
     },
     [OP.CREATE]: writable(owning((request, body) => folder.create(request, body))),
     [OP.READ]: ofDraft(async (draft, request, body) => {
@@ -200,6 +202,7 @@ export function startWriting(
     [OP.RELEASE]: (request, body) => {
       if (body.readUInt32LE(12) & RELEASE_FLOCK_UNLOCK) locks?.release(body.readBigUInt64LE(16));
       request.respond();
+      parts.readFiles.released(request.nodeId, body.readUInt32LE(8));
       logs.released(request.nodeId, readU64(body, 0));
       return drafts.release(request.nodeId, readU64(body, 0));
     },

@@ -2,6 +2,7 @@
 import { crc32InBase64 } from '../../base/checksums/crc-combine.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../base/http/write-headers.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
@@ -11,6 +12,7 @@ import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
+import type { ReadFiles } from './read-files.ts';
 import { PART_BYTES } from './spool-tasks.ts';
 import type { SpoolFile } from './spool.ts';
 import {
@@ -22,8 +24,9 @@ import {
 import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
-  readonly client: Pick<RingloadClient, 'submit' | 'stat' | 'tellAppend'>;
+  readonly client: Pick<RingloadClient, 'checkWrite' | 'submit' | 'stat' | 'tellAppend'>;
   readonly counters: Counters;
+  readonly readFiles: ReadFiles;
 }
 
 export interface Source extends Pick<SpoolFile, 'sizeBytes' | 'bodyOf'> {
@@ -166,9 +169,22 @@ export class Uploads {
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
+  /**
+   * Tells a program at once what its `close` would, which shells and many programs ignore.
+   * @throws only if the file hides a version that this mount may not replace
+   */
+  async checkReplace(path: string): Promise<void> {
+    const { client, readFiles } = this.#options;
+    if (!readFiles.mayHaveRead(path)) return;
+    await client.checkWrite(path, readFiles.headersFor(path)).catch((thrown: unknown) => {
+      if (isHiddenRefusal(thrown)) throw thrown;
+    });
+  }
+
   /** Another version than `etag` stays. */
   async delete(path: string, etag?: string): Promise<void> {
-    const headers = etag === undefined ? {} : { 'if-match': etag };
+    const { readFiles } = this.#options;
+    const headers = etag === undefined ? readFiles.headersFor(path) : { 'if-match': etag };
     try {
       await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
     } catch (thrown) {
@@ -204,7 +220,7 @@ export class Uploads {
   ): Promise<WriteOutcome | undefined> {
     const outcome = await storing.catch(async (thrown: unknown) => {
       const { code } = toRingloadError(thrown);
-      if (LOST_PARTS.includes(code)) return undefined;
+      if (LOST_PARTS.includes(code) && !isHiddenRefusal(thrown)) return undefined;
       if (code !== 'ufs_changed' || expected === 'anything') throw thrown;
       if ((await this.#etagOf(path)) !== etagIn(expected)) throw thrown;
       return undefined;
@@ -234,14 +250,16 @@ export class Uploads {
 
   /** Runs the step that changes the object. */
   async #commit({ path, expected }: Target, prepare: () => Step | Promise<Step>) {
-    if (expected === 'anything') return this.#run(prepare);
-    const etag = etagIn(expected);
-    const headers = etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
-    try {
-      return await this.#run(async () => {
+    const runWith = (headers: Step['headers']) =>
+      this.#run(async () => {
         const step = await prepare();
         return { ...step, headers: { ...step.headers, ...headers } };
       });
+    if (expected === 'anything') return runWith(this.#options.readFiles.headersFor(path));
+    const etag = etagIn(expected);
+    const headers = etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
+    try {
+      return await runWith(headers);
     } catch (cause) {
       const { code, details } = toRingloadError(cause);
       // A peer of 0.3.0 passes on that its store takes no condition for this write.

@@ -25,6 +25,8 @@ import type { Attempts } from '../../write/once/attempt.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import type { Writes } from '../../write/objects/writes.ts';
+import type { Followers } from '../../write/hidden/followers.ts';
+import type { VersionGuard } from '../../write/hidden/version-guard.ts';
 import type { Renamer } from '../../write/renames/renamer.ts';
 
 /** The public members of a class, without its end. */
@@ -49,6 +51,8 @@ export interface HttpServices {
   readonly clusterId?: string;
   readonly write: WriteService;
   readonly renames: Pick<Renamer, 'ready' | 'rename'>;
+  readonly guard: Pick<VersionGuard, 'admitReplace'>;
+  readonly followers: Pick<Followers, 'add'>;
   readonly jobs: Calls<JobService>;
   readonly schedules: Calls<ScheduleService>;
   readonly snapshots: Calls<SnapshotService>;

@@ -1,5 +1,6 @@
 /** The errors of the routes that write. Each has the code of the S3 port for the same fault in its details. */
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
+import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import { toWriteError } from '../s3/s3-error.ts';
 import { isAfterPause } from '../../write/objects/refusals.ts';
 
@@ -22,6 +23,6 @@ export function writeErrorOf(thrown: unknown): RingloadError {
   const code = isAfterPause(thrown)
     ? 'peer_paused'
     : (CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status]);
-  const details = { s3Code: cause.code };
+  const details = { s3Code: cause.code, ...(isHiddenRefusal(thrown) && { isHidden: true }) };
   return new RingloadError(code ?? 'invalid_argument', cause.message, { cause, details });
 }

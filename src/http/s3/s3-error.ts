@@ -172,6 +172,7 @@ const CODE_OF_REFUSAL: Record<RefusalReason, S3ErrorCode> = {
   'part-count': 'MalformedXML',
   part: 'InvalidPart',
   inconsistent: 'InvalidRequest',
+  hidden: 'InvalidRequest',
   paused: 'ServiceUnavailable',
   unsupported: 'NotImplemented',
 };

@@ -273,6 +273,8 @@ export function openServices(context: Context): ServiceParts {
     clusterId: cluster.membership.clusterId,
     write: writing.write,
     renames: writing.renamer,
+    guard: writing.hidden.guard,
+    followers: writing.hidden.followers,
     pathOfBucket: pathsOf(local.stores).pathOf,
     resolveLinks: linkResolver(local.stores, local.clock),
     health,

@@ -113,6 +113,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       for (const read of distant) reads.files.noteRead(read);
     },
   });
+  reads.readBook.onCollect(() => server.collectReports());
   notifyThreads(context, server);
   closer.addPort('S3 port', () => server.drain());
   await rest.handTo(server);

@@ -55,6 +55,13 @@ import { withTimeout } from '../../base/clock.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
 import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
+import {
+  besideUnknown,
+  compared,
+  type LookUp,
+  type ShownVersion,
+} from '../engine/records/shown-version.ts';
+import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
 
 export interface SnapshotParts {
@@ -114,6 +121,25 @@ export class SnapshotReader extends FileReader {
     const set = snapshotSetAt(state(), path);
     const snapshot = set && (await this.#steadily(path, () => this.#snapshotOf(path, true)));
     return snapshot && asSeenFrom(snapshotPathOf(set.root, snapshot.id), path);
+  }
+
+  override async shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
+    const { state, names, writes, currency } = this.#parts;
+    const loads = this.#options.loaded?.();
+    if (snapshotSetAt(state(), path) || (loads && isTouchedByLoad(loads, path)))
+      await currency.catchUp(snapshotSetAt(state(), path) && this.#knowsSteps);
+    const set = snapshotSetAt(state(), path);
+    const snapshot = set && currentOf(set);
+    if (!snapshot || (await writes.names(snapshot, path)))
+      return super.shownVersionOf(path, lookUp);
+    const record = await names.get(snapshot, path).catch(() => 'unknown' as const);
+    // Peers may have deleted the records of a snapshot that has gone meanwhile.
+    if (snapshotSetAt(state(), path)?.current !== snapshot.id)
+      return this.shownVersionOf(path, lookUp);
+    const { root } = set;
+    if (record === 'unknown')
+      return { ...besideUnknown(await lookUp(), snapshot.createdAtMs), root };
+    return { ...(record ? compared(record, await lookUp()) : { shown: 'none' }), root };
   }
 
   override async explainLoss(loss: Loss): Promise<WireError> {

@@ -21,6 +21,8 @@ export interface WrittenRun extends Run<Named> {
 /** The files that clients have written or deleted through a peer since the load of a snapshot began. */
 export interface LaterWrites {
   has(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
+  /** Whether the log names this very file, and its write has ended. */
+  names(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
   /** The next of them at and below a path. */
   list(snapshot: SnapshotRecord, request: ScanRequest): WrittenRun | Promise<WrittenRun>;
 }

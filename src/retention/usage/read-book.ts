@@ -8,6 +8,7 @@ import {
   type CachedBytes,
   type UsagePathList,
 } from '../../base/model/read-tally.ts';
+import { LastReads, ONLY_LENT } from './last-reads.ts';
 
 export interface ReadSums {
   /** Reads of segments that a cache had, on any peer. */
@@ -66,6 +67,7 @@ export class ReadBook {
   readonly #clock: Clock;
   readonly #onReads: (reads: TalliedReads) => void;
   readonly #listeners: (() => void)[] = [];
+  readonly #collectors: (() => Promise<void>)[] = [];
   /** Of the reads that the main thread serves. */
   readonly #tally = new ReadTally();
   /** By principal. */
@@ -77,6 +79,7 @@ export class ReadBook {
     },
   });
   readonly #lookups = new BoundedMap<string, number>(PAIR_MAX_COUNT);
+  readonly #last = new LastReads();
   #list: UsagePathList = { named: [], mounts: [] };
 
   /** @param onReads for metrics */
@@ -94,10 +97,12 @@ export class ReadBook {
   }
 
   /** Earlier reads stay with the paths under which they were counted. */
-  setPaths(list: UsagePathList): void {
-    if (JSON.stringify(list) === JSON.stringify(this.#list)) return;
-    this.#list = list;
-    this.#tally.paths = new UsagePaths(list);
+  setPaths({ named, mounts }: UsagePathList): void {
+    if (JSON.stringify([named, mounts]) === JSON.stringify([this.#list.named, this.#list.mounts]))
+      return;
+    this.#list = { named, mounts, number: this.paths.number + 1 };
+    this.#tally.paths = new UsagePaths(this.#list);
+    this.#last.changePaths();
     for (const listener of this.#listeners) listener();
   }
 
@@ -111,11 +116,25 @@ export class ReadBook {
     this.add(this.#tally.take());
   }
 
+  /** @param collect resolves when some threads have reported all their reads */
+  onCollect(collect: () => Promise<void>): void {
+    this.#collectors.push(collect);
+  }
+
+  /** Resolves when the book has all reads that have ended. */
+  async collect(): Promise<void> {
+    await Promise.all(this.#collectors.map((collect) => collect()));
+  }
+
   /** Takes the report of a thread. */
   add(report: readonly TalliedReads[]): void {
     const lastReadAtMs = this.#clock.wallMs();
     for (const reads of report) {
-      const { principal, path, counts, bytes } = reads;
+      const { principal, path, listNumber, counts, bytes } = reads;
+      const isRead = counts.hit + counts.peer + counts.miss > 0;
+      const atMs = isRead ? this.#clock.nowMs() : ONLY_LENT;
+      this.#last.note(path, listNumber === this.paths.number, atMs);
+      if (!isRead) continue;
       this.#enter({
         principal,
         path,
@@ -127,6 +146,16 @@ export class ReadBook {
       });
       this.#onReads(reads);
     }
+  }
+
+  /** For bytes of the file that count for no reader. */
+  noteRead(file: string): void {
+    this.#last.note(this.paths.of(file), true, this.#clock.nowMs());
+  }
+
+  /** As {@link LastReads.of}, by the monotonic clock. It has only the reads at this very peer. */
+  lastReadOf(file: string, root?: string): number | undefined {
+    return this.#last.of(file, this.paths, root);
   }
 
   /** Empties the book of a guest, for that of a member. */

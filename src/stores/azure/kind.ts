@@ -1,5 +1,11 @@
 /** Azure Blob Storage, also with a hierarchical namespace (ADLS Gen2). */
-import { ENDPOINT_WITH_PATH, percentDecoded, RESPONSE_CHECKSUMS, WRITES } from '../kind.ts';
+import {
+  PROTECT_HIDDEN,
+  ENDPOINT_WITH_PATH,
+  percentDecoded,
+  RESPONSE_CHECKSUMS,
+  WRITES,
+} from '../kind.ts';
 import type { MountOf, PathParts, StoreKind } from '../kind.ts';
 
 const ID = { pattern: /^[A-Za-z0-9.-]{1,253}$/, expected: 'an id of Microsoft Entra' };
@@ -14,6 +20,7 @@ const settings = {
   clientId: { description: 'the Entra identity; the default is AZURE_CLIENT_ID', ...ID },
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
+  protectHidden: PROTECT_HIDDEN,
 } as const;
 
 export type AzureMount = MountOf<typeof settings>;

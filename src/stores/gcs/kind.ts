@@ -1,6 +1,12 @@
 /** Google Cloud Storage. */
 import { bucketFault, ENDPOINT, ownBucket, percentDecoded } from '../kind.ts';
-import { RESPONSE_CHECKSUMS, WRITES, type MountOf, type StoreKind } from '../kind.ts';
+import {
+  RESPONSE_CHECKSUMS,
+  PROTECT_HIDDEN,
+  WRITES,
+  type MountOf,
+  type StoreKind,
+} from '../kind.ts';
 
 const settings = {
   endpoint: ENDPOINT,
@@ -11,6 +17,7 @@ const settings = {
   },
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
+  protectHidden: PROTECT_HIDDEN,
 } as const;
 
 export type GcsMount = MountOf<typeof settings>;

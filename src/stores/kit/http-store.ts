@@ -105,6 +105,10 @@ export abstract class HttpStore implements UnderStore {
     return this.#closing.signal;
   }
 
+  aheadMs(): number {
+    return this.client.aheadMs;
+  }
+
   abstract list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   abstract stat(path: string, signal: AbortSignal): Promise<UfsObject>;
 

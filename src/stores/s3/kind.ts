@@ -4,6 +4,7 @@ import {
   ENDPOINT,
   ownBucket,
   RESPONSE_CHECKSUMS,
+  PROTECT_HIDDEN,
   WRITES,
   type MountOf,
   type StoreKind,
@@ -27,6 +28,7 @@ const settings = {
     values: ['requester'],
   },
   writes: WRITES,
+  protectHidden: PROTECT_HIDDEN,
   serverSideEncryption: {
     description:
       'the encryption that writes ask for unless their client names one, for a bucket whose policy demands it',

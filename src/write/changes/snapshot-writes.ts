@@ -33,6 +33,12 @@ export class SnapshotWrites implements LaterWrites {
   has({ number }: Numbered, path: string): boolean {
     const changes = this.#changes;
     if (changes.isOpen(path) || changes.isUnordered(path)) return true;
+    return this.names({ number }, path) || isInTree(changes.log, number, path);
+  }
+
+  names({ number }: Numbered, path: string): boolean {
+    const changes = this.#changes;
+    if (changes.unordered.changed.has(path)) return true;
     if (changes.numberOf(path) === 0) return isKept(changes.log, number, path);
     const { recent } = changes.log;
     // The numbers of snapshots only grow, so the search ends at the first older write.
@@ -52,7 +58,7 @@ export class SnapshotWrites implements LaterWrites {
       ...log.recent.flatMap(({ path, afterSnapshot = 0 }) => (afterSnapshot >= number ? path : [])),
       ...drafts.flatMap(({ path, isDeep }) => (isDeep ? [] : path)),
       ...this.#changes.changingPaths(),
-      ...(isKept({ ...log, laterTrees: [] }, number, root) ? [root] : []),
+      ...(isKept(log, number, root) ? [root] : []),
     ];
     const paths = new Set(newest.filter(isMeant));
     const from = comparePaths(after, `${root}/`) > 0 ? after : `${root}/`;
@@ -76,9 +82,12 @@ export class SnapshotWrites implements LaterWrites {
   }
 }
 
-function isKept({ laterFiles, laterTrees }: ChangeLog, number: number, path: string): boolean {
+function isKept({ laterFiles }: ChangeLog, number: number, path: string): boolean {
   const [found, afterSnapshot = 0] = laterFiles[placeOf(laterFiles, path)] ?? [];
-  if (found === path && afterSnapshot >= number) return true;
+  return found === path && afterSnapshot >= number;
+}
+
+function isInTree({ laterTrees }: ChangeLog, number: number, path: string): boolean {
   return laterTrees.some(([tree, after]) => after >= number && isAtOrBelow(tree, path));
 }
 

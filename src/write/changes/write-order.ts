@@ -34,8 +34,11 @@ import { watchResults, type LeftFiles, type WriteResultsOptions } from './write-
 export type Outcome = boolean | 'conflict' | LeftFiles;
 
 export interface WriteNotice {
-  /** Resolves when no peer that can know of the write serves the older state. False: it is not ordered yet. */
-  end(outcome: Outcome): Promise<boolean>;
+  /**
+   * Resolves when no peer that can know of the write serves the older state. False: it is not ordered yet.
+   * @param untouched the paths to which the outcome does not apply, because the store has refused their change
+   */
+  end(outcome: Outcome, untouched?: ReadonlySet<string>): Promise<boolean>;
 }
 
 export interface WriteOrderOptions {
@@ -106,7 +109,7 @@ export class WriteOrder {
     });
     const afterChange = this.#options.changes.log.last;
     return {
-      end: async (outcome) => {
+      end: async (outcome, untouched) => {
         // A root would go on hiding that version, and the client could never meet its condition.
         const isHidden = (path: string): boolean => !!snapshotSetAt(state.current, path);
         const mayHaveChanged = outcome === 'conflict' ? paths.some(isHidden) : outcome !== false;
@@ -119,11 +122,12 @@ export class WriteOrder {
           return { kind, path, ...(result && { result }) };
         };
         const ends = steps.map(({ begun }): Step => {
-          const changes = mayHaveChanged ? begun.paths.map(draftOf) : [];
-          return { closed: begun.id, changes };
+          const changed = begun.paths.filter((path) => mayHaveChanged && !untouched?.has(path));
+          return { closed: begun.id, changes: changed.map(draftOf) };
         });
         // No intent stands for a mark, and after a refusal the cached file has to count again.
-        if (isOrdered && mayHaveChanged && marks.length === 0 && this.#mayLeave(steps)) {
+        const isAllChanged = mayHaveChanged && (untouched?.size ?? 0) === 0;
+        if (isOrdered && isAllChanged && marks.length === 0 && this.#mayLeave(steps)) {
           queue.leave(ends);
           return true;
         }
@@ -149,10 +153,19 @@ export class WriteOrder {
    * Resolves when the acknowledged writes that such a load may meet have their numbers, so that they do not
    * overtake it. Never rejects.
    */
-  async untilNumbered(spec: RecordedSpec): Promise<void> {
+  untilNumbered(spec: RecordedSpec): Promise<void> {
+    return this.#flush(
+      (path) => spec.index !== undefined || RootSet.of(rootsOf(spec)).covers(path),
+    );
+  }
+
+  /** The same for the writes of one file. */
+  untilNumberedAt(file: string): Promise<void> {
+    return this.#flush((path) => path === file);
+  }
+
+  async #flush(isMeant: (path: string) => boolean): Promise<void> {
     const { calls, changes } = this.#options;
-    const isMeant = (path: string): boolean =>
-      spec.index !== undefined || RootSet.of(rootsOf(spec)).covers(path);
     const writers = changes.log.writers.flatMap(({ id, intents }) =>
       intents.some(({ paths }) => paths.some(isMeant)) ? id : [],
     );

@@ -1,8 +1,8 @@
 /**
  * Copies of an object, or of a range of it into a part.
  *
- * The source is the file that a snapshot shows, and elsewhere the object that the under store has now. Rights
- * are checked once, and the copy is then bound to the version that passed. Within one mount the store copies if
+ * The source is the file that a snapshot shows, and otherwise the object that the under store has now. A copy
+ * onto its own path always takes the store's. Rights are checked once, and the copy is then bound to the version that passed. Within one mount the store copies if
  * it can. Otherwise the bytes are read from one store and written to the other, past the caches. For the own
  * path of a snapshot, the read engine stands in for the store: see `io/thread-snapshots.ts`.
  */
@@ -26,7 +26,7 @@ import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-stor
 import { refusal } from './refusals.ts';
 import { attributeFields, conditionFields } from './store-fields.ts';
 import { requirePath } from './write-rights.ts';
-import type { CopyOptions, CopySource, Part } from './writes.ts';
+import type { CopyOptions, CopySource, Part, SourceOptions } from './writes.ts';
 
 /** Attributes that change an object which is copied onto itself. */
 const CHANGES = /^x-amz-(?:storage-class|website-redirect-location|server-side-encryption.*)$/;
@@ -54,23 +54,19 @@ export interface SourceParts {
 export async function findSource(
   parts: SourceParts,
   path: string,
-  principal: Principal,
+  { principal, target }: SourceOptions,
   signal: AbortSignal,
 ): Promise<CopySource> {
   requirePath(principal, path);
+  if (target === path) return findObject(parts, path, principal, signal);
   const shownAt = await parts.snapshotPathOfCopy?.(path);
   const shown = await findObject(parts, shownAt ?? path, principal, signal);
   if (shownAt === undefined)
     return (await parts.isMixedSource?.(path, shown.version)) ? { ...shown, isMixed: true } : shown;
   if (shownAt === path) return shown;
   // A store that still has this version copies it by itself, and knows its tags.
-  try {
-    const stored = await findObject(parts, path, principal, signal);
-    if (stored.version === shown.version) return stored;
-  } catch (thrown) {
-    if (toRingloadError(thrown).code === 'ufs_not_found') return shown;
-  }
-  return { ...shown, mayHideStored: true };
+  const stored = await findObject(parts, path, principal, signal).catch(() => undefined);
+  return stored?.version === shown.version ? stored : shown;
 }
 
 /** The object as its store has it. @throws as {@link findSource} */

@@ -34,7 +34,7 @@ import {
 } from './copies.ts';
 import { checkObjectChecksum, checkParts } from './object-checksum.ts';
 import { Payload, type PayloadTools } from './payload.ts';
-import { refusal } from './refusals.ts';
+import { overtaken, refusal } from './refusals.ts';
 import { attributeFields, checksumField, conditionFields, optionalField } from './store-fields.ts';
 import { writerFor } from './write-rights.ts';
 import { WriteThrough, type WriteKeeper } from './write-through.ts';
@@ -76,6 +76,9 @@ type Attributed<T> = (fields: readonly WriteField[], seenVersion?: string | null
 /** What a change does to the names of the store. */
 interface Effect<Result> extends W.ByPrincipal {
   readonly kind: NoticeKind;
+  readonly over?: W.Over;
+  /** Those of several paths that the store has left as they were. */
+  readonly untouched?: ReadonlySet<string>;
   /** Is called when the store has confirmed the change. */
   readonly leaves?: (result: Result) => LeftFiles;
 }
@@ -143,8 +146,8 @@ export class ObjectWrites implements W.Writes {
     return { ...written, checksum: payload.checksum };
   }
 
-  findSource(path: string, { principal }: W.ByPrincipal): Promise<W.CopySource> {
-    return findSource(this.#options, path, principal, NEVER_ABORTS);
+  findSource(path: string, options: W.SourceOptions): Promise<W.CopySource> {
+    return findSource(this.#options, path, options, NEVER_ABORTS);
   }
 
   async copy(path: string, source: UfsObject, options: W.CopyOptions): Promise<W.Written> {
@@ -167,15 +170,13 @@ export class ObjectWrites implements W.Writes {
     return this.#through(path, options).stored(content, { ...written, mtimeMs });
   }
 
-  async delete(path: string, options: Parameters<W.Writes['delete']>[1]): Promise<W.Written> {
-    const { ifMatch } = options;
+  async delete(path: string, options: W.DeleteOptions): Promise<W.Written> {
+    const { ifMatch, over } = options;
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
     const deletion = deletionOf(options, () => [path]);
     return this.#noticed([directory ?? path], deletion, async () => {
-      if (ifMatch === undefined || directory !== undefined) {
-        return writer.delete(path, NEVER_ABORTS);
-      }
+      if (ifMatch === undefined || directory !== undefined) return deleteOver(writer, path, over);
       const isWanted = ({ version }: UfsObject): boolean =>
         ['*', version, `"${version}"`].includes(ifMatch);
       const store = this.#options.stores.storeOf(path);
@@ -186,7 +187,10 @@ export class ObjectWrites implements W.Writes {
     });
   }
 
-  async deleteAll(paths: readonly string[], options: W.ByPrincipal): Promise<W.Deleted> {
+  async deleteAll(
+    paths: readonly string[],
+    { over, ...options }: W.DeleteAllOptions,
+  ): Promise<W.Deleted> {
     const errors = new Map<string, WireError>();
     const writers = new Map<string, StoreWriter>();
     for (const path of paths) {
@@ -196,7 +200,7 @@ export class ObjectWrites implements W.Writes {
         errors.set(path, toWireError(thrown));
       }
     }
-    let untouchedCount = 0;
+    const untouched = new Set<string>();
     let paused: RingloadError | undefined;
     const remove = async ([path, writer]: [string, StoreWriter]): Promise<void> => {
       // Clients repeat a request that fails, but not a key that fails in it.
@@ -204,8 +208,8 @@ export class ObjectWrites implements W.Writes {
         (thrown: unknown) => (paused = toRingloadError(thrown)),
       );
       if (paused) return;
-      await writer.delete(path, NEVER_ABORTS).catch((thrown: unknown) => {
-        if (leftUntouched(thrown)) untouchedCount += 1;
+      await deleteOver(writer, path, over?.get(path)).catch((thrown: unknown) => {
+        if (leftUntouched(thrown)) untouched.add(path);
         errors.set(path, toWireError(thrown));
       });
     };
@@ -216,8 +220,11 @@ export class ObjectWrites implements W.Writes {
       if (paused) throw paused;
       return {};
     };
-    const mayHaveChanged = (): boolean => untouchedCount < writers.size;
-    const deletion = deletionOf(options, () => paths.filter((path) => !errors.has(path)));
+    const mayHaveChanged = (): boolean => untouched.size < writers.size;
+    const deletion: Effect<unknown> = {
+      ...deletionOf(options, () => paths.filter((path) => !errors.has(path))),
+      untouched,
+    };
     const isOrdered =
       writers.size === 0 ||
       (await this.#noticed([...writers.keys()], deletion, removeAll, mayHaveChanged)).isOrdered;
@@ -301,7 +308,7 @@ export class ObjectWrites implements W.Writes {
    */
   async #noticed<T extends object>(
     paths: readonly string[],
-    { kind, arrivedMs, leaves }: Effect<NoInfer<T>>,
+    { kind, arrivedMs, over, untouched, leaves }: Effect<NoInfer<T>>,
     change: () => Promise<T>,
     mayHaveChanged: () => boolean = () => true,
   ): Promise<T & W.Ordered> {
@@ -311,12 +318,13 @@ export class ObjectWrites implements W.Writes {
       result = await change();
     } catch (thrown) {
       const isChanged = mayHaveChanged() && !leftUntouched(thrown);
-      await notice.end(isChanged || (toRingloadError(thrown).code === 'ufs_changed' && 'conflict'));
-      throw thrown;
+      const isUnmet = toRingloadError(thrown).code === 'ufs_changed';
+      await notice.end(isChanged || (isUnmet && over === undefined && 'conflict'), untouched);
+      throw isUnmet && over !== undefined ? overtaken(paths.join()) : thrown;
     }
     return {
       ...result,
-      isOrdered: await notice.end(mayHaveChanged() && (leaves?.(result) ?? true)),
+      isOrdered: await notice.end(mayHaveChanged() && (leaves?.(result) ?? true), untouched),
     };
   }
 }
@@ -334,6 +342,14 @@ function writeOf(by: W.ByPrincipal, path: string, sizeBytes?: number): Effect<Wr
 
 function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect<unknown> {
   return { ...by, kind: 'delete', leaves: () => new Map(deleted().map((path) => [path, null])) };
+}
+
+/** @throws as the writer; {@link overtaken} */
+async function deleteOver(writer: StoreWriter, path: string, over: W.Over): Promise<WriteResponse> {
+  if (over === null) return { fields: [] };
+  return writer.delete(path, NEVER_ABORTS, over).catch((thrown: unknown) => {
+    throw toRingloadError(thrown).code === 'ufs_changed' ? overtaken(path) : thrown;
+  });
 }
 
 /** A part changes no object, so there is nothing to order. */

@@ -31,10 +31,12 @@ export class FileMove extends Move {
         this.ask((store) => checkFile(store, this.rename, this.parts.signal)),
         this.stat(target),
       ]);
+      const { over = replaced?.version } = this.parts;
+      if ((over ?? undefined) !== replaced?.version) throw this.#overtaken();
       const etag = await this.copy(file, replaced?.version).catch(async (thrown: unknown) => {
         if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
           throw thrown;
-        throw interrupted(`${target} was written or deleted meanwhile`);
+        throw this.#overtaken();
       });
       await this.#delete(file, etag, 1);
     });
@@ -51,6 +53,13 @@ export class FileMove extends Move {
 
   protected async confirm(): Promise<void> {
     if (!(await this.parts.confirm())) throw interrupted('its quorum was lost');
+  }
+
+  /** The next attempt is judged anew, so a version of the target that is hidden has to stay so. */
+  #overtaken(): RingloadError {
+    const { target } = this.rename;
+    if (this.parts.over !== undefined) this.untouched.add(target);
+    return interrupted(`${target} was written or deleted meanwhile`);
   }
 
   /** What a write that was under way has stored moves too. A further version stays under the old name. */

@@ -4,6 +4,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
+import type { Over } from '../objects/writes.ts';
 import { deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
@@ -20,6 +21,8 @@ export interface MoveParts {
   /** Asked for each request, because the settings of a mount may change. */
   readonly store: () => WritableStore;
   readonly bytes: ByteWork;
+  /** Of the target of a file. */
+  readonly over: Over;
   /** The paths of the cached files below a directory, page by page. Absent: nothing is loaded. */
   readonly cachedBelow?: ((directory: string) => AsyncIterable<readonly string[]>) | undefined;
   readonly writes: Pick<WriteOrder, 'begin'>;
@@ -45,6 +48,8 @@ export abstract class Move {
   readonly files: StoredWrite[] = [];
   /** What the store has confirmed since the last notice began. */
   protected readonly left = new Map<string, LeftFile>();
+  /** The paths that it has left as they were, if readers are to go on as before. */
+  protected readonly untouched = new Set<string>();
   protected readonly rename: Rename;
   protected readonly parts: MoveParts;
 
@@ -98,7 +103,7 @@ export abstract class Move {
       await this.confirm();
       return await change();
     } finally {
-      await notice.end(this.left);
+      await notice.end(this.left, this.untouched);
     }
   }
 

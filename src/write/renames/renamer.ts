@@ -28,6 +28,9 @@ import {
   type RenameCommand,
   type RenameRecord,
 } from '../../cluster/state/records/renames.ts';
+import type { MountReads } from '../../base/http/mount-reads.ts';
+import type { VersionGuard } from '../hidden/version-guard.ts';
+import type { Over } from '../objects/writes.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -50,6 +53,7 @@ export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'ca
   readonly shown?: Parameters<typeof checkDirectory>[3];
   /** As `FileReader` has it. Absent: nothing is loaded. */
   readonly isMixedSource?: ((directory: string) => Promise<boolean>) | undefined;
+  readonly guard: Pick<VersionGuard, 'admitReplace'>;
   readonly stores: UnderStores;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -79,8 +83,8 @@ export class Renamer {
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
   readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
-  /** Renames whose proposal is under way. */
-  readonly #proposing = new Set<string>();
+  /** Renames whose proposal is under way, each with the version that it may replace. */
+  readonly #proposing = new Map<string, Over>();
   /** By number and attempt: what this peer runs, or is about to claim. */
   readonly #busy = new Map<string, AbortController>();
   /** By number. */
@@ -103,12 +107,16 @@ export class Renamer {
     else if (!(await this.#options.catchUp())) throw unable('this peer has no quorum');
   }
 
-  /** Begins the rename unless it has begun, and waits for a short time. @throws why it has failed */
-  async rename(rename: Rename, principal?: string): Promise<RenameProgress> {
+  /**
+   * Begins the rename unless it has begun, and waits for a short time.
+   * @param reads of the target
+   * @throws why it has failed
+   */
+  async rename(rename: Rename, principal?: string, reads?: MountReads): Promise<RenameProgress> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
-    const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal);
+    const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal, reads);
     this.#opening.set(key, opening);
     const reported = opening.finally(() => {
       if (clock.nowMs() < untilMs) this.#opening.delete(key);
@@ -135,13 +143,13 @@ export class Renamer {
   }
 
   /** A rename counts toward the share of its principal until it has ended. */
-  #openInTurn(rename: Rename, principal: string | undefined): Promise<true> {
+  #openInTurn(rename: Rename, principal: string | undefined, reads?: MountReads): Promise<true> {
     const arrivedMs = this.#options.clock.nowMs();
     if (!isPrincipal(principal) || recordOf(this.#log, rename))
-      return this.#open(rename, arrivedMs);
+      return this.#open(rename, arrivedMs, reads);
     return new Promise((resolve, reject) => {
       const work = async (): Promise<void> => {
-        resolve(await this.#open(rename, arrivedMs));
+        resolve(await this.#open(rename, arrivedMs, reads));
         const isOpen = (renameRecord?: RenameRecord): boolean =>
           !!renameRecord && !renameRecord.end;
         while (isOpen(recordOf(this.#log, rename))) await this.#nextState(RESPONSE_MS);
@@ -151,8 +159,8 @@ export class Renamer {
   }
 
   /** Resolves when the state has the rename. */
-  async #open(rename: Rename, arrivedMs: number): Promise<true> {
-    const { commit, runner } = this.#options;
+  async #open(rename: Rename, arrivedMs: number, reads?: MountReads): Promise<true> {
+    const { commit, runner, shown, guard } = this.#options;
     const { signal } = this.#closed;
     const check = isOfDirectory(rename) ? checkDirectory : checkFile;
     const touches = overlapping(rename.source, rename.target);
@@ -163,13 +171,17 @@ export class Renamer {
       if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
       while (openRename(this.#log, touches)) await this.#nextState(RETRY_MS);
       const after = this.#log.last;
-      refusal = await check(this.#storeOf(rename), rename, signal, this.#options.shown).then(
+      let over: Over;
+      refusal = await Promise.all([
+        check(this.#storeOf(rename), rename, signal, shown),
+        guard.admitReplace(rename.target, reads).then((version) => (over = version)),
+      ]).then(
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
       if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource?.(rename.source)))
         this.#mixed.set(keyOf(rename), { isMixed: true });
-      this.#proposing.add(keyOf(rename));
+      this.#proposing.set(keyOf(rename), over);
       try {
         if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
@@ -234,7 +246,8 @@ export class Renamer {
       return isCurrent;
     };
     const store = () => this.#storeOf(renameRecord);
-    const parts = { store, writes, bytes, cachedBelow, confirm, signal, clock, logger };
+    const over = this.#proposing.get(keyOf(renameRecord));
+    const parts = { over, store, writes, bytes, cachedBelow, confirm, signal, clock, logger };
     const [kind, Move] = isOfDirectory(renameRecord)
       ? ['directory', DirectoryMove]
       : ['file', FileMove];

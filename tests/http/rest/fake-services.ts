@@ -37,7 +37,7 @@ import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
-import { FAKE_WRITES } from '../../support/fake-writes.ts';
+import { FAKE_WRITES, NOTHING_HIDDEN } from '../../support/fake-writes.ts';
 import type { HttpServices } from '../../../src/http/rest/services.ts';
 
 export const PEER_ID = '11111111-1111-4111-8111-111111111111';
@@ -389,6 +389,7 @@ export function fakeServices(): FakeServices {
     },
     resolveLinks: (path) => Promise.resolve(path),
     write: () => FAKE_WRITES,
+    ...NOTHING_HIDDEN,
     renames: {
       ready: () => Promise.resolve(),
       rename: () => Promise.resolve({ isDone: true, versions: [] }),

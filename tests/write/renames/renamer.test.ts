@@ -33,6 +33,7 @@ test('renames: a principal with all open renames keeps no other one out', async 
     catchUp: async () => true,
     // No rename gets further.
     writes: { begin: () => new Promise(() => undefined) },
+    guard: { admitReplace: async () => undefined },
     stores,
     bytes: byteWorkIn(stores),
     clock: new ManualClock(),

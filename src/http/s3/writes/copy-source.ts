@@ -26,6 +26,7 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
   const keep = keepOf(headers);
   const source = await sourceOf(call);
   const range = copiedRange(headers.find(`${COPY_SOURCE}-range`), source);
+  const isBound = (headers.find(`${COPY_SOURCE}-if-match`) ?? '*').trim() !== '*';
   const ofTarget = part
     ? { part }
     : {
@@ -33,7 +34,7 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
         attributes: attributesOf(headers),
         ...conditionsOf(headers),
       };
-  const copying = writes.copy(path, source, { principal, keep, range, ...ofTarget });
+  const copying = writes.copy(path, source, { principal, keep, range, isBound, ...ofTarget });
   const id = source.attributes?.find(([name]) => name === 'x-amz-version-id')?.[1];
   const fields: Field[] = id === undefined ? [] : [[`${COPY_SOURCE}-version-id`, id]];
   if (source.isMixed) fields.push(MIXED_FIELD);
@@ -44,13 +45,13 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
 
 /** @throws unless the caller may read the source and it meets the conditions */
 async function sourceOf(call: WriteCall): Promise<CopySource> {
-  const { writes, stores, principal, headers, body } = call;
+  const { writes, stores, path: target, principal, headers, body } = call;
   refuseUnsupported(headers);
   if (body) throw new S3Error('InvalidRequest', 'A request to copy must not have a body.');
   const name = parseSource(headers.get(COPY_SOURCE));
   const bucket = bucketsOf(stores).get(name.bucket);
   if (!bucket) throw noSuchBucket(name.bucket);
-  const object = await writes.findSource(pathOf(bucket, name.key), { principal });
+  const object = await writes.findSource(pathOf(bucket, name.key), { principal, target });
   const versionId = versionIdOf(name);
   if (versionId !== undefined) checkVersionId(versionId, object.attributes);
   if (verdictOf(object, headers, `${COPY_SOURCE}-`) === 'go-on') return object;

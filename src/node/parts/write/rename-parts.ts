@@ -1,5 +1,6 @@
 /** Opens the renames of files and directories on this peer, and makes writes wait for them. */
 import { Renamer } from '../../../write/renames/renamer.ts';
+import type { VersionGuard } from '../../../write/hidden/version-guard.ts';
 import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../../../write/objects/object-writes.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
@@ -18,6 +19,7 @@ interface Context extends Wiring {
   readonly order: Pick<ChangeParts, 'writes'>;
   readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
+  readonly guard: VersionGuard;
   readonly kept: KeptWrites;
 }
 
@@ -45,6 +47,7 @@ function openRenamer(context: Context): Renamer {
     reads: { files },
     pauses,
     kept,
+    guard,
     closer,
     logger,
   } = context;
@@ -60,6 +63,7 @@ function openRenamer(context: Context): Renamer {
     writes: order.writes,
     bytes: local.movers.byteWork,
     shown: files,
+    guard,
     cachedBelow: (directory) => files.cachedBelow(directory),
     isMixedSource: (directory) => files.isMixedSource(directory),
     onMoved: (moved) => kept.stored(moved),
@@ -67,7 +71,7 @@ function openRenamer(context: Context): Renamer {
     logger,
   });
   calls.renameReady.handle((mayWait) => renamer.ready(mayWait));
-  calls.rename.handle(({ rename, principal }) => renamer.rename(rename, principal));
+  calls.rename.handle(({ rename, principal, reads }) => renamer.rename(rename, principal, reads));
   return closer.own('renames', renamer);
 }
 
@@ -84,6 +88,7 @@ function renamerOfHost(
   };
   return {
     ready: async (mayWait) => calls.renameReady.ask(await host(), mayWait ?? true),
-    rename: async (rename, principal) => calls.rename.ask(await host(), { rename, principal }),
+    rename: async (rename, principal, reads) =>
+      calls.rename.ask(await host(), { rename, principal, reads }),
   };
 }

@@ -5,13 +5,14 @@ import type { PeerId } from '../../../base/ids.ts';
 import { isInBucket } from '../../../contract/buckets.ts';
 import type { WriteService } from '../../../http/rest/services.ts';
 import { Authenticator } from '../../../http/s3/authenticator.ts';
-import { keepingHiddenVersions } from '../../../write/objects/hidden-versions.ts';
+import { guardedWrites } from '../../../write/hidden/guarded-writes.ts';
 import { withShares } from '../../../write/objects/shared-writes.ts';
 import type { Writes } from '../../../write/objects/writes.ts';
 import { s3Clients } from '../access-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
+import { type HiddenParts, openHiddenParts } from './hidden-parts.ts';
 import { openKeptWrites } from './kept-parts.ts';
 import { openOnceParts } from './once-parts.ts';
 import { type RenameParts, openRenameParts } from './rename-parts.ts';
@@ -25,6 +26,7 @@ interface Context extends Wiring {
 
 export interface WritingParts extends RenameParts {
   readonly attempts: Attempts;
+  readonly hidden: HiddenParts;
   /** For the S3 port. */
   readonly writes: Writes;
   /** For the REST port. */
@@ -39,7 +41,8 @@ export function openWriteParts(context: Context): WritingParts {
   const { files } = reads;
   const { pauses, attempts } = openOnceParts(context);
   const kept = openKeptWrites(context);
-  const { renamer, notices } = openRenameParts({ ...context, pauses, kept });
+  const hidden = openHiddenParts(context);
+  const { renamer, notices } = openRenameParts({ ...context, pauses, kept, guard: hidden.guard });
   const atStores = local.movers.openWrites({
     stores,
     notices,
@@ -52,7 +55,7 @@ export function openWriteParts(context: Context): WritingParts {
     platform.stores.socketMaxCount,
   );
   const writes = meteredWrites(
-    withShares(keepingHiddenVersions(atStores, files), connectionCount, clock),
+    withShares(guardedWrites(atStores, hidden), connectionCount, clock),
     reads.waitBook.meter,
   );
   const authenticator = new Authenticator({
@@ -61,7 +64,7 @@ export function openWriteParts(context: Context): WritingParts {
   });
   access.onChange(() => authenticator.replace(s3Clients(loaded, access.list)));
   const write = restWrites(context, authenticator, writes);
-  return { renamer, notices, attempts, writes, write, authenticator };
+  return { renamer, notices, attempts, hidden, writes, write, authenticator };
 }
 
 /** Without tokens, a client may write at the REST port only if it could at the S3 port without signing. */

@@ -8,6 +8,7 @@ import { descriptorOf } from '../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
+import { REPORT } from './report-call.ts';
 import { descriptorCopier } from './kernel.ts';
 import { relay, RelayedSocket } from './relayed-socket.ts';
 import { PortThreads, type PortOptions } from './port-threads.ts';
@@ -64,6 +65,8 @@ export async function startClientServer(options: ClientServerOptions): Promise<C
 
 export class ClientServer extends PortThreads<ClientThreadOptions> {
   readonly #options: ClientServerOptions;
+  /** Of each thread. */
+  readonly #calls = new Set<ThreadCalls>();
   readonly #guestPorts = new Map<string, GuestPort>();
   /**
    * The ports whose connections the threads accept, because they could not move there. Each thread that
@@ -120,6 +123,11 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     thread.post({ kind: 'connection', connection: { via, guest, rules } });
   }
 
+  /** Resolves when `onReport` has got all that the threads have served. One that ends has sent its last report. */
+  async collectReports(): Promise<void> {
+    await Promise.allSettled([...this.#calls].map((calls) => calls.call(REPORT, undefined).result));
+  }
+
   /** Closes the connections that wait for a further request. */
   closeIdle(): void {
     this.postToAll({ kind: 'close-idle' });
@@ -131,6 +139,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
       thread().post({ kind: 'call', call });
     });
     handleCalls?.(calls);
+    this.#calls.add(calls);
     return {
       onRequest: (exchange, guest) => {
         if (guest) this.#guestPorts.get(guest.port)?.respond(exchange, guest);
@@ -141,6 +150,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
         else this.#receive(message, thread());
       },
       onLost: () => {
+        this.#calls.delete(calls);
         calls.endAll(new RingloadError('cancelled', 'the serving thread has ended'));
         for (const [port, fds] of this.#accepted)
           if (fds.delete(thread())) port.onThreadAccepts(firstOpen(fds) !== undefined);

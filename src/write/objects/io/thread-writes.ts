@@ -20,7 +20,7 @@ import type { WriteField } from '../../../stores/store-writer.ts';
 import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';
 import type { Body, WriteOptions, Writes, Written } from '../writes.ts';
-import type { Outcome } from '../../changes/write-order.ts';
+import type { WriteNotice } from '../../changes/write-order.ts';
 
 /** The operations whose arguments can be cloned. */
 type Plain = Exclude<keyof Writes, 'check' | 'collect' | 'write'>;
@@ -39,7 +39,12 @@ const OPERATION: CallName<
   readonly WriteField[]
 > = 'write-operation';
 /** The event says that the store may be touched. The reply says whether it may have changed. */
-const NOTICE: CallName<Parameters<WriteNotices['begin']>, boolean, true, Outcome> = 'write-notice';
+const NOTICE: CallName<
+  Parameters<WriteNotices['begin']>,
+  boolean,
+  true,
+  Parameters<WriteNotice['end']>
+> = 'write-notice';
 const NO_PAUSE: CallName<number> = 'write-no-pause';
 
 /** Further ones go to the store threads: the main thread needs its connections for listings too. */
@@ -53,7 +58,7 @@ export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Wri
     const notice = await parts.notices.begin(...given);
     emit(true);
     // If the thread has failed, the end of the write is unknown.
-    return notice.end((await reply) ?? true);
+    return notice.end(...((await reply) ?? [true]));
   });
   thread.handle(NO_PAUSE, async (arrivedMs) => parts.notices.requireNoPause?.(arrivedMs));
   const run = <Name extends Plain>(
@@ -92,8 +97,9 @@ export function spreadOf(path: string, { part }: Pick<WriteOptions, 'part'> = {}
 }
 
 /** What a store's writer knows of conditions and uploads is in its instances of the store threads. */
-function isSimple({ bytes }: Body, { part, keep, ifMatch, ifNoneMatch }: WriteOptions): boolean {
-  const isConditional = ifMatch !== undefined || ifNoneMatch !== undefined;
+function isSimple({ bytes }: Body, options: WriteOptions): boolean {
+  const { part, keep, ifMatch, ifNoneMatch, over } = options;
+  const isConditional = [ifMatch, ifNoneMatch, over].some((each) => each !== undefined);
   return bytes instanceof Uint8Array && !part && keep !== true && !isConditional;
 }
 
@@ -127,7 +133,7 @@ export function handleWrites(
     begin: async (...given) => {
       const { reply, result } = await main.open(NOTICE, given);
       return {
-        end: (outcome) => {
+        end: (...outcome) => {
           reply(outcome);
           return result;
         },

@@ -42,6 +42,7 @@ import {
 } from './forwarded-exchange.ts';
 import { InnerWriter, recycleInner } from './inner-response.ts';
 import { PostedOrders } from './posted-orders.ts';
+import { REPORT } from '../../report-call.ts';
 import { PlanRunner } from './plan-runner.ts';
 import { DEFAULT_TIMERS } from '../../../../../base/short-timers.ts';
 
@@ -126,6 +127,7 @@ export class Dispatcher {
     };
     this.#plans = new PlanRunner(parts, onOver);
     this.#posted = new PostedOrders(parts, onOver);
+    mainThreadCalls.handle(REPORT, () => this.#report());
   }
 
   /** Begins to serve; the main thread is told the port. */
