@@ -2,6 +2,7 @@
  * All that a peer takes from the world around it. `host/` has the platform of a real process, and the
  * simulators have theirs. A platform decides nothing: every rule is in a part that `openPeer` builds on it.
  */
+import type { PortProbe } from '../admin/doctor/peer-checks.ts';
 import type { Environment } from '../admin/config/sources/text-sources.ts';
 import type { MeasuredDisk } from '../admin/doctor/bench/bench-calls.ts';
 import type { BenchHostOptions } from '../admin/doctor/bench/bench-host.ts';
@@ -161,6 +162,7 @@ export interface Links {
   open(identity: Identity, rules: LinkRules, logger: Logger): Promise<OpenLinks>;
   /** Further `host:port` for names with several addresses. Never rejects. */
   readonly addressesBehind: (addresses: readonly string[]) => Promise<readonly string[]>;
+  readonly probePort: PortProbe;
   /** Tells clients what this peer waits for. */
   readonly explainWait: (text: string) => void;
 }

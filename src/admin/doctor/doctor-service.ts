@@ -14,7 +14,7 @@ import { inTime } from '../../findings/check.ts';
 import { checkCluster, checkSchedules, leastOffset } from '../../findings/cluster-checks.ts';
 import { checkQuorum } from '../../findings/quorum-check.ts';
 import { withHostCheck } from './host-checks.ts';
-import { checkReach } from './peer-checks.ts';
+import { checkReach, type PortProbe } from './peer-checks.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';
 import type { DoctorReport } from '../../peers/peer-calls.ts';
@@ -44,6 +44,7 @@ export interface DoctorOptions extends Pick<
   readonly schedules: () => readonly ScheduleStatus[];
   /** Default: there is no access file. */
   readonly principals?: () => readonly Principal[];
+  readonly probePort: PortProbe;
   readonly machine: string;
   readonly stalls: StallWatch;
   readonly clock: Clock;
@@ -149,6 +150,7 @@ export class DoctorService {
           self,
           network,
           reachesLeader,
+          this.#options.probePort,
         ),
     ];
     const results = await Promise.all(

@@ -3,20 +3,21 @@ import { gather } from '../../base/calls/peer-call.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { note, wrong } from '../../findings/check.ts';
-import { checkReach } from './peer-checks.ts';
+import { checkReach, type PortProbe } from './peer-checks.ts';
 import { toRingloadError } from '../../base/errors.ts';
 
 const GUESTS = 'guests';
 const NAMED_MAX_COUNT = 8;
 
 /** At a guest. Members that are away have findings of their own. */
-export async function checkOwnReach({
-  self,
-  state,
-  network,
-}: Pick<ClusterParts, 'self' | 'state' | 'network'>): Promise<CheckResult | undefined> {
+export async function checkOwnReach(
+  { self, state, network }: Pick<ClusterParts, 'self' | 'state' | 'network'>,
+  probe: PortProbe,
+): Promise<CheckResult | undefined> {
   const members = [...state.current.members.values()].filter((member) => member.state === 'up');
-  return (await checkReach(members, self, network, true)).find(({ level }) => level === 'wrong');
+  return (await checkReach(members, self, network, true, probe)).find(
+    ({ level }) => level === 'wrong',
+  );
 }
 
 /** At a member. */

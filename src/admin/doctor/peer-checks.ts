@@ -17,6 +17,9 @@ import { TOO_OLD_REMEDY } from '../../cluster/membership/old-peers.ts';
 import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from '../../findings/check.ts';
 import { withoutBrackets } from '../../base/text/host-port.ts';
 
+/** The error code of a connection to `host:port`; undefined if it succeeds. */
+export type PortProbe = (address: string) => Promise<string | undefined>;
+
 const NETWORK = 'network';
 /** A connection gets 2 s, counted in steps: a stall of this process takes one step only. */
 const CONNECT_STEP_MS = 100;
@@ -59,6 +62,7 @@ export async function checkReach(
   self: PeerId,
   network: Pick<PeerNetwork, 'linkTo'>,
   hasLeader: boolean,
+  probe: PortProbe,
 ): Promise<readonly CheckResult[]> {
   const own = members.findIndex(({ id }) => id === self);
   const following = [...members.slice(own + 1), ...members.slice(0, Math.max(0, own))];
@@ -66,7 +70,7 @@ export async function checkReach(
   const others = all.slice(0, FAN_OUT);
   const results: CheckResult[] = [];
   await forEachAtOnce(others, TURN_COUNT, async (member) => {
-    results.push(...(await checkMember(member, network, hasLeader)));
+    results.push(...(await checkMember(member, network, hasLeader, probe)));
   });
   if (results.length > 0 || others.length === 0) return results;
   const every = all.length < following.length ? 'the peers that run' : 'every other peer';
@@ -90,8 +94,9 @@ async function checkMember(
   { id, address, dataEndpoint }: Member,
   network: Pick<PeerNetwork, 'linkTo'>,
   hasLeader: boolean,
+  probe: PortProbe,
 ): Promise<CheckResult[]> {
-  const unheard = await troubleAt(address);
+  const unheard = await probe(address);
   if (unheard !== undefined) {
     if (isStalled(unheard, network.linkTo(id))) return [stalledPeer('REST', address)];
     const [reason, remedy = 'see the log of this peer'] = TROUBLES[unheard] ?? [unheard];
@@ -107,7 +112,7 @@ async function checkMember(
     const result = wrong(NETWORK, text, remedy ?? 'if this lasts, see the logs of both peers');
     return [link?.refusal ? result : timed(result)];
   }
-  const trouble = dataEndpoint === '' ? undefined : await troubleAt(new URL(dataEndpoint).host);
+  const trouble = dataEndpoint === '' ? undefined : await probe(new URL(dataEndpoint).host);
   if (trouble === undefined) return [];
   if (isStalled(trouble, network.linkTo(id))) return [stalledPeer('data', address)];
   const text = `cannot reach the data port of peer ${address} at ${dataEndpoint}: ${TROUBLES[trouble]?.[0] ?? trouble}`;
@@ -124,8 +129,8 @@ function stalledPeer(port: 'REST' | 'data', address: string): CheckResult {
   return note(NETWORK, text, `${BUSY_REMEDY}; then check again`);
 }
 
-/** The error code of a connection to `host:port`; undefined if it succeeds. */
-function troubleAt(address: string): Promise<string | undefined> {
+/** The {@link PortProbe} of a real host. */
+export function troubleAt(address: string): Promise<string | undefined> {
   const { hostname, port } = new URL(`http://${address}`);
   return new Promise((resolve) => {
     const socket = connect({ host: withoutBrackets(hostname), port: Number(port || 80) });

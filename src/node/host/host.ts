@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname, release } from 'node:os';
 import { openFileLimit } from '../../admin/config/system-limits.ts';
 import { tlsOf, isLoopback, advertisedHost } from '../../admin/config/trust.ts';
-import { checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
+import { checkLimits, checkSending, troubleAt } from '../../admin/doctor/peer-checks.ts';
 import { processorTimes, watchProcess } from '../../base/io/thread-times.ts';
 import { busiestThreadMeter } from '../../base/io/thread-use.ts';
 import { usableCpuCount, memoryLimit } from '../../base/limits/process-limits.ts';
@@ -138,6 +138,7 @@ function linksAt(rest: HttpPort, { loaded, version, closer }: HostOptions): Link
       return { network, address: hostAndPort(advertisedHost(config.peer), rest.port) };
     },
     addressesBehind,
+    probePort: troubleAt,
     explainWait: (text) => rest.explainWait(text),
   };
 }

@@ -29,7 +29,7 @@ interface Context extends Wiring {
 
 export function openDoctor(context: Context): DoctorService {
   const { platform, loaded, local, cluster, access, listings, services } = context;
-  const { machine, disks } = platform;
+  const { machine, disks, links } = platform;
   const { clock, cache, stores, health, mounted } = local;
   const { peer } = loaded.config;
   const checkReadiness = (): readonly CheckResult[] => [
@@ -44,13 +44,14 @@ export function openDoctor(context: Context): DoctorService {
       wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
   ];
-  cluster.calls.guestReach.handle(() => checkOwnReach(cluster));
+  cluster.calls.guestReach.handle(() => checkOwnReach(cluster, links.probePort));
   cluster.calls.guestListings.handle((isLight) => checkListings(listings, isLight));
   return new DoctorService({
     ...cluster,
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
+    probePort: links.probePort,
     machine: peer.machine || machine.name,
     stalls: local.stalls,
     clock,

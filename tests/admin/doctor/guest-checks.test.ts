@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import test from 'ava';
 import { checkGuestReach, checkOwnReach } from '../../../src/admin/doctor/guest-checks.ts';
+import { troubleAt } from '../../../src/admin/doctor/peer-checks.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import { freePort } from '../../support/free-port.ts';
 
@@ -15,7 +16,7 @@ test('doctor: a member names its guest that cannot reach a data port', async (t)
     state: { current: { members: new Map([['m', member]]) } },
     network: { linkTo: () => ({ reachable: true }) },
     guests: { host: { list: () => [{ id: 'g', address: 'gpu:1' }] } },
-    calls: { guestReach: { ask: () => checkOwnReach(parts) } },
+    calls: { guestReach: { ask: () => checkOwnReach(parts, troubleAt) } },
   } as never;
   t.deepEqual(await checkGuestReach(parts), []);
   member.dataEndpoint = `http://127.0.0.1:${await freePort()}`;

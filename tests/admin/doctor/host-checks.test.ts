@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
 import { timed, wrong } from '../../../src/findings/check.ts';
 import { withHostCheck } from '../../../src/admin/doctor/host-checks.ts';
-import { checkReach } from '../../../src/admin/doctor/peer-checks.ts';
+import { checkReach, troubleAt } from '../../../src/admin/doctor/peer-checks.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
 import { idOf, memberOf } from '../../node/support/fakes.ts';
 
@@ -53,7 +53,7 @@ test('reach checks: a stall of this peer is no firewall', async (t) => {
   const link = { connected: true, reachable: true } as LinkStatus;
   // Timers come before sockets in the turn of the event loop that follows this one.
   await new Promise(setImmediate);
-  const checked = checkReach([member], idOf('a'), { linkTo: () => link }, true);
+  const checked = checkReach([member], idOf('a'), { linkTo: () => link }, true, troubleAt);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100);
   t.like((await checked)[0], { level: 'ok' });
 });

@@ -4,7 +4,7 @@ import { peerId } from '../../../src/base/ids.ts';
 import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { checkOpenFileLimit } from '../../../src/admin/config/system-limits.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
-import { checkLimits, checkReach } from '../../../src/admin/doctor/peer-checks.ts';
+import { checkLimits, checkReach, troubleAt } from '../../../src/admin/doctor/peer-checks.ts';
 import { checkMounts } from '../../../src/admin/doctor/mount-checks.ts';
 import { refusingStore } from '../../../src/admin/mounts/live-mounts.ts';
 import { systemClock } from '../../../src/node/system.ts';
@@ -69,7 +69,8 @@ test('reach checks: a stopped peer is to be removed only while there is a leader
   const [self, id] = ['a', 'b'].map((c) => peerId(`${c.repeat(8)}-0000-4000-8000-000000000000`));
   const members = [{ id, address: `127.0.0.1:${await freePort()}` } as Member];
   const remedy = async (hasLeader: boolean) =>
-    (await checkReach(members, self!, { linkTo: () => undefined }, hasLeader))[0]?.remedy;
+    (await checkReach(members, self!, { linkTo: () => undefined }, hasLeader, troubleAt))[0]
+      ?.remedy;
   t.regex((await remedy(true)) ?? '', /^start it; .* ringload cluster remove /);
   t.is(await remedy(false), 'start it');
 });
@@ -80,7 +81,7 @@ test('peer checks: among many members a peer checks the 16 that follow it', asyn
   const members = ids.map((id) => ({ id, address, dataEndpoint: '' }) as Member);
   const checked: string[] = [];
   const linkTo = (id: string) => void checked.push(id);
-  t.is((await checkReach(members, ids[30]!, { linkTo }, true)).length, 16);
+  t.is((await checkReach(members, ids[30]!, { linkTo }, true, troubleAt)).length, 16);
   t.deepEqual(checked.sort(), [...ids.slice(31), ...ids.slice(0, 7)].sort());
 });
 
@@ -90,7 +91,7 @@ test('reach checks: members that are down or replaced are left to the checks of 
   const countWith = async (other: Partial<Member>, link?: Partial<LinkStatus>): Promise<number> => {
     const members = [self, { id: peerId('b'), address, ...other } as Member];
     const linkTo = () => link as LinkStatus | undefined;
-    return (await checkReach(members, self.id, { linkTo }, true)).length;
+    return (await checkReach(members, self.id, { linkTo }, true, troubleAt)).length;
   };
   t.is(await countWith({ state: 'down' }), 0);
   t.is(await countWith({ state: 'suspect', address: self.address }), 0);

@@ -138,7 +138,7 @@ function platformOf(options: ProcessOptions, metrics: SimMetrics): Platform {
       socketMaxCount: 1024,
       mountPoints: { typeAt: () => null, signs: undefined },
       connect: async () => undefined,
-      open: async ({ path }) => world.ufs.storesFor(identity.peerId, life).storeOf(path),
+      open: async (_mount, needs) => world.ufs.storeFor(identity.peerId, life, needs),
     },
     data: simData({
       ...options,
@@ -148,7 +148,7 @@ function platformOf(options: ProcessOptions, metrics: SimMetrics): Platform {
   };
 }
 
-function linksOf({ hub, life, address, config, observed }: ProcessOptions): Links {
+function linksOf({ hub, life, address, config, observed, endpointAt }: ProcessOptions): Links {
   const { pingIntervalMs, linkTimeoutMs, linkIdleMs } = config.config.liveness;
   return {
     open: async ({ peerId, generation }, rules) => {
@@ -163,6 +163,7 @@ function linksOf({ hub, life, address, config, observed }: ProcessOptions): Link
       return { network: observed?.(links) ?? links, address };
     },
     addressesBehind: async () => [],
+    probePort: async (other) => (endpointAt(other) ? undefined : 'ECONNREFUSED'),
     explainWait: () => undefined,
   };
 }

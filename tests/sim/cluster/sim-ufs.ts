@@ -5,6 +5,7 @@
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
+import type { StoreNeeds } from '../../../src/node/platform.ts';
 import { throwIfCancelled } from '../../../src/stores/cancel.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
@@ -156,6 +157,11 @@ export class SimUfs {
   readonly listedMs = new Map<string, number>();
   /** Makes the changes that peers ask for. Undefined bytes: a delete. */
   onWrite: (path: string, bytes: Uint8Array | undefined, life: Life) => void = () => undefined;
+
+  /** What a peer gets when it opens the mount. */
+  storeFor(peer: PeerId, life: Life, _needs: StoreNeeds): UnderStore {
+    return this.storesFor(peer, life).storeOf(MOUNT);
+  }
 
   storesFor(peer: PeerId, life: Life): UnderStores {
     const store: UnderStore = {
