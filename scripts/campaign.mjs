@@ -163,6 +163,7 @@ const fuseOn = (folder, ...words) => [
 ];
 const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
+const modelCount = Math.ceil(minutes * 2);
 const hostsCount = Math.ceil(minutes / 2);
 const loadsCount = Math.ceil(minutes / 8);
 const consensusCount = Math.ceil(minutes * 25);
@@ -262,6 +263,11 @@ const SIMULATED = [
     name: `simulated histories, ${historyCount} seeds`,
     command: npm('sim:history', ...seedsOf(historyCount), '--only', 'drawn'),
     seconds: 12 * historyCount,
+  },
+  {
+    name: `the model of a shared cluster, ${modelCount} seeds`,
+    command: npm('sim:model', ...seedsOf(modelCount)),
+    seconds: 3 * modelCount,
   },
   {
     name: `simulated hosts that come and go, ${hostsCount} seeds`,

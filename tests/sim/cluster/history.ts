@@ -51,6 +51,8 @@ export class History {
   state: ClusterState = EMPTY_STATE;
   appliedIndex = 1;
   verdictCount = 0;
+  /** False: loads have other layouts and options than these checks know. */
+  checksFiles = true;
   readonly runs = new Map<JobId, RunTimes[]>();
   /** When each free was agreed on, by number. */
   readonly freeMs = new Map<number, number>();
@@ -143,6 +145,7 @@ export class History {
   /** Filled before the next event. Names what the index says; wrong checksums are found here. */
   residentIn(cache: FileSegmentCache): ReadonlySet<string> {
     const found = new Set<string>();
+    if (!this.checksFiles) return found;
     for (const version of [...this.#world.ufs.versions.values()].flat()) {
       for (const key of keysOf(version)) {
         void cache.lookup(key).then((resident) => {
@@ -218,7 +221,11 @@ export class History {
     if (command.kind !== 'job.checkpoint' && command.kind !== 'job.finish') return;
     const job = this.state.jobs.get(command.jobId);
     if (!job) return;
-    world.check('S4', command.run === job.run, () => `an order of run ${command.run} took effect`);
+    world.check(
+      'S4',
+      command.run === before.jobs.get(job.id)?.run,
+      () => `an order of run ${command.run} took effect`,
+    );
     this.#checkAccount(job, command.checkpoint);
     if (command.kind === 'job.finish') this.#checkVerdict(job, this.state);
   }
@@ -258,7 +265,7 @@ export class History {
     const world = this.#world;
     this.verdictCount += 1;
     world.count(`jobs.${job.state}`);
-    if (job.state !== 'SUCCEEDED') return;
+    if (job.state !== 'SUCCEEDED' || !this.checksFiles) return;
     const spec = job.spec as JobSpec;
     const runFromMs = this.runs.get(job.id)?.at(-1)?.listsFromMs ?? 0;
     const accepts = compileFilters(spec);

@@ -5,6 +5,7 @@ import { MIB } from '../../../src/base/units.ts';
 import { SharedRecords, type FoundRecord } from '../../../src/cache/index/shared-records.ts';
 import type { WantedPart, OpenRange } from '../../../src/read/engine/door.ts';
 import type { MarkedFile } from '../../../src/read/engine/records/file-finder.ts';
+import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { readRange } from '../../support/read-range.ts';
 import type { Services } from './sim-process.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
@@ -50,7 +51,9 @@ export function readAsThread(
     shared = undefined;
     return record ? { source: 'catalog', ...record } : reader.find(path);
   };
-  return readRange({ find, open: (...wanted) => reader.open(...wanted) }, path, part);
+  // The reads of a named reader count as handed out.
+  const open: typeof reader.open = (file, range) => reader.open(file, range, ANYONE.name);
+  return readRange({ find, open }, path, part);
 }
 
 /** The returned function tells whether a thread marks its response as that of a cut-off peer. */

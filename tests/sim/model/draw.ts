@@ -1,0 +1,311 @@
+/**
+ * Draws a run from its seed. Each run first draws the few kinds of steps and options that it favours, and a path
+ * around which most steps stay, so that they meet each other often. It has rounds: a load, some steps of any kind,
+ * often a fault of hosts, and mostly a rest.
+ */
+import { Chance } from '../raft/chance.ts';
+import { LOAD_VALUES, RULE_VALUES } from './declared.ts';
+import {
+  ABSENT,
+  BUCKET,
+  DIRECTORIES,
+  filesIn,
+  isWithin,
+  MARKER,
+  NAMES,
+  overlaps,
+  PEOPLE,
+  rootsOf,
+} from './manual/steps.ts';
+import type { Load, Person, RuleChange, Run, Step, StepOf } from './manual/steps.ts';
+
+const ROUND_COUNT = 4;
+const FAULTS = new Set<Step['kind']>(['stall', 'restart', 'crash', 'wipe', 'die', 'join', 'drain']);
+/** Of the kinds and the options, the share that a run favours. */
+const FAVOURED_SHARE = 0.3;
+const EXCLUSIVE = [
+  ['skipIfExists', 'reload'],
+  ['keepDeleted', 'evenPinned'],
+  ['fit', 'metadataOnly'],
+  ['modifiedAfter', 'modifiedBefore'],
+  ['every', 'keep'],
+  ['index', 'keep'],
+  ...['fit', 'metadataOnly', 'keepDeleted', 'index', 'paths'].map(
+    (it) => ['snapshot', it] as const,
+  ),
+] as const;
+
+const ENDING: readonly Step[] = [
+  { kind: 'rest', followsRemedies: true },
+  { kind: 'read', path: BUCKET, by: 'admin', at: 0 },
+];
+
+type Draws = {
+  readonly [Kind in Step['kind']]: readonly [
+    weight: number,
+    draw: () => Omit<StepOf<Kind>, 'kind'>,
+  ];
+};
+
+export function drawRun(seed: number): Run {
+  const chance = new Chance(seed, 30);
+  const hostCount = chance.pick([1, 2, 3, 3, 3, 3, 3, 5, 5, 5])!;
+  const drawer = new Drawer(chance, hostCount);
+  const steps = Array.from({ length: ROUND_COUNT }, () => drawer.round()).flat();
+  return {
+    seed,
+    hostCount,
+    isVersioned: chance.hit(0.5),
+    steps: [...steps, ...ENDING],
+  };
+}
+
+class Drawer {
+  readonly #chance: Chance;
+  readonly #hostCount: number;
+  readonly #focus: string;
+  readonly #shares = new Map<string, number>();
+  readonly #kinds: readonly Step['kind'][];
+  #lastContent = 100;
+  readonly #loads: StepOf<'load'>[] = [];
+
+  constructor(chance: Chance, hostCount: number) {
+    this.#chance = chance;
+    this.#hostCount = hostCount;
+    this.#focus = this.#pick([...DIRECTORIES, ...DIRECTORIES.slice(0, 2)]);
+    for (const field of [...Object.keys(LOAD_VALUES), 'isDetached'])
+      this.#shares.set(field, chance.hit(0.08) ? 0.4 : 0.01);
+    for (const field of ['snapshot', 'keep', 'replicas', 'exclude', 'isDetached'])
+      this.#shares.set(field, this.#pick([0.05, 0.4, 0.75]));
+    for (const field of ['when', 'keepSnapshots', 'priority', 'bandwidth'])
+      this.#shares.set(field, this.#pick([0.02, 0.02, 0.02, 0.6]));
+    this.#kinds = Object.entries(this.#draws()).flatMap(([kind, [weight]]) => {
+      const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
+      return Array.from({ length: weight * (isFavoured ? 5 : 1) }, () => kind as Step['kind']);
+    });
+  }
+
+  round(): Step[] {
+    const chance = this.#chance;
+    const any = (most: number) =>
+      Array.from({ length: chance.whole(0, most) }, () => this.#pick(this.#kinds));
+    const faults = this.#kinds.filter((it) => FAULTS.has(it));
+    const sometimes = (share: number, kind: Step['kind']) => (chance.hit(share) ? [kind] : []);
+    const kinds = [
+      ...[
+        ...sometimes(0.08, 'fill'),
+        'load' as const,
+        ...sometimes(0.35, 'rule'),
+        ...any(this.#pick([1, 5, 8])),
+      ],
+      ...[...sometimes(0.6, this.#pick(faults)), ...(chance.hit(0.25) ? any(4) : [])],
+      ...[...sometimes(0.75, 'rest'), ...sometimes(0.4, 'read'), ...sometimes(0.5, 'change')],
+    ];
+    return kinds.map((kind) => this.#step(kind));
+  }
+
+  #step(kind: Step['kind']): Step {
+    const step = { kind, ...this.#draws()[kind][1]() } as Step;
+    if (step.kind === 'load') this.#loads.push(step);
+    return step;
+  }
+
+  #draws(): Draws {
+    const chance = this.#chance;
+    const request = (path = this.#directory()) => ({
+      path,
+      by: this.#person(path),
+      at: chance.whole(0, 4),
+    });
+    const ofAdmin = (path = BUCKET) => ({ ...request(path), by: 'admin' as const });
+    /** Mostly by the person and for the path of an earlier load. */
+    const after = (earlier: StepOf<'load'> | undefined) =>
+      earlier && chance.hit(0.8)
+        ? { ...request(earlier.path), ...(chance.hit(0.7) && { by: earlier.by }) }
+        : request();
+    const ofJob = () => after(this.#loads.at(-1));
+    const ofSnapshot = () => after(this.#loads.findLast(({ load }) => load['snapshot']));
+    const ofFile = () => request(this.#file());
+    const ofPair = () => ({ ...ofFile(), source: this.#file() });
+    const which = () => this.#pick(['oldest', 'newest'] as const);
+    const away = () => ({ at: chance.whole(0, 4), seconds: this.#pick([1, 4, 12]) });
+    return {
+      load: [
+        14,
+        () => {
+          const load = this.#load();
+          const [path] = rootsOf(load);
+          return {
+            ...(load['evenPinned'] ? ofAdmin(path) : request(path)),
+            load,
+            isDetached: this.#has('isDetached'),
+          };
+        },
+      ],
+      change: [10, () => ({ contents: this.#changes() })],
+      read: [4, request],
+      rest: [1, () => ({ followsRemedies: chance.hit(0.7) })],
+      rule: [
+        4,
+        () => {
+          const change = this.#rule();
+          return {
+            ...(change.keep || change.pinned === null ? request() : ofAdmin(this.#directory())),
+            change,
+          };
+        },
+      ],
+      stop: [3, ofJob],
+      retry: [1, ofJob],
+      verify: [1, ofJob],
+      unschedule: [1, () => after(this.#loads.findLast(({ load }) => load.every))],
+      rollback: [3, () => ({ ...ofSnapshot(), which: chance.hit(0.5) ? which() : undefined })],
+      remove: [
+        6,
+        () => ({
+          ...ofSnapshot(),
+          which: chance.hit(0.6) ? 'all' : which(),
+          force: chance.hit(0.3),
+        }),
+      ],
+      hold: [2, () => ({ ...ofSnapshot(), which: which() })],
+      release: [1, () => ({ ...ofSnapshot(), which: which() })],
+      free: [
+        4,
+        () => ({ ...(chance.hit(0.3) ? ofFile() : request()), evenPinned: chance.hit(0.3) }),
+      ],
+      apply: [
+        1,
+        () => {
+          const { keep: _keep, paths: _paths, index: _index, ...options } = this.#load();
+          const path = this.#directory();
+          const rule = this.#pick<RuleChange>([
+            { pinned: true },
+            { priority: 'high' },
+            { freshness: 'immutable' },
+          ]);
+          return {
+            ...ofAdmin(path),
+            rule,
+            load: { ...options, path, every: '10s' },
+            prune: chance.hit(0.5),
+          };
+        },
+      ],
+      put: [10, () => ({ ...ofFile(), content: this.#content(), inParts: chance.hit(0.2) })],
+      delete: [3, () => ({ ...ofFile(), ifMatch: chance.hit(0.3) })],
+      copy: [
+        2,
+        () => {
+          const pair = ofPair();
+          return chance.hit(0.5) ? { ...pair, source: pair.path } : pair;
+        },
+      ],
+      move: [2, ofPair],
+      download: [2, ofFile],
+      rename: [
+        2,
+        () =>
+          chance.hit(0.7)
+            ? ofPair()
+            : {
+                ...ofAdmin(this.#pick(DIRECTORIES.slice(2))),
+                source: this.#pick(DIRECTORIES.slice(2)),
+              },
+      ],
+      transfer: [3, ofAdmin],
+      drain: [1, ofAdmin],
+      forget: [1, ofAdmin],
+      placement: [1, () => ({ ...ofAdmin(), placement: this.#pick(['zones', 'ring'] as const) })],
+      mount: [1, () => ({ ...ofAdmin(), freshness: this.#pick(['immutable', '3s', null]) })],
+      remount: [1, ofAdmin],
+      outage: [2, () => ({ seconds: this.#pick([2, 20]) })],
+      stall: [1, away],
+      restart: [1, away],
+      crash: [1, away],
+      wipe: [3, away],
+      die: [4, () => ({ at: chance.whole(0, 4), count: this.#pick([1, 2, 2]) })],
+      join: [2, () => ({})],
+      fill: [2, () => ({ isDetached: chance.hit(0.7) })],
+      wait: [2, () => ({ seconds: this.#pick([2, 2, 10, 30]) })],
+    };
+  }
+
+  #pick<Item>(items: readonly Item[]): Item {
+    return this.#chance.pick(items)!;
+  }
+
+  #has(field: string): boolean {
+    return this.#chance.hit(this.#shares.get(field)!);
+  }
+
+  #content(): number {
+    return (this.#lastContent += this.#chance.whole(1, 4));
+  }
+
+  #directory(): string {
+    if (this.#chance.hit(0.7)) return this.#focus;
+    return this.#pick(
+      DIRECTORIES.filter((it) => overlaps(it, this.#focus) || this.#chance.hit(0.3)),
+    );
+  }
+
+  #file(): string {
+    return `${this.#directory()}/${this.#pick(NAMES)}`;
+  }
+
+  /** Seldom somebody who may not use the path. */
+  #person(path: string): Person {
+    const all = Object.keys(PEOPLE) as Person[];
+    const allowed = all.filter((it) => PEOPLE[it].paths.some((root) => isWithin(root, path)));
+    return this.#pick(this.#chance.hit(0.03) ? all : allowed);
+  }
+
+  /** Some loads repeat the last one, with another priority. */
+  #load(): Load {
+    const last = this.#loads.at(-1);
+    if (last && this.#chance.hit(last.isDetached ? 0.35 : 0.08))
+      return { ...last.load, priority: this.#pick(LOAD_VALUES.priority) };
+    const load: Record<string, unknown> = {};
+    for (const field of this.#chance.shuffled(
+      Object.keys(LOAD_VALUES) as (keyof typeof LOAD_VALUES)[],
+    )) {
+      const isExcluded = EXCLUSIVE.some(
+        (pair: readonly string[]) => pair.includes(field) && pair.some((it) => it in load),
+      );
+      if (field === 'path' || isExcluded || !this.#has(field)) continue;
+      load[field] =
+        field === 'paths'
+          ? [this.#directory(), this.#pick(DIRECTORIES)]
+          : this.#pick(LOAD_VALUES[field]);
+    }
+    if (Number(load['replicas']) > this.#hostCount) load['replicas'] = this.#hostCount;
+    const { when: _when, keepSnapshots: _count, ...plain } = load;
+    const { paths, index, ...options } = load['snapshot'] ? load : plain;
+    const source = index
+      ? { index }
+      : paths
+        ? { paths }
+        : { path: load['bandwidth'] ? this.#pick(DIRECTORIES) : this.#directory() };
+    return { ...source, ...options } as Load;
+  }
+
+  #rule(): RuleChange {
+    const field = this.#chance.hit(0.6)
+      ? 'pinned'
+      : this.#pick(Object.keys(RULE_VALUES) as (keyof typeof RULE_VALUES)[]);
+    return { [field]: this.#pick(RULE_VALUES[field]) };
+  }
+
+  #changes(): Record<string, number> {
+    const directory = this.#directory();
+    if (this.#chance.hit(0.15))
+      return { [`${directory}/${MARKER}`]: this.#chance.hit(0.7) ? this.#content() : ABSENT };
+    const [share, deleted] = [this.#pick([0.2, 0.5, 1]), this.#pick([0, 0.3, 0.6])];
+    const all = this.#chance.shuffled(filesIn(directory).filter((it) => !it.endsWith(MARKER)));
+    const paths = all.slice(0, Math.ceil(share * all.length)).sort();
+    return Object.fromEntries(
+      paths.map((it) => [it, this.#chance.hit(deleted) ? ABSENT : this.#content()]),
+    );
+  }
+}

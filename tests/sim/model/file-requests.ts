@@ -1,0 +1,172 @@
+/** What people read and write through peers. */
+import type { Happenings } from './happenings.ts';
+import { isOutside } from './manual/effects.ts';
+import type { Model } from './manual/model.ts';
+import { Originals, type Write } from './manual/originals.ts';
+import { beginListing, beginRead, checkVersioned } from './manual/readers.ts';
+import { ABSENT, filesIn, isWithin, overlaps, type Content, type StepOf } from './manual/steps.ts';
+import { bytesOf, contentOfEtag, etagOf } from './shared-bucket.ts';
+import type { Caller, Refusal, Stage } from './stage.ts';
+
+type FileRequest = StepOf<'read' | 'put' | 'delete' | 'copy' | 'move' | 'download' | 'rename'>;
+
+export class FileRequests {
+  readonly #stage: Stage;
+  readonly #model: Model;
+  readonly #originals: Originals;
+  #renameCount = 0;
+
+  constructor(stage: Stage, model: Model, happenings: Happenings) {
+    this.#stage = stage;
+    this.#model = model;
+    this.#originals = new Originals(model);
+    stage.bucket.onPeerWrite = (path, content) => {
+      this.#originals.check(path, content);
+      happenings.put(path, content);
+      model.write(path, true);
+    };
+  }
+
+  /** Resolves with false if there is nothing to ask for. */
+  async send(request: FileRequest): Promise<unknown> {
+    const { path } = request;
+    const next = { ...request, at: request.at + 1 };
+    switch (request.kind) {
+      case 'read':
+        return !isOutside(request) && this.readAll(request, path);
+      case 'put':
+        return this.#write(request, () => this.#put(request));
+      case 'delete':
+        return this.#delete(request, path, request.ifMatch);
+      case 'download':
+        return (
+          !isOutside(request) &&
+          (await this.#read(request.at, path)) !== ABSENT &&
+          this.#delete(next, path, false)
+        );
+      case 'copy':
+        return this.#copy(request);
+      case 'move':
+        return (
+          request.source !== path &&
+          this.#copy(request).then(() => this.#delete(next, request.source, false))
+        );
+      case 'rename':
+        return !overlaps(request.source, path) && this.#rename(request);
+    }
+  }
+
+  /** Lists the directory, and reads each name in it and in its oldest snapshot, at one peer after the other. */
+  async readAll(caller: Caller, root: string): Promise<void> {
+    const [stage, model] = [this.#stage, this.#model];
+    const check = beginListing(model, root);
+    await stage.ask(caller, 'GET /v1/files/children', { path: root, recursive: 'true' }).then(
+      ({ files, ...marks }) =>
+        check({
+          ...marks,
+          value: new Map(files.map((it) => [it.path, contentOfEtag(it.version)])),
+        }),
+      (thrown: unknown) => {
+        const { code, message } = thrown as Refusal;
+        check(code === 'ufs_not_found' ? { value: new Map() } : message);
+      },
+    );
+    for (const [at, path] of filesIn(root).entries()) {
+      await this.#read(caller.at + at, path);
+      const [snapshot] = model.snapshotsOf(path);
+      if (!snapshot) continue;
+      const versioned = `${snapshot.root}/.snapshot/${snapshot.id}${path.slice(snapshot.root.length)}`;
+      checkVersioned(model, snapshot, path, await stage.read(caller.at + at, versioned));
+    }
+  }
+
+  async #read(at: number, path: string): Promise<Content> {
+    const check = beginRead(this.#model, path);
+    const got = await this.#stage.read(at, path);
+    this.#stage.world.say(`read ${path}: ${JSON.stringify(got)}`);
+    check(got);
+    if (typeof got === 'string') return ABSENT;
+    this.#originals.handOut(path, got.value);
+    return got.value;
+  }
+
+  async #write(write: Write, ask: () => Promise<unknown>): Promise<void> {
+    const [model, sinceMs] = [this.#model, this.#stage.nowMs()];
+    const source = 'source' in write ? write.source : undefined;
+    const changed = filesIn(write.path, ...(write.kind === 'rename' ? [write.source] : []));
+    const mayBeHidden = filesIn(write.path, source ?? write.path).some((it) =>
+      this.#originals.mayBeHidden(it),
+    );
+    const wanted =
+      write.kind === 'put' ? write.content : write.kind === 'delete' ? ABSENT : undefined;
+    this.#originals.write = write;
+    try {
+      await ask();
+    } catch (thrown) {
+      const { code, message } = thrown as Refusal;
+      if (code !== 'forbidden') for (const path of changed) model.write(path, false);
+      const losesNothing =
+        write.kind === 'put' || (write.kind === 'delete' && (write.ifMatch || !mayBeHidden));
+      const mayFail = code === 'forbidden' || !losesNothing || !model.isCalm(sinceMs - 15_000);
+      model.require(mayFail, '2 a write that loses nothing works', write.path, message);
+      throw thrown;
+    } finally {
+      this.#originals.write = undefined;
+    }
+    if (wanted !== undefined)
+      model.require(
+        model.bucket.has(write.path) === wanted,
+        '3 a write is in the bucket',
+        write.path,
+        `v${wanted}`,
+      );
+    if (write.kind === 'rename')
+      model.require(
+        filesIn(write.source).every((it) => model.bucket.has(it) === ABSENT),
+        '3 a rename leaves no file',
+        write.source,
+        '',
+      );
+    // Also if the bucket has had no such object.
+    for (const path of changed)
+      model.write(path, write.kind !== 'rename' && isWithin(write.path, path));
+  }
+
+  async #put(request: StepOf<'put'>): Promise<unknown> {
+    const [stage, { path }, bytes] = [this.#stage, request, bytesOf(request.content)];
+    if (!request.inParts) return stage.ask(request, 'PUT /v1/writes', { path }, bytes);
+    const { upload = '' } = await stage.ask(request, 'POST /v1/writes/begin', { path });
+    const { etag } = await stage.ask(request, 'PUT /v1/writes', { path, upload, part: '1' }, bytes);
+    return stage.ask(request, 'POST /v1/writes/complete', { path, upload }, { etags: [etag] });
+  }
+
+  #delete(caller: Caller, path: string, isConditional: boolean): Promise<void> {
+    const content = this.#model.bucket.has(path);
+    const ifMatch = isConditional && content !== ABSENT;
+    const headers = ifMatch ? { 'if-match': `"${etagOf(content)}"` } : {};
+    return this.#write({ kind: 'delete', path, ifMatch }, () =>
+      this.#stage.ask(caller, 'DELETE /v1/writes', { path }, undefined, headers),
+    );
+  }
+
+  #copy({ path, source, ...caller }: StepOf<'copy' | 'move'>): Promise<void> {
+    return this.#write({ kind: 'copy', path, source }, () =>
+      source === path
+        ? this.#stage.changeMetadata(caller, path)
+        : this.#stage.ask(caller, 'POST /v1/writes/copy', { path, source }),
+    );
+  }
+
+  /** As a FUSE mount does, it names the version of a file that it has looked up. */
+  async #rename({ path, source, ...caller }: StepOf<'rename'>): Promise<void> {
+    const stage = this.#stage;
+    const isFile = filesIn(source)[0] === source;
+    const { version } = isFile
+      ? await stage.ask(caller, 'GET /v1/files', { path: source })
+      : { version: undefined };
+    const input = { path, source, version, id: String(++this.#renameCount) };
+    return this.#write({ kind: 'rename', path, source }, async () => {
+      while (!(await stage.ask(caller, 'POST /v1/writes/rename', input)).isDone);
+    });
+  }
+}

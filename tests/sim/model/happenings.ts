@@ -1,0 +1,166 @@
+/** What happens to the bucket and the hosts, on the stage and in the model. */
+import { isOnRing } from '../../../src/cluster/state/records/member.ts';
+import { REGION_BYTES } from '../cluster/sim-config.ts';
+import type { SimPeer } from '../cluster/sim-peer.ts';
+import { BETWEEN_FILES_MS } from './declared.ts';
+import type { Model } from './manual/model.ts';
+import {
+  ABSENT,
+  BUCKET,
+  FILES,
+  INDEXES,
+  NAMES,
+  type Content,
+  type Happening,
+  type StepOf,
+} from './manual/steps.ts';
+import { bytesOf, etagOf } from './shared-bucket.ts';
+import { ADMIN, Refusal, REGION_COUNT, type Stage } from './stage.ts';
+
+const YEAR_MS = 365 * 86_400_000;
+/** Until a member is down, and the others know it. */
+const SETTLING_MS = 10_000;
+const LARGE_FILE_BYTES = 20 * 1024;
+const HOST_MAX_COUNT = 6;
+
+export class Happenings {
+  readonly #stage: Stage;
+  readonly #model: Model;
+
+  constructor(stage: Stage, model: Model) {
+    this.#stage = stage;
+    this.#model = model;
+    const first = FILES.filter((path) => NAMES.slice(0, 4).some((name) => path.endsWith(name)));
+    for (const [at, path] of first.entries())
+      this.put(path, at + 1, BETWEEN_FILES_MS + (at % 3 ? YEAR_MS : -YEAR_MS));
+    for (const [path, lines] of Object.entries(INDEXES))
+      stage.bucket.put(path, Buffer.from(lines.join('\n')));
+  }
+
+  put(path: string, content: Content, mtimeMs = Math.round(this.#stage.nowMs())): void {
+    const [stage, model] = [this.#stage, this.#model];
+    if (content === ABSENT) stage.bucket.delete(path);
+    else stage.bucket.put(path, bytesOf(content), mtimeMs, etagOf(content));
+    model.bucket.put(path, { content, mtimeMs, sinceMs: stage.nowMs() });
+    model.touches.push({ path, atMs: stage.nowMs(), isByPeer: false });
+    model.weigh();
+  }
+
+  async play(step: Exclude<Happening, { kind: 'rest' }>): Promise<void> {
+    const stage = this.#stage;
+    switch (step.kind) {
+      case 'change':
+        for (const [path, content] of Object.entries(step.contents)) this.put(path, content);
+        return;
+      case 'outage':
+        this.#takeStoreAway(1000 * step.seconds);
+        return;
+      case 'wait':
+        return stage.sleep(1000 * step.seconds);
+      case 'fill':
+        return this.#fill(step.isDetached);
+      case 'join':
+        return this.#join();
+      case 'die':
+        return this.#kill(step);
+      default:
+        return this.#interrupt(step);
+    }
+  }
+
+  unsettle(ms = 0): void {
+    const model = this.#model;
+    model.unsettledUntilMs = Math.max(model.unsettledUntilMs, model.nowMs() + ms + SETTLING_MS);
+  }
+
+  /** Whether a majority of the voters would be left for good, with the label. */
+  canSpare(gone: readonly SimPeer[]): boolean {
+    const { cluster } = this.#stage.leader()?.services ?? {};
+    const { voters = [] } = cluster?.consensus.status() ?? {};
+    const left = this.#stage.hosts.filter((it) => !gone.includes(it));
+    const isVoter = ({ id }: SimPeer): boolean =>
+      voters.some((it) => it === cluster!.state.current.members.get(id)?.raftId);
+    return cluster !== undefined && 2 * left.filter(isVoter).length > voters.length;
+  }
+
+  #takeStoreAway(ms: number): void {
+    const [stage, { bucket }] = [this.#stage, this.#model];
+    bucket.awayUntilMs = Math.max(bucket.awayUntilMs, stage.nowMs() + ms);
+    stage.bucket.isDead = true;
+    void stage.sleep(ms).then(() => (stage.bucket.isDead = stage.nowMs() + 1 < bucket.awayUntilMs));
+  }
+
+  async #fill(isDetached: boolean): Promise<void> {
+    const stage = this.#stage;
+    this.#model.isFull = true;
+    this.#model.weigh();
+    const fileCount = (0.4 * stage.hosts.length * REGION_COUNT * REGION_BYTES) / LARGE_FILE_BYTES;
+    for (const path of [0, 1, 2].map((part) => `${BUCKET}/large/${part}`)) {
+      for (let at = 0; at < fileCount; at++)
+        stage.bucket.put(`${path}/${at}`, new Uint8Array(LARGE_FILE_BYTES));
+      try {
+        const { jobId: id } = await stage.ask(
+          ADMIN,
+          'POST /v1/jobs',
+          {},
+          { path, segmentSize: REGION_BYTES },
+        );
+        if (!isDetached) await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '10s' });
+      } catch (thrown) {
+        if (!(thrown instanceof Refusal)) throw thrown;
+      }
+    }
+  }
+
+  async #join(): Promise<void> {
+    const stage = this.#stage;
+    if (stage.peers.length >= HOST_MAX_COUNT) return;
+    await stage.hostAt(0);
+    stage.addPeer(stage.responding);
+    const host = stage.peers.at(-1)!;
+    const isMember = () =>
+      [stage.world.history.state.members.get(host.id)].some((it) => it && isOnRing(it));
+    this.unsettle();
+    if (!(await stage.waitFor(() => host.services && isMember(), 60_000)))
+      throw new Error('a host cannot join');
+    this.unsettle();
+  }
+
+  async #kill({ at, count }: StepOf<'die'>): Promise<void> {
+    const stage = this.#stage;
+    const both = [await stage.hostAt(at), await stage.hostAt(at + count - 1)];
+    const gone = [...new Set(this.canSpare(both) ? both : both.slice(0, 1))];
+    if (!this.canSpare(gone)) return;
+    for (const host of gone) {
+      host.crash(true);
+      host.isRetired = true;
+      this.#model.loseHost(true);
+    }
+    this.unsettle();
+  }
+
+  async #interrupt({
+    kind,
+    at,
+    seconds,
+  }: StepOf<'stall' | 'restart' | 'crash' | 'wipe'>): Promise<void> {
+    const stage = this.#stage;
+    const host = await stage.hostAt(at);
+    const { life } = host.running!;
+    stage.away.add(host);
+    this.#model.loseHost(false);
+    this.unsettle(1000 * seconds);
+    if (kind === 'stall') life.pause();
+    else if (kind === 'restart') await host.stop();
+    else if (kind === 'crash') host.crash(true);
+    else host.wipeCache();
+    this.unsettle(1000 * seconds);
+    void stage.sleep(1000 * seconds).then(async () => {
+      if (kind === 'stall') life.resume();
+      else host.start();
+      await stage.waitFor(() => host.services ?? host.isRetired, Infinity);
+      stage.away.delete(host);
+      this.unsettle();
+    });
+  }
+}

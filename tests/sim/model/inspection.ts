@@ -1,0 +1,180 @@
+/** Brings the cluster to rest, holds it against the model, and follows the remedies of `doctor`. */
+import { findingsOf, probedOf } from '../../../src/findings/findings.ts';
+import { remedyOf } from './commands.ts';
+import type { Happenings } from './happenings.ts';
+import { checkAtRest, isSameFinding, noteRest } from './manual/at-rest.ts';
+import type { Model } from './manual/model.ts';
+import type { AtRest, Broken } from './manual/reports.ts';
+import { PIN_SLACK_MS } from './manual/rules.ts';
+import { ABSENT, MARKER } from './manual/steps.ts';
+import type { Requests } from './requests.ts';
+import { ADMIN, type Stage } from './stage.ts';
+
+const RESTING_MAX_MS = 150_000;
+/** Longer than the wait for a replaced version to go, and than the interval of a schedule. */
+const SWEEP_MS = 4000;
+const QUIET_MS = 12_000;
+/** A lost snapshot needs a load, and then a removal. */
+const REMEDY_ROUND_COUNT = 3;
+const MARKER_CONTENT = 99;
+
+interface Parts {
+  readonly stage: Stage;
+  readonly model: Model;
+  readonly happenings: Happenings;
+  readonly requests: Requests;
+  /** A known fault is not worth the wait for the next count. */
+  readonly isExcused: (broken: Broken) => boolean;
+}
+
+export async function inspect(parts: Parts, followsRemedies: boolean): Promise<void> {
+  const seen = await checkedRest(parts, followsRemedies);
+  if (seen && followsRemedies) await followRemedies(parts, seen);
+}
+
+/** What is broken at first may be right after the next count. */
+async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | undefined> {
+  const { stage, model, isExcused } = parts;
+  if (recounts && (await rest(parts))?.states.some(({ isKept }) => isKept)) await recount(stage);
+  for (let isLast = false; ; isLast = true) {
+    const seen = await rest(parts);
+    if (!seen) return undefined;
+    const count = model.broken.length;
+    checkAtRest(model, seen);
+    if (isLast || model.broken.slice(count).every(isExcused)) {
+      noteRest(model, seen);
+      return seen;
+    }
+    stage.world.say(
+      `not yet: ${model.broken
+        .splice(count)
+        .map(({ promise }) => promise)
+        .join()}`,
+    );
+    await recount(stage);
+  }
+}
+
+/** The leader counts kept paths every ten minutes. A new one does so at once, which costs less to simulate. */
+async function recount(stage: Stage): Promise<void> {
+  const { members } = await stage.ask(ADMIN, 'GET /v1/cluster', {});
+  const next = members.find(({ role, state }) => role === 'voter' && state === 'up');
+  if (next) {
+    await stage.ask(ADMIN, 'POST /v1/cluster/transfer', {}, { to: next.id });
+    return;
+  }
+  const leader = stage.leader()!;
+  await leader.stop();
+  leader.start();
+  await stage.waitFor(() => leader.services, RESTING_MAX_MS);
+}
+
+async function followRemedies(parts: Parts, first: AtRest): Promise<void> {
+  const { stage, model, requests } = parts;
+  let [seen, open] = [first, first.findings.filter(remedyOf)];
+  for (let round = 0; round < REMEDY_ROUND_COUNT && open.length > 0; round++) {
+    const followed: typeof open = [];
+    for (const finding of open) {
+      stage.world.say(`${finding.text}: ${finding.remedy}`);
+      const [remedy, failedCount] = [remedyOf(finding)!, model.failedCount];
+      // The model judges a load that fails.
+      if ((await requests.send(remedy)) && model.failedCount === failedCount)
+        followed.push(finding);
+    }
+    const next = await checkedRest(
+      parts,
+      followed.some(({ path }) => path),
+    );
+    if (!next) return;
+    seen = next;
+    open = seen.findings.filter(
+      (it) => remedyOf(it) && followed.some((other) => isSameFinding(it, other)),
+    );
+  }
+  for (const { path = '', text, remedy } of open)
+    model.require(false, '4 a remedy ends its finding', path, `${text}: ${remedy}`);
+}
+
+async function rest({ stage, model, happenings }: Parts): Promise<AtRest | undefined> {
+  const quietMs = stage.world.history.state.schedules.size > 0 ? QUIET_MS : SWEEP_MS;
+  const quietFromMs = stage.nowMs() + quietMs;
+  let [seen, obstacle]: [AtRest | undefined, string | undefined] = [undefined, undefined];
+  const attempt = async (): Promise<boolean> => {
+    for (const { spec } of model.passes.values())
+      if (spec.when && model.bucket.has(`${spec.path}/${MARKER}`) === ABSENT)
+        happenings.put(`${spec.path}/${MARKER}`, MARKER_CONTENT);
+    const nowMs = stage.nowMs();
+    const changedMs = model.touches.findLast(({ pass }) => !pass?.isScheduled)?.atMs ?? 0;
+    const obstacles = {
+      'a fault lasts':
+        stage.away.size > 0 ||
+        nowMs <
+          Math.max(
+            quietFromMs,
+            model.unsettledUntilMs,
+            model.bucket.awayUntilMs + 2 * QUIET_MS,
+            changedMs + quietMs,
+          ),
+      'a pin ends': model.rules.pins.some(
+        ({ untilMs }) => Math.abs(untilMs - nowMs) < 2 * PIN_SLACK_MS,
+      ),
+      'a job is active': model.passes.size > 0,
+    };
+    [obstacle] = Object.entries(obstacles).find(([, isThere]) => isThere) ?? [];
+    if (obstacle) return false;
+    const touchCount = model.touches.length;
+    const looked = await look(stage);
+    if (typeof looked === 'string') obstacle = looked;
+    else if (model.touches.length === touchCount && model.passes.size === 0) seen = looked;
+    return seen !== undefined;
+  };
+  if (!(await stage.waitFor(attempt, RESTING_MAX_MS, 1500))) {
+    await recount(stage);
+    await stage.waitFor(attempt, RESTING_MAX_MS, 1500);
+  }
+  model.require(
+    seen !== undefined,
+    '4 the cluster comes to rest',
+    '',
+    obstacle ?? 'jobs keep running',
+  );
+  stage.world.say(
+    `at rest: ${JSON.stringify({ ...(seen as AtRest | undefined), cached: undefined })}`,
+  );
+  return seen;
+}
+
+/** Resolves with a text if the cluster says that it still works. */
+async function look(stage: Stage): Promise<AtRest | string> {
+  const view = await stage.ask(ADMIN, 'GET /v1/cluster', {});
+  const { members, repair, epoch, keptPaths = [] } = view;
+  const isLive = (id: string): boolean => stage.hosts.some((it) => it.id === id);
+  if (
+    view.stale ||
+    members.some(({ id, state }) =>
+      isLive(id) ? state !== 'up' : state !== 'down' && state !== 'left',
+    )
+  )
+    return 'members change';
+  if (repair.some((it) => !it.idle || it.epoch !== epoch))
+    return `repair works: ${JSON.stringify(repair)}`;
+  const busy = keptPaths.find(
+    ({ pathState, reason = '' }) =>
+      pathState === 'restoring' || /not been counted|store fails/.test(reason),
+  );
+  if (busy) return JSON.stringify(busy);
+  const { loads } = await stage.ask(ADMIN, 'GET /v1/loads', {});
+  const probed = probedOf(await stage.ask(ADMIN, 'POST /v1/doctor', {}));
+  const ofLoads = loads.flatMap(({ paths, pathState, reason }) =>
+    pathState ? { paths, pathState, reason, isKept: false } : [],
+  );
+  return {
+    hostCount: stage.hosts.length,
+    dead: members.filter(({ state }) => state === 'down').map(({ address }) => address),
+    states: [...keptPaths.map((it) => ({ ...it, paths: [it.path], isKept: true })), ...ofLoads],
+    findings: findingsOf({ view, probed, loads }).filter(({ level }) => level !== 'ok'),
+    schedules: (await stage.ask(ADMIN, 'GET /v1/schedules', {})).schedules,
+    rules: (await stage.ask(ADMIN, 'GET /v1/cache/rules', {})).rules,
+    ...(await stage.disks()),
+  };
+}

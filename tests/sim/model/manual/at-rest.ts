@@ -1,0 +1,268 @@
+/** Promises 4 and 5, of `docs/reference/kept-paths.md`: what a cluster at rest holds, and what it says about that. */
+import { copiesOn } from './effects.ts';
+import { only, passes, type File, type Held, type Model } from './model.ts';
+import type { AtRest, Finding, PathState } from './reports.ts';
+import { ABSENT, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
+
+/** Further copies of a snapshot stay protected for about ten minutes after the owners are back. */
+const FURTHER_COPIES_MS = 11 * 60_000;
+
+export function checkAtRest(model: Model, seen: AtRest): void {
+  for (const file of model.files.values()) checkFile(model, seen, file);
+  checkSnapshots(model, seen);
+  for (const state of seen.states) checkAlarm(model, seen, state);
+  checkProtection(model, seen);
+  checkFindings(model, seen);
+  checkSchedules(model, seen);
+}
+
+/** What is whole on the disks is no longer at risk. */
+export function noteRest(model: Model, seen: AtRest): void {
+  model.faultCount = 0;
+  const inSnapshots = [...model.snapshots.values()].flatMap(({ files }) => [...files]);
+  for (const [path, held] of [...model.files, ...inSnapshots]) {
+    const isKept = held !== model.files.get(path) || isPinned(model, model.files.get(path)!);
+    const isSafe =
+      isKept && isWhole(seen, path, held) && !held.mayBeLost && isIdentifiable(model, held);
+    if (isSafe && !model.broken.some((it) => overlaps(it.path, path)))
+      Object.assign(held, { risk: undefined, deathCount: 0 });
+  }
+  model.weigh();
+}
+
+/** Whether a finding is the one that a remedy should have ended. */
+export function isSameFinding(a: Finding, b: Finding): boolean {
+  return a.level === b.level && a.subject === b.subject && a.path === b.path;
+}
+
+function leastCopies({ hostCount }: AtRest, { pass }: Held): number {
+  return Math.min(
+    hostCount,
+    pass?.spec.on?.includes('*') ? hostCount : (pass?.spec.replicaCount ?? 1),
+  );
+}
+
+function isWhole(seen: AtRest, path: string, held: Held): boolean {
+  return copiesOn(seen, path, only(held)) >= leastCopies(seen, held);
+}
+
+function isAsked(held: Held): boolean {
+  return only(held) !== ABSENT && held.pass !== undefined;
+}
+
+/** Below the pin of a team with `maxKept`, only its own files are kept. */
+function isPinned(model: Model, { path, pass }: File): boolean {
+  return model.rules.pinsOf(path).some(({ by }) => !PEOPLE[by].maxKept || by === pass?.spec.owner);
+}
+
+/**
+ * After two lost hosts, or all copies of a snapshot's metadata, the leader has to list the path. That helps only if
+ * nothing has changed.
+ */
+function isIdentifiable(model: Model, held: Held): boolean {
+  const { pass, deathCount } = held;
+  if (!pass || deathCount < ('path' in held ? 2 : pass.spec.replicaCount)) return true;
+  const isLater = (it: Model['touches'][number]): boolean =>
+    it.atMs >= pass.sinceMs &&
+    it.pass?.spec !== pass.spec &&
+    pass.roots.some((root) => overlaps(root, it.path));
+  return !pass.spec.index && !model.touches.some(isLater);
+}
+
+function isOwed(model: Model, path: string, held: Held): boolean {
+  const isRefused = model.rules.of(path, 'quota') ?? model.rules.of(path, 'freshness') === 'skip';
+  return isAsked(held) && !held.mayBeLost && !isRefused && isIdentifiable(model, held);
+}
+
+/** The state of a load of several paths has the first one's name. */
+function concerns({ paths }: PathState, { roots }: File): boolean {
+  return paths.some((path) => [...roots].some((root) => overlaps(path, root)));
+}
+
+function checkFile(model: Model, seen: AtRest, file: File): void {
+  const { path } = file;
+  // In a snapshot directory, the snapshots are what is kept.
+  if (!isAsked(file) || model.snapshotsOf(path).length > 0) return;
+  const isKept = isPinned(model, file);
+  const states = seen.states.filter((it) => it.isKept === isKept && concerns(it, file));
+  const text = `v${only(file)} has ${copiesOn(seen, path, only(file))} of ${leastCopies(seen, file)} copies`;
+  const isCached = isWhole(seen, path, file);
+  if (isKept && isOwed(model, path, file))
+    model.require(isCached, '5 a pinned file comes back', path, text);
+  if (file.pass?.spec.index) return;
+  if (isKept) model.require(states.length > 0, '4 a pinned path has a state', path, 'it has none');
+  const isCalledWhole = states.length > 0 && states.every((it) => it.pathState === 'whole');
+  model.require(isCached || !isCalledWhole, '4 a whole path lacks nothing', path, text);
+}
+
+function checkSnapshots(model: Model, seen: AtRest): void {
+  for (const { id, root, files } of model.snapshots.values()) {
+    const state = seen.states.find((it) => it.snapshot === id);
+    model.require(state !== undefined, '4 a snapshot has a state', root, id, id);
+    for (const [path, held] of files) {
+      if (!isAsked(held)) continue;
+      const count = copiesOn(seen, path, only(held));
+      const text = `v${only(held)} of ${id} has ${count} of ${leastCopies(seen, held)} copies`;
+      if (isOwed(model, path, held))
+        model.require(isWhole(seen, path, held), '5 a snapshot comes back', path, text, id);
+      model.require(
+        count > 0 || state?.pathState !== 'whole',
+        '4 a whole path lacks nothing',
+        path,
+        text,
+        id,
+      );
+    }
+  }
+}
+
+/** A state other than `whole` needs its reason. */
+function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
+  const {
+    paths: [root = ''],
+    snapshot,
+    pathState,
+    reason,
+  } = state;
+  if (pathState === 'whole' || filesIn(root).length === 0) return;
+  const files =
+    snapshot === undefined
+      ? [...model.files].filter(([, file]) => concerns(state, file))
+      : [...model.snapshots.get(snapshot)!.files];
+  const mostOf = (path: string, { pass }: Held): number =>
+    snapshot ? pass!.spec.replicaCount : model.files.get(path)!.mostCopies;
+  const mayLack = ([path, held]: readonly [string, Held]): boolean =>
+    [...held.versions].some(
+      (it) =>
+        it !== ABSENT &&
+        (held.mayBeLost ||
+          !isIdentifiable(model, held) ||
+          copiesOn(seen, path, it) < mostOf(path, held)),
+    );
+  const isUncounted =
+    model.hasLostHost ||
+    files.some(([, held]) => !held.pass && [...held.versions].some((it) => it !== ABSENT));
+  const isTrue =
+    pathState === 'unproved'
+      ? isUncounted || /its load is/.test(reason ?? '')
+      : pathState === 'short' && files.some(mayLack);
+  model.require(isTrue, `4 a path is ${pathState} only for a reason`, root, reason ?? '', snapshot);
+}
+
+function checkProtection(model: Model, seen: AtRest): void {
+  const snapshots = [...model.snapshots.values()];
+  const bounds = { pins: { least: 0, most: 0 }, snapshots: { least: 0, most: 0 } };
+  let belowPinsBytes = 0;
+  const hasFurther =
+    model.nowMs() < model.unsettledUntilMs + FURTHER_COPIES_MS || seen.dead.length > 0;
+  for (const { path, content, segments } of seen.cached) {
+    const file = model.files.get(path);
+    if (!file) continue;
+    const upTo = (most: number): number =>
+      segments.reduce((sum, it) => sum + it.bytes * Math.min(it.copies, most), 0);
+    const inSnapshots = snapshots
+      .flatMap(({ files }) => files.get(path) ?? [])
+      .filter((it) => it.versions.has(content));
+    const isOnly =
+      seen.cached.filter((it) => it.path === path && it.content === content).length === 1;
+    if (model.rules.mayBePinned(path)) bounds.pins.most += upTo(file.mostCopies);
+    if (model.rules.mayBePinned(path)) belowPinsBytes += upTo(Infinity);
+    if (inSnapshots.length > 0)
+      bounds.snapshots.most += upTo(hasFurther ? Infinity : file.mostCopies);
+    if (
+      isOnly &&
+      isAsked(file) &&
+      only(file) === content &&
+      !file.mayBeLost &&
+      isPinned(model, file) &&
+      inSnapshots.length === 0
+    )
+      bounds.pins.least += upTo(leastCopies(seen, file));
+    const sure = inSnapshots.filter(
+      (it) => isAsked(it) && isIdentifiable(model, it) && !it.mayBeLost,
+    );
+    if (isOnly)
+      bounds.snapshots.least += upTo(Math.max(0, ...sure.map((it) => leastCopies(seen, it))));
+  }
+  model.require(
+    seen.pinnedBytes <= belowPinsBytes,
+    '5 pins protect only their paths',
+    '',
+    `${seen.pinnedBytes} of ${belowPinsBytes} bytes`,
+  );
+  for (const [what, count] of [
+    ['pins', seen.pinnedBytes],
+    ['snapshots', seen.leasedBytes],
+  ] as const) {
+    const { least, most } = bounds[what];
+    const text = `${count} bytes, not ${least} to ${most}`;
+    model.require(count >= least, `5 ${what} protect all that was asked for`, '', text);
+    model.require(count <= most, `5 ${what} protect no more than was asked for`, '', text);
+  }
+  for (const path of new Set([...model.rules.pins, ...seen.rules].map((it) => it.path))) {
+    const isListed = seen.rules.some((it) => it.path === path && it.pinned);
+    const isWanted = model.rules.pinsOf(path).some((it) => it.path === path);
+    model.require(
+      isListed === isWanted,
+      '3 the pins are those that were asked for',
+      path,
+      `it is ${isListed ? '' : 'not '}pinned`,
+    );
+  }
+}
+
+function checkFindings(model: Model, seen: AtRest): void {
+  const alarms = seen.findings.filter(({ level }) => level === 'wrong');
+  for (const {
+    paths: [path = ''],
+    isKept,
+    pathState,
+  } of seen.states)
+    if (isKept && pathState === 'short')
+      model.require(
+        alarms.some((it) => it.path === path),
+        '4 a short path is a finding',
+        path,
+        'it is none',
+      );
+  for (const address of seen.dead)
+    model.require(
+      seen.findings.some(({ text }) => text.includes(address) && / down/.test(text)),
+      '4 a dead host is a finding',
+      '',
+      address,
+    );
+  for (const { subject, path = '', text } of alarms) {
+    const isTrue =
+      subject === 'cluster'
+        ? seen.dead.some((it) => text.includes(it))
+        : subject === 'schedule'
+          ? seen.schedules.some((it) => it.spec.path === path && (it.failure ?? it.spec.when))
+          : subject === 'listings'
+            ? [...model.files.values()].some(
+                (it) =>
+                  !it.versions.has(model.bucket.has(it.path)) ||
+                  it.versions.size > 1 ||
+                  it.mayBeLost,
+              )
+            : seen.states.some((it) => it.paths[0] === path && it.pathState === 'short');
+    model.require(isTrue, `4 a finding of ${subject} is true`, path, text);
+  }
+}
+
+function checkSchedules(model: Model, { schedules }: AtRest): void {
+  for (const { spec } of schedules.filter((it) => !it.paused && !it.failure)) {
+    const current = model.snapshotsOf(spec.path).find((it) => it.current);
+    for (const path of filesIn(...(spec.paths ?? INDEXES[spec.path] ?? [spec.path]))) {
+      const newest = model.bucket.newest(path);
+      const held = spec.snapshot ? current?.files.get(path) : model.files.get(path);
+      if (spec.fit || !passes(spec, path, newest)) continue;
+      model.require(
+        held?.versions.has(newest.content) === true,
+        '4 a current schedule has loaded the store',
+        path,
+        `v${newest.content} is not loaded`,
+      );
+    }
+  }
+}

@@ -1,0 +1,152 @@
+/** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
+import { only, passes, type Model, type Pass } from './model.ts';
+import type { Disks, Job, Spec } from './reports.ts';
+import { ABSENT, filesIn, INDEXES, isWithin, PEOPLE, rootsOf } from './steps.ts';
+import type { Content, Load, Request } from './steps.ts';
+
+const PRIORITIES = ['low', 'medium', 'high'];
+
+/** A job without one of these does more, and so serves a request that has it. */
+const LESSENING = /^(?:fileFilterRegex|include|exclude|m..Size|modified.*)$/;
+
+/** The name of an option in a job's `spec`, where that is another one. */
+const IN_SPEC: Readonly<Record<string, string>> = {
+  segmentSize: 'segmentSizeBytes',
+  minSize: 'minSizeBytes',
+  maxSize: 'maxSizeBytes',
+  modifiedAfter: 'modifiedAfterMs',
+  modifiedBefore: 'modifiedBeforeMs',
+  bandwidth: 'bandwidthBps',
+};
+
+export function copiesOn({ cached }: Disks, path: string, content: Content): number {
+  const layouts = cached.filter((it) => it.path === path && it.content === content);
+  return Math.max(
+    0,
+    ...layouts.map(({ segments }) => Math.min(...segments.map((it) => it.copies))),
+  );
+}
+
+export function isOutside(request: Request): boolean {
+  const named = request.kind === 'load' ? rootsOf(request.load) : [request.path];
+  const paths = 'source' in request ? [request.source, ...named] : named;
+  return paths.some((path) => !PEOPLE[request.by].paths.some((root) => isWithin(root, path)));
+}
+
+/** @param spec of the job or the schedule that the response names for the request */
+export function checkOptions(model: Model, load: Load, spec: Spec, hasJoined = false): void {
+  const {
+    path: _path,
+    paths: _paths,
+    index: _index,
+    keep: _keep,
+    every: _every,
+    ...options
+  } = load;
+  for (const [option, value] of Object.entries(options)) {
+    const has: unknown = spec[(IN_SPEC[option] ?? option) as keyof Spec];
+    const { on = [] } = spec;
+    const isMet =
+      option === 'replicas' || option === 'on'
+        ? on.includes('*') ||
+          on.includes((value === 'all' ? load['on'] : value) as string) ||
+          spec.replicaCount >= Number(value)
+        : option === 'priority'
+          ? PRIORITIES.indexOf((has ?? 'medium') as string) >= PRIORITIES.indexOf(value as string)
+          : (hasJoined && has === undefined && !load['snapshot'] && LESSENING.test(option)) ||
+            option === 'metadataOnly' ||
+            JSON.stringify(has) === JSON.stringify(value);
+    const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${hasJoined ? ' in the job that it has joined' : ''}`;
+    model.require(isMet, `3 a load has its option ${option}`, rootsOf(load)[0]!, text);
+  }
+}
+
+/** Of a job that has just ended. */
+export function checkEnd(
+  model: Model,
+  { spec, state, failure }: Job,
+  { roots, sinceMs, isRetry }: Pass,
+): void {
+  const listed = (path: string) => model.bucket.since(path, sinceMs);
+  const files = filesIn(...roots);
+  if (state === 'SUCCEEDED' && spec.snapshot && !isRetry) {
+    const current = model.snapshotsOf(spec.path).find((it) => it.current);
+    for (const path of files) {
+      const wanted = listed(path).map((it) => (passes(spec, path, it) ? it.content : ABSENT));
+      const isShown = wanted.some((it) => current?.files.get(path)?.versions.has(it));
+      model.require(
+        isShown,
+        '3 a load publishes its files',
+        path,
+        `${current?.id} lacks v${wanted.join()}`,
+      );
+    }
+  }
+  if (state !== 'FAILED' || !model.isCalm(sinceMs - 15_000)) return;
+  const isEmpty = (root: string): boolean =>
+    filesIn(root).every((it) => listed(it).some(({ content }) => content === ABSENT));
+  const mayFail =
+    failure?.code === 'path_not_mounted' ||
+    roots.some(isEmpty) ||
+    files.some(
+      (it) =>
+        listed(it).length > 1 ||
+        model.rules.of(it, 'quota') ||
+        model.rules.of(it, 'freshness') === 'skip',
+    ) ||
+    (spec.snapshot && !files.some((it) => passes(spec, it, model.bucket.newest(it)))) ||
+    (spec.fit && model.isFull) ||
+    (model.hasLostHost && (spec.replicaCount > 1 || spec.on));
+  model.require(
+    !!mayFail || files.length === 0,
+    '3 a load fails only for a reason',
+    spec.path,
+    JSON.stringify(failure),
+  );
+}
+
+/** Of a load that has just succeeded, and was alone on its files. */
+export function checkLoaded(
+  model: Model,
+  { spec }: Job,
+  sinceMs: number,
+  counters: Readonly<Record<string, number | undefined>>,
+  disks: Disks,
+): void {
+  const { path } = spec;
+  if (spec.metadataOnly)
+    model.require(
+      counters['ufsBytes'] === 0,
+      '3 a load has its option metadataOnly',
+      path,
+      'it has fetched bytes',
+    );
+  if (spec.reload && !spec.metadataOnly && !spec.fit)
+    model.require(
+      counters['skippedFiles'] === 0,
+      '3 a load has its option reload',
+      path,
+      'it has skipped files',
+    );
+  for (const file of model.filesIn(...(spec.paths ?? INDEXES[path] ?? [path]))) {
+    if (file.risk || only(file) === ABSENT || (file.pass?.sinceMs ?? 0) < sinceMs) continue;
+    const count = copiesOn(disks, file.path, only(file));
+    model.require(
+      count >= spec.replicaCount,
+      '3 a load leaves its copies',
+      file.path,
+      `${count} of ${spec.replicaCount}`,
+    );
+  }
+}
+
+/** Of a free that has just succeeded. */
+export function checkFreed(model: Model, root: string, sinceMs: number, { cached }: Disks): void {
+  for (const { path, forgottenMs } of model.filesIn(root).filter((it) => it.forgottenMs >= sinceMs))
+    model.require(
+      !cached.some((it) => it.path === path),
+      '3 a free frees',
+      path,
+      `freed at ${forgottenMs}, and cached`,
+    );
+}

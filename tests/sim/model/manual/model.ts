@@ -1,0 +1,388 @@
+/**
+ * What the manual says that a cluster holds after its history, and what its readers may get.
+ *
+ * Where the manual leaves a choice, as for a load that meets a change, a file has a set of possible versions.
+ * Nothing in this directory imports the product.
+ */
+import { Bucket, type Version } from './bucket.ts';
+import type { Broken, Job, ListedSnapshot, Spec } from './reports.ts';
+import { Rules } from './rules.ts';
+import { ABSENT, FILES, filesIn, isWithin, msOf, overlaps, rootsOf, sizeOf } from './steps.ts';
+import type { Content } from './steps.ts';
+
+/** A load from its start on. */
+export interface Pass {
+  readonly spec: Spec;
+  readonly roots: readonly string[];
+  readonly askedMs: number;
+  /** It may have listed the store from this time on. */
+  readonly sinceMs: number;
+  /** It only loads the files that had failed. */
+  readonly isRetry: boolean;
+  readonly isScheduled: boolean;
+}
+
+/** A version in the caches: of a plain file, or of a file in a snapshot. */
+export interface Held {
+  /** `ABSENT`: the file is not loaded, or not in the snapshot. */
+  versions: Set<Content>;
+  /** The load that has asked for all its bytes. */
+  pass?: Pass | undefined;
+  /** What the caches may have lost. With its name, a plain file loses its version. */
+  risk?: 'bytes' | 'name' | undefined;
+  /** The hosts that have died since it was last seen whole. */
+  deathCount: number;
+  /** The store could not supply it while it was at risk, so it may be lost for good. */
+  mayBeLost?: boolean;
+}
+
+export interface File extends Held {
+  readonly path: string;
+  /** Of all loads that have covered it. */
+  readonly roots: Set<string>;
+  mostCopies: number;
+  /** A peer has last written it, may have written it, and has forgotten what it knew of it. */
+  writtenMs: number;
+  touchedMs: number;
+  forgottenMs: number;
+}
+
+export interface Snapshot {
+  readonly id: string;
+  readonly root: string;
+  readonly pass: Pass;
+  readonly files: ReadonlyMap<string, Held>;
+  readonly holders: Set<string>;
+  current: boolean;
+  /** A request or a newer snapshot allows that it goes. */
+  mayGo?: 'now' | 'unless held' | undefined;
+}
+
+/** `ufs.metadataMaxAgeMs`, and the way of a response. */
+const REMEMBERED_MS = 1200;
+/** The job of a schedule takes the listing that the run has made before. */
+const SCHEDULE_LEAD_MS = 10_000;
+const NEVER = -Infinity;
+
+export const only = ({ versions }: Held): Content =>
+  versions.size === 1 ? [...versions][0]! : ABSENT;
+
+export function passes(spec: Spec, path: string, { content, mtimeMs }: Version): boolean {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  const matches = (glob: string): boolean => name.endsWith(glob.slice('*'.length));
+  return (
+    content !== ABSENT &&
+    new RegExp(`^(?:${spec.fileFilterRegex ?? '.*'})$`).test(name) &&
+    (spec.include?.some(matches) ?? true) &&
+    !spec.exclude?.some(matches) &&
+    sizeOf(content) >= (spec.minSizeBytes ?? 0) &&
+    sizeOf(content) <= (spec.maxSizeBytes ?? Infinity) &&
+    mtimeMs > (spec.modifiedAfterMs ?? NEVER) &&
+    mtimeMs < (spec.modifiedBeforeMs ?? Infinity)
+  );
+}
+
+export class Model {
+  readonly nowMs: () => number;
+  readonly bucket: Bucket;
+  readonly rules: Rules;
+  readonly files = new Map<string, File>();
+  readonly snapshots = new Map<string, Snapshot>();
+  /** The active jobs. */
+  readonly passes = new Map<string, Pass>();
+  readonly broken: Broken[] = [];
+  /** Frees, writes, loads and changes of the store. */
+  readonly touches: {
+    readonly path: string;
+    readonly atMs: number;
+    readonly isByPeer: boolean;
+    readonly pass?: Pass;
+  }[] = [];
+  /** Other data has filled the caches. */
+  isFull = false;
+  /** The hosts that have failed since the last rest, and the last time at which the members were not settled. */
+  faultCount = 0;
+  unsettledUntilMs = NEVER;
+  hasLostHost = false;
+  failedCount = 0;
+  /** The job that somebody asks to retry. */
+  retried: string | undefined;
+  readonly #lastPasses = new Map<string, Pass>();
+  readonly #publishedMs = new Map<string, number>();
+
+  constructor(nowMs: () => number, isVersioned: boolean) {
+    this.nowMs = nowMs;
+    this.bucket = new Bucket(isVersioned);
+    this.rules = new Rules(nowMs);
+    for (const path of FILES) {
+      const times = { writtenMs: NEVER, touchedMs: NEVER, forgottenMs: NEVER };
+      const held = { versions: new Set([ABSENT]), deathCount: 0 };
+      this.files.set(path, { path, roots: new Set(), mostCopies: 1, ...times, ...held });
+    }
+  }
+
+  require(
+    isKept: boolean,
+    promise: Broken['promise'],
+    path: string,
+    text: string,
+    snapshot?: string,
+  ): void {
+    if (!isKept) this.broken.push({ promise, path, text, snapshot });
+  }
+
+  filesIn(...roots: readonly string[]): File[] {
+    return filesIn(...roots).map((path) => this.files.get(path)!);
+  }
+
+  snapshotsOf(path: string): Snapshot[] {
+    return [...this.snapshots.values()].filter(({ root }) => isWithin(root, path));
+  }
+
+  passesOver(path: string): Pass[] {
+    return [...this.passes.values()].filter(({ roots }) => roots.some((it) => overlaps(it, path)));
+  }
+
+  /** Whether the store and all hosts have been in order from that time on. */
+  isCalm(sinceMs: number): boolean {
+    return (
+      this.faultCount === 0 && Math.max(this.bucket.awayUntilMs, this.unsettledUntilMs) < sinceMs
+    );
+  }
+
+  /** The snapshot whose version of the file readers get, unless a write may lie on top of it. */
+  shownOf(path: string): { readonly held?: Held; readonly mayBePlain: boolean } {
+    const { writtenMs, touchedMs } = this.files.get(path)!;
+    const current = this.snapshotsOf(path).find((it) => it.current);
+    if (!current || writtenMs > this.#publishedMs.get(current.root)!) return { mayBePlain: true };
+    return { held: current.files.get(path)!, mayBePlain: touchedMs >= current.pass.sinceMs };
+  }
+
+  /** What a read of the file may get that has begun at that time. */
+  mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
+    const { held, mayBePlain } = this.shownOf(path);
+    return new Set([
+      ...(held?.versions ?? []),
+      ...(mayBePlain ? this.#plain(path, sinceMs, isUnsure) : []),
+    ]);
+  }
+
+  /** Whether the store would give a peer that version. */
+  supplies(path: string, content: Content, isOfSnapshot = false): boolean {
+    const { bucket, rules } = this;
+    if (bucket.has(path) === content) return true;
+    const isRuledOut = (rules.of(path, 'ttl') ?? rules.of(path, 'freshness')) !== undefined;
+    return bucket.isVersioned && (isOfSnapshot || (bucket.has(path) !== ABSENT && !isRuledOut));
+  }
+
+  /** Takes the lists of jobs and snapshots whenever they change. Returns the passes that have ended. */
+  follow(jobs: readonly Job[], snapshots: readonly ListedSnapshot[]): [Job, Pass][] {
+    const ended: [Job, Pass][] = [];
+    for (const job of jobs) {
+      const isActive = /WAITING|RUNNING|VERIFYING/.test(job.state);
+      if (isActive ? !this.passes.has(job.id) : !this.#lastPasses.has(job.id)) this.#begin(job);
+      const pass = this.passes.get(job.id);
+      if (pass && !isActive) ended.push([job, pass]);
+    }
+    for (const [job, pass] of ended) this.#end(job, pass);
+    this.#followSnapshots(snapshots);
+    this.weigh();
+    return ended;
+  }
+
+  /** A peer has changed the object, or has only tried to. */
+  write(path: string, isDone: boolean): void {
+    const file = this.files.get(path)!;
+    file.touchedMs = this.nowMs();
+    if (isDone) file.writtenMs = file.touchedMs;
+    this.#forget(file, isDone);
+  }
+
+  free(root: string, evenPinned: boolean, isDone: boolean): void {
+    for (const file of this.filesIn(root)) {
+      const { path } = file;
+      if (!evenPinned && this.rules.pinsOf(path).length > 0) continue;
+      const mayBeSpared = this.passesOver(path).length > 0 || this.snapshotsOf(path).length > 0;
+      this.#forget(file, isDone && !mayBeSpared && (evenPinned || !this.rules.mayBePinned(path)));
+    }
+  }
+
+  loseHost(isForGood: boolean): void {
+    this.faultCount++;
+    this.hasLostHost ||= isForGood;
+    for (const [, held] of this.#allHeld()) {
+      if (isForGood) held.deathCount++;
+      if (held.risk || (held.pass?.spec.replicaCount ?? 1) <= this.faultCount) held.risk = 'name';
+    }
+    this.weigh();
+  }
+
+  /** Notes what may be evicted or lost by now. */
+  weigh(): void {
+    for (const file of this.files.values()) {
+      const { path } = file;
+      const isPressed = this.isFull || (this.rules.of(path, 'ttl') ?? this.rules.of(path, 'quota'));
+      if (isPressed && this.rules.pinsOf(path).length === 0) file.risk ??= 'bytes';
+    }
+    for (const [path, held, isOfSnapshot] of this.#allHeld()) {
+      const lacks = (it: Content): boolean =>
+        it !== ABSENT && !this.supplies(path, it, isOfSnapshot);
+      if (held.risk && [...held.versions].some(lacks)) held.mayBeLost = true;
+    }
+  }
+
+  #allHeld(): (readonly [path: string, held: Held, isOfSnapshot?: true])[] {
+    const inSnapshots = [...this.snapshots.values()].flatMap(({ files }) => [...files]);
+    return [...this.files, ...inSnapshots.map(([path, held]) => [path, held, true] as const)];
+  }
+
+  #plain(path: string, sinceMs: number, isUnsure: boolean): Content[] {
+    const file = this.files.get(path)!;
+    const stored = (ms: number): Content[] =>
+      this.bucket.since(path, Math.max(ms, file.forgottenMs)).map(({ content }) => content);
+    const freshness = this.rules.of(path, 'freshness');
+    if (freshness === 'always' || freshness === 'skip') return stored(sinceMs);
+    if (freshness && freshness !== 'immutable')
+      return stored(sinceMs - 1.05 * msOf(freshness) - 200);
+    const loading = this.passesOver(path).flatMap((pass) => this.#outcomes(pass, file));
+    const loaded = [...file.versions, ...loading];
+    const asksStore = loaded.includes(ABSENT) || isUnsure || file.risk === 'name' || file.mayBeLost;
+    const remembered = stored(freshness ? NEVER : sinceMs - REMEMBERED_MS);
+    return [...loaded.filter((it) => it !== ABSENT), ...(asksStore ? remembered : [])];
+  }
+
+  #forget(file: File, isSure: boolean): void {
+    file.versions = new Set([ABSENT, ...(isSure ? [] : file.versions)]);
+    if (isSure) file.forgottenMs = this.nowMs();
+    this.touches.push({ path: file.path, atMs: this.nowMs(), isByPeer: true });
+  }
+
+  /** What a file may be after the pass, for each version that the pass may have listed. */
+  #outcomes({ spec, roots, sinceMs }: Pass, file: File): Content[] {
+    const { path, versions } = file;
+    const outcomes = this.bucket.since(path, sinceMs).flatMap((version) => {
+      if (passes(spec, path, version))
+        return spec.fit ? [version.content, ...versions] : [version.content];
+      if (version.content !== ABSENT || spec.keepDeleted) return [...versions];
+      const pins = this.rules.pins.filter(
+        (it) => isWithin(it.path, path) && it.untilMs === Infinity,
+      );
+      const mayStay =
+        (pins.length > 0 && !spec.evenPinned) ||
+        [...versions].some((it) =>
+          this.bucket
+            .since(path, NEVER)
+            .some((old) => old.content === it && it !== ABSENT && !passes(spec, path, old)),
+        ) ||
+        roots.some(
+          (root) =>
+            isWithin(root, path) && filesIn(root).every((it) => this.bucket.has(it) === ABSENT),
+        );
+      return mayStay ? [ABSENT, ...versions] : [ABSENT];
+    });
+    return file.touchedMs >= sinceMs || file.forgottenMs >= sinceMs
+      ? [ABSENT, ...outcomes]
+      : outcomes;
+  }
+
+  #begin({ id, spec, scheduleId }: Job): void {
+    const sinceMs = this.nowMs() - (scheduleId ? SCHEDULE_LEAD_MS : 0);
+    const pass = {
+      spec,
+      roots: rootsOf({ path: spec.path, ...(spec.paths && { paths: spec.paths }) }),
+      sinceMs,
+      askedMs: sinceMs,
+      isRetry: this.retried === id,
+      isScheduled: !!scheduleId,
+    };
+    this.passes.set(id, pass);
+    this.#lastPasses.set(id, pass);
+  }
+
+  #end({ id, spec, state }: Job, begun: Pass): void {
+    const pass = { ...begun, spec };
+    const { roots, sinceMs, isRetry } = pass;
+    const isComplete = state === 'SUCCEEDED' && !isRetry && this.bucket.awayUntilMs < sinceMs;
+    this.passes.delete(id);
+    if (state === 'FAILED') this.failedCount++;
+    for (const file of this.filesIn(...roots)) {
+      const listed = this.bucket.since(file.path, sinceMs);
+      const isTaken = listed.every((it) => passes(spec, file.path, it));
+      const before = only(file);
+      file.versions = new Set([
+        ...this.#outcomes(pass, file),
+        ...(isComplete ? [] : file.versions),
+      ]);
+      for (const root of roots) file.roots.add(root);
+      file.mostCopies = Math.max(
+        file.mostCopies,
+        spec.on || !spec.segmented ? Infinity : spec.replicaCount,
+      );
+      if (isComplete && isTaken && !spec.metadataOnly && !spec.fit)
+        Object.assign(file, this.#fresh(pass));
+      else if (only(file) !== before || before === ABSENT) {
+        file.pass = undefined;
+        file.risk ??= this.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
+      }
+    }
+    for (const path of roots) this.touches.push({ path, atMs: this.nowMs(), isByPeer: true, pass });
+    this.#lastPasses.set(id, pass);
+  }
+
+  #fresh(pass: Pass): Omit<Held, 'versions'> {
+    const risk = this.unsettledUntilMs >= pass.sinceMs ? 'name' : undefined;
+    return { pass, risk, deathCount: risk ? this.faultCount : 0, mayBeLost: false };
+  }
+
+  #followSnapshots(listed: readonly ListedSnapshot[]): void {
+    const made = listed.filter(({ id }) => !this.snapshots.has(id)).map((it) => this.#publish(it));
+    for (const snapshot of this.snapshots.values()) {
+      const { id, root, mayGo, holders } = snapshot;
+      const entry = listed.find((it) => it.id === id);
+      snapshot.current = entry?.current === true;
+      if (entry) continue;
+      const isAllowed = mayGo === 'now' || (mayGo && holders.size === 0);
+      this.require(!!isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
+      this.snapshots.delete(id);
+      // Each file of a directory that is plain again is compared with the store.
+      if (!listed.some((it) => it.root === root))
+        for (const file of this.filesIn(root)) file.risk = 'name';
+    }
+    for (const [{ root, pass }, countBefore] of made) {
+      const own = this.snapshotsOf(root).filter((it) => it.pass.spec.owner === pass.spec.owner);
+      const wanted = pass.spec.keepSnapshots ?? 2;
+      // A snapshot that the new one repeats is not counted.
+      const isRight =
+        own.length >= Math.min(wanted, countBefore) &&
+        own.filter((it) => it.holders.size === 0).length <= wanted + 1;
+      this.require(
+        isRight,
+        '3 a load keeps its number of snapshots',
+        root,
+        `${own.length}, not ${wanted}`,
+      );
+    }
+  }
+
+  #publish({ id, root, jobId }: ListedSnapshot): [Snapshot, ownCount: number] {
+    const job = this.#lastPasses.get(jobId)!;
+    const { spec } = job;
+    const markers =
+      spec.when === undefined ? [] : this.bucket.since(`${root}/${spec.when}`, job.sinceMs);
+    const marker = markers.find(({ content }) => content !== ABSENT);
+    this.require(markers.length === 0 || !!marker, '3 a snapshot waits for its marker', root, id);
+    const pass = { ...job, sinceMs: Math.max(job.sinceMs, marker?.sinceMs ?? NEVER) };
+    const heldOf = (path: string): Held => {
+      const listed = this.bucket.since(path, pass.sinceMs);
+      const versions = new Set(listed.map((it) => (passes(spec, path, it) ? it.content : ABSENT)));
+      return { versions, ...this.#fresh(pass) };
+    };
+    const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
+    const own = this.snapshotsOf(root).filter((it) => it.pass.spec.owner === spec.owner);
+    if (own.length >= (spec.keepSnapshots ?? 2)) for (const it of own) it.mayGo ??= 'unless held';
+    const snapshot = { id, root, pass, files, holders: new Set<string>(), current: true };
+    this.snapshots.set(id, snapshot);
+    this.#publishedMs.set(root, this.nowMs());
+    return [snapshot, own.length + 1];
+  }
+}

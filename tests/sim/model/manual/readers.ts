@@ -1,0 +1,104 @@
+/** Promise 1: readers get the names and versions of `semantics/versions.md`, `snapshots.md` and `listings.md`. */
+import type { Model, Snapshot } from './model.ts';
+import { ABSENT, filesIn, type Content } from './steps.ts';
+
+export interface Marks {
+  readonly isUnsure?: boolean | undefined;
+  readonly isCutOff?: boolean | undefined;
+}
+
+/** An error code, or what the reader has got. */
+export type Got<Value> = string | (Marks & { readonly value: Value });
+
+const named = (contents: Iterable<Content>): string =>
+  [...new Set(contents)].map((it) => (it === ABSENT ? 'nothing' : `v${it}`)).join(' or ');
+
+/** Call it before a read, and the result with what the read has got. */
+export function beginRead(model: Model, path: string): (got: Got<Content>) => void {
+  const sinceMs = model.nowMs();
+  const before = model.mayGet(path, sinceMs);
+  const shown = model.shownOf(path);
+  return (got) => {
+    const file = model.files.get(path)!;
+    if (typeof got === 'string') {
+      const isCached =
+        !file.risk &&
+        !file.versions.has(ABSENT) &&
+        (model.rules.of(path, 'freshness') ?? 'immutable') === 'immutable';
+      const needsStore =
+        (shown.mayBePlain && (!isCached || model.passesOver(path).length > 0)) || shown.held?.risk;
+      const mayFail =
+        model.faultCount > 0 ||
+        shown.held?.mayBeLost ||
+        shown.held?.risk === 'name' ||
+        (needsStore && !model.isCalm(sinceMs - 15_000));
+      model.require(!!mayFail, '1 a file is readable', path, got);
+      return;
+    }
+    if (got.isCutOff) return;
+    const allowed = [...before, ...model.mayGet(path, sinceMs, got.isUnsure)];
+    const text = `a reader gets ${named([got.value])}, not ${named(allowed)}`;
+    model.require(allowed.includes(got.value), '1 a reader gets the promised version', path, text);
+    // The file may have changed to the store's version, and then counts as never loaded.
+    if (shown.mayBePlain && file.risk && !got.isUnsure && !file.versions.has(got.value))
+      file.mayBeLost = true;
+  };
+}
+
+/** The same for a recursive listing. */
+export function beginListing(
+  model: Model,
+  root: string,
+): (got: Got<ReadonlyMap<string, Content>>) => void {
+  const sinceMs = model.nowMs();
+  const before = new Map(filesIn(root).map((path) => [path, model.mayGet(path, sinceMs)]));
+  return (got) => {
+    const isCalm = model.isCalm(sinceMs - 15_000);
+    if (typeof got === 'string') {
+      const mayLackNames = filesIn(root).some((path) => model.shownOf(path).held?.risk === 'name');
+      model.require(!isCalm || mayLackNames, '1 a directory can be listed', root, got);
+      return;
+    }
+    if (got.isCutOff) return;
+    for (const [path, earlier] of before) {
+      const allowed = [...earlier, ...model.mayGet(path, sinceMs, got.isUnsure)];
+      const { versions } = model.files.get(path)!;
+      if (model.shownOf(path).mayBePlain) {
+        // With the store, a listing has its names. Without it, a listing has what the last load has seen.
+        const seen = model.bucket
+          .since(path, isCalm ? sinceMs - 1200 : -Infinity)
+          .map((it) => it.content);
+        allowed.push(
+          ...seen.filter((it) =>
+            it === ABSENT
+              ? isCalm || model.bucket.has(path) === ABSENT || versions.has(ABSENT)
+              : versions.has(ABSENT),
+          ),
+        );
+      }
+      const listed = got.value.get(path) ?? ABSENT;
+      const text = `a listing of ${root} has ${named([listed])}, not ${named(allowed)}`;
+      model.require(allowed.includes(listed), '1 a listing has the promised version', path, text);
+    }
+  };
+}
+
+/** A versioned path shows exactly its snapshot, or fails. */
+export function checkVersioned(
+  model: Model,
+  snapshot: Snapshot,
+  path: string,
+  got: Got<Content>,
+): void {
+  const held = snapshot.files.get(path)!;
+  const { id } = snapshot;
+  if (!model.snapshots.has(id)) return;
+  if (typeof got === 'string') {
+    const mayFail = model.faultCount > 0 || held.risk !== undefined;
+    model.require(mayFail, '1 a snapshot is readable', path, `${id}: ${got}`, id);
+    return;
+  }
+  const text = `${id} has ${named([got.value])}, not ${named(held.versions)}`;
+  model.require(held.versions.has(got.value), '1 a snapshot has one version', path, text, id);
+  if (held.versions.has(got.value)) held.versions = new Set([got.value]);
+}

@@ -1,0 +1,96 @@
+/** What the model is told of the cluster, in the forms of `docs/reference/rest.md`, and what it tells back. */
+import type { Content } from './steps.ts';
+
+export interface Spec {
+  readonly path: string;
+  readonly paths?: readonly string[] | undefined;
+  readonly index?: unknown;
+  readonly owner?: string | undefined;
+  readonly replicaCount: number;
+  readonly on?: readonly string[] | undefined;
+  readonly segmented: boolean;
+  readonly reload: boolean;
+  readonly metadataOnly: boolean;
+  readonly keepDeleted?: true | undefined;
+  readonly evenPinned?: true | undefined;
+  readonly fit?: true | number | undefined;
+  readonly snapshot?: true | undefined;
+  readonly keepSnapshots?: number | undefined;
+  readonly when?: string | undefined;
+  readonly fileFilterRegex?: string | undefined;
+  readonly include?: readonly string[] | undefined;
+  readonly exclude?: readonly string[] | undefined;
+  readonly minSizeBytes?: number | undefined;
+  readonly maxSizeBytes?: number | undefined;
+  readonly modifiedAfterMs?: number | undefined;
+  readonly modifiedBeforeMs?: number | undefined;
+}
+
+export interface Job {
+  readonly id: string;
+  readonly spec: Spec;
+  readonly state: string;
+  readonly scheduleId?: string | undefined;
+  readonly failure?: { readonly code: string; readonly message: string } | undefined;
+}
+
+export interface ListedSnapshot {
+  readonly id: string;
+  readonly root: string;
+  readonly jobId: string;
+  readonly current: boolean;
+}
+
+export interface PathState {
+  readonly paths: readonly string[];
+  readonly snapshot?: string | undefined;
+  readonly isKept: boolean;
+  readonly pathState: string;
+  readonly reason?: string | undefined;
+}
+
+export interface Finding {
+  readonly level: string;
+  readonly subject: string;
+  readonly text: string;
+  readonly path?: string | undefined;
+  readonly remedy?: string | undefined;
+}
+
+export interface Schedule {
+  readonly spec: Spec;
+  readonly paused?: boolean | undefined;
+  readonly behind: boolean;
+  readonly failure?: unknown;
+}
+
+/** What the disks of the running hosts have. */
+export interface Disks {
+  /** For each cached version and segment size, its segments. */
+  readonly cached: readonly {
+    readonly path: string;
+    readonly content: Content;
+    readonly segments: readonly { readonly bytes: number; readonly copies: number }[];
+  }[];
+  /** What pins protect, and what snapshots or loads protect. */
+  readonly pinnedBytes: number;
+  readonly leasedBytes: number;
+}
+
+export interface AtRest extends Disks {
+  readonly hostCount: number;
+  /** Addresses of the hosts that have died, and were not removed. */
+  readonly dead: readonly string[];
+  readonly states: readonly PathState[];
+  readonly findings: readonly Finding[];
+  readonly schedules: readonly Schedule[];
+  readonly rules: readonly { readonly path: string; readonly pinned?: boolean | undefined }[];
+}
+
+/** A promise that is broken. Its number is that of the list in `tests/README.md`. */
+export interface Broken {
+  readonly promise: `${1 | 2 | 3 | 4 | 5} ${string}`;
+  readonly text: string;
+  readonly path: string;
+  readonly snapshot?: string | undefined;
+}

@@ -1,0 +1,66 @@
+/** Pins and the other rules of paths, as `docs/guide/cache.md` and `semantics/teams.md` have them. */
+import { BUCKET, isWithin, msOf, type Person, type RuleChange } from './steps.ts';
+
+export interface Pin {
+  readonly path: string;
+  readonly by: Person;
+  /** Infinity: an admin's `cache pin`. */
+  readonly untilMs: number;
+}
+
+type Field = 'ttl' | 'quota' | 'freshness';
+
+/** A pin for a time ends within so long of that time. */
+export const PIN_SLACK_MS = 15_000;
+
+export class Rules {
+  pins: readonly Pin[] = [];
+  /** Of the store. A rule comes before it. */
+  mountFreshness: string | null = null;
+  readonly #rules = new Map<string, RuleChange>();
+  readonly #nowMs: () => number;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  change(path: string, by: Person, { pinned, keep, ...fields }: RuleChange): void {
+    this.#rules.set(path, { ...this.#rules.get(path), ...fields });
+    if (pinned !== undefined)
+      this.pins = this.pins.filter((it) => it.path !== path || (by !== 'admin' && it.by !== by));
+    if (pinned) this.pins = [...this.pins, { path, by, untilMs: Infinity }];
+    if (keep) this.pins = [...this.pins, { path, by, untilMs: this.#nowMs() + msOf(keep) }];
+  }
+
+  /** As a setup file does, which has no pins of `--keep`. */
+  replace(path: string, rule: RuleChange, prunes: boolean): void {
+    if (prunes) this.#rules.clear();
+    this.#rules.delete(path);
+    const ended = this.pins.filter(
+      (it) => it.untilMs === Infinity && (it.path === path ? !rule.pinned : prunes),
+    );
+    for (const pin of ended) this.change(pin.path, 'admin', { pinned: null });
+    this.change(path, 'admin', rule);
+  }
+
+  /** The longest path wins. */
+  of(path: string, field: Field): string | undefined {
+    const above = [...this.#rules].filter(([root, rule]) => isWithin(root, path) && rule[field]);
+    const [, rule] = above.sort(([a], [b]) => b.length - a.length)[0] ?? [];
+    const ofStore = field === 'freshness' && isWithin(BUCKET, path) ? this.mountFreshness : null;
+    return rule?.[field] ?? ofStore ?? undefined;
+  }
+
+  /** Those that are surely in force. */
+  pinsOf(path: string): Pin[] {
+    return this.#pinsAt(path, this.#nowMs() + PIN_SLACK_MS);
+  }
+
+  mayBePinned(path: string): boolean {
+    return this.#pinsAt(path, this.#nowMs() - PIN_SLACK_MS).length > 0;
+  }
+
+  #pinsAt(path: string, ms: number): Pin[] {
+    return this.pins.filter((it) => isWithin(it.path, path) && it.untilMs > ms);
+  }
+}

@@ -1,0 +1,130 @@
+/** What happens in a run, as plain values. A step keeps its meaning when other steps are left out. */
+
+export const BUCKET = 's3://b';
+export const DIRECTORIES = ['d', 'd/a', 'd/a/x', 'd/b', 'd2'].map((it) => `${BUCKET}/${it}`);
+export const MARKER = '_SUCCESS';
+/** At first, each directory has the first four. */
+export const NAMES = ['0.bin', '1.bin', '2.bin', '3.tmp', '4.bin', MARKER];
+export const FILES = DIRECTORIES.flatMap((it) => NAMES.map((name) => `${it}/${name}`)).sort();
+/** Index files, with their lines. */
+export const INDEXES: Readonly<Record<string, readonly string[]>> = {
+  [`${BUCKET}/lists/inner`]: [`${BUCKET}/d/a/x`, `${BUCKET}/d/a/0.bin`],
+  [`${BUCKET}/lists/outer`]: [`${BUCKET}/d/a`, `${BUCKET}/d/b`],
+};
+/** Every second host has it. */
+export const LABEL = 'pool=a';
+
+/** The paths of the teams overlap. No run reaches the `maxKept`. */
+export const PEOPLE = {
+  admin: { paths: [BUCKET], maxKept: undefined },
+  vision: { paths: [`${BUCKET}/d`, `${BUCKET}/lists`], maxKept: undefined },
+  speech: { paths: [`${BUCKET}/d/a`, `${BUCKET}/d2`, `${BUCKET}/lists/inner`], maxKept: 2 ** 26 },
+} as const;
+export type Person = keyof typeof PEOPLE;
+
+/** Stands for the bytes of a version. */
+export type Content = number;
+export const ABSENT: Content = 0;
+
+/** Segments have 1,024 bytes, and these sizes need no padding. */
+export const sizeOf = (content: Content): number => [384, 1024, 1536, 2560][content % 4]!;
+
+export const isWithin = (root: string, path: string): boolean => `${path}/`.startsWith(`${root}/`);
+
+export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
+
+export const filesIn = (...roots: readonly string[]): string[] =>
+  FILES.filter((path) => roots.some((root) => isWithin(root, path)));
+
+/** Of a duration in seconds, such as `20s`. */
+export const msOf = (duration: string): number => 1000 * Number.parseInt(duration, 10);
+
+/** The fields of a request for a load or a schedule. */
+export interface Load {
+  readonly path?: string;
+  readonly paths?: readonly string[];
+  readonly index?: string;
+  readonly every?: string;
+  readonly keep?: string;
+  readonly [field: string]: unknown;
+}
+
+export const rootsOf = ({ path = '', paths, index }: Load): readonly string[] =>
+  paths?.filter((it) => !paths.some((other) => other !== it && isWithin(other, it))) ??
+  INDEXES[index ?? path] ?? [path];
+
+/** Null removes a field. */
+export interface RuleChange {
+  readonly pinned?: true | null;
+  readonly keep?: string;
+  readonly priority?: string | null;
+  readonly ttl?: string | null;
+  readonly quota?: string | null;
+  readonly freshness?: string | null;
+}
+
+/** `oldest`, `newest`, or the id of a snapshot. */
+export type Which = string;
+
+/** One type for each kind. */
+type ByKind<Some> = Some extends { readonly kind: infer Kinds }
+  ? Kinds extends string
+    ? Omit<Some, 'kind'> & { readonly kind: Kinds }
+    : never
+  : never;
+
+/** `at` counts among the hosts that respond. */
+export type Request = { readonly by: Person; readonly at: number; readonly path: string } & ByKind<
+  | { readonly kind: 'load'; readonly load: Load; readonly isDetached: boolean }
+  | { readonly kind: 'stop' | 'retry' | 'verify' | 'unschedule' | 'read' }
+  | { readonly kind: 'rollback'; readonly which: Which | undefined }
+  | { readonly kind: 'remove'; readonly which: Which; readonly force: boolean }
+  | { readonly kind: 'hold' | 'release'; readonly which: Which }
+  | { readonly kind: 'free'; readonly evenPinned: boolean }
+  | { readonly kind: 'rule'; readonly change: RuleChange }
+  /** A setup file with a rule and a schedule for the path. */
+  | {
+      readonly kind: 'apply';
+      readonly rule: RuleChange;
+      readonly load: Load;
+      readonly prune: boolean;
+    }
+  | { readonly kind: 'put'; readonly content: Content; readonly inParts: boolean }
+  | { readonly kind: 'delete'; readonly ifMatch: boolean }
+  /** A move is a copy, and a delete at the next host. A download reads in place of the copy. */
+  | { readonly kind: 'copy' | 'move' | 'rename'; readonly source: string }
+  | { readonly kind: 'download' }
+  | { readonly kind: 'transfer' | 'drain' | 'forget' | 'remount' }
+  | { readonly kind: 'placement'; readonly placement: 'zones' | 'ring' }
+  | { readonly kind: 'mount'; readonly freshness: string | null }
+>;
+
+export type Happening = ByKind<
+  /** Directly in the bucket. */
+  | { readonly kind: 'change'; readonly contents: Readonly<Record<string, Content>> }
+  /** The steps go on while the store or the host is away. */
+  | { readonly kind: 'outage'; readonly seconds: number }
+  | {
+      readonly kind: 'stall' | 'restart' | 'crash' | 'wipe';
+      readonly at: number;
+      readonly seconds: number;
+    }
+  | { readonly kind: 'die'; readonly at: number; readonly count: number }
+  | { readonly kind: 'join' }
+  /** Loads of other data, which take the slots of the queue too. */
+  | { readonly kind: 'fill'; readonly isDetached: boolean }
+  | { readonly kind: 'wait'; readonly seconds: number }
+  /** All faults and loads end, and then the promises for a cluster at rest are checked. */
+  | { readonly kind: 'rest'; readonly followsRemedies: boolean }
+>;
+
+export type Step = Request | Happening;
+export type StepOf<Kind extends Step['kind']> = Extract<Step, { readonly kind: Kind }>;
+
+export interface Run {
+  /** Of latencies and timers. */
+  readonly seed: number;
+  readonly hostCount: number;
+  readonly isVersioned: boolean;
+  readonly steps: readonly Step[];
+}

@@ -1,0 +1,91 @@
+/** Plays a run on a simulated cluster and in the model. It ends at the first broken promise that has no excuse. */
+import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { commandOf } from './commands.ts';
+import { excuseOf } from './excused.ts';
+import { FileRequests } from './file-requests.ts';
+import { Happenings } from './happenings.ts';
+import { inspect } from './inspection.ts';
+import { checkEnd } from './manual/effects.ts';
+import { Model } from './manual/model.ts';
+import type { Broken } from './manual/reports.ts';
+import { BUCKET, type Run, type Step } from './manual/steps.ts';
+import { Requests } from './requests.ts';
+import { ADMIN, Stage } from './stage.ts';
+
+export interface Outcome {
+  readonly broken: Broken | undefined;
+  /** The first broken promise of each excused kind. */
+  readonly excused: ReadonlyMap<string, Broken>;
+  /** The routes that have succeeded. */
+  readonly called: ReadonlySet<string>;
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+export async function play(run: Run, log?: (line: string) => void): Promise<Outcome> {
+  const stage = new Stage(run, log);
+  const { world } = stage;
+  const model = new Model(() => stage.nowMs(), run.isVersioned);
+  const played: Step[] = [];
+  const excuse = (broken: Broken) => excuseOf(broken, model, played);
+  const excused = new Map<string, Broken>();
+  let [broken, judgedCount, isOver] = [undefined as Broken | undefined, 0, false];
+  await stage.formed();
+  void playSteps(stage, model, run, played, (it) => excuse(it) !== undefined)
+    .catch((thrown: unknown) =>
+      model.require(false, '4 the run goes on', '', String((thrown as Error).stack)),
+    )
+    .finally(() => (isOver = true));
+  for (let seen = world.history.state, isLast = false; !broken && !isLast;) {
+    isLast = isOver;
+    await world.time.step(world.time.nowMs + 1000);
+    const { state } = world.history;
+    if (state.jobs !== seen.jobs || state.snapshots !== seen.snapshots) tell(model, (seen = state));
+    if (world.violation)
+      model.require(false, '4 the simulator finds nothing', '', world.violation.message);
+    for (const each of model.broken.slice(judgedCount)) {
+      const kind = excuse(each);
+      world.say(`${kind ? 'excused' : 'BROKEN'} ${JSON.stringify(each)}`);
+      if (kind) excused.set(kind, excused.get(kind) ?? each);
+      else broken ??= each;
+    }
+    judgedCount = model.broken.length;
+  }
+  for (const peer of stage.peers) peer.running?.life.end();
+  return { broken, excused, called: stage.called, counts: world.counts };
+}
+
+/** The lists of jobs and snapshots, as soon as any peer could show them. */
+function tell(model: Model, { jobs, snapshots }: Stage['world']['history']['state']): void {
+  const ended = model.follow(
+    [...jobs.values()].map((job) => ({ ...job, spec: job.spec as JobSpec })),
+    [...snapshots.values()].flatMap(({ root, current, snapshots: all }) =>
+      all.map(({ id, jobId }) => ({ id, root, jobId, current: id === current })),
+    ),
+  );
+  for (const [job, pass] of ended) checkEnd(model, job, pass);
+}
+
+async function playSteps(
+  stage: Stage,
+  model: Model,
+  run: Run,
+  played: Step[],
+  isExcused: (broken: Broken) => boolean,
+): Promise<void> {
+  const happenings = new Happenings(stage, model);
+  const files = new FileRequests(stage, model, happenings);
+  const requests = new Requests(stage, model, happenings, files);
+  await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: 'through' });
+  // A new cluster gets its voters one by one.
+  const voterCount = () => stage.leader()?.services?.cluster.consensus.status().voters.length ?? 0;
+  await stage.waitFor(() => voterCount() >= run.hostCount, 10_000);
+  for (const step of run.steps) {
+    stage.world.say(`STEP ${commandOf(step)}`);
+    played.push(step);
+    if (step.kind === 'rest')
+      await inspect({ stage, model, happenings, requests, isExcused }, step.followsRemedies);
+    else if (!('by' in step)) await happenings.play(step);
+    else if (await requests.send(step)) stage.world.count(`done ${step.kind}`);
+    await stage.sleep(20);
+  }
+}

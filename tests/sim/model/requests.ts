@@ -1,0 +1,311 @@
+/** What people ask of the cluster. Each request goes to a peer, and its result to the model. */
+import type { Happenings } from './happenings.ts';
+import { checkFreed, checkLoaded, checkOptions, isOutside } from './manual/effects.ts';
+import type { Model, Snapshot } from './manual/model.ts';
+import {
+  BUCKET,
+  isWithin,
+  rootsOf,
+  type Request,
+  type StepOf,
+  type Which,
+} from './manual/steps.ts';
+import type { FileRequests } from './file-requests.ts';
+import { ADMIN, Refusal, type Stage } from './stage.ts';
+
+/** Then a load goes on in the background. */
+const LOAD_WAIT = '30s';
+
+export class Requests {
+  readonly #stage: Stage;
+  readonly #model: Model;
+  readonly #happenings: Happenings;
+  readonly #files: FileRequests;
+
+  constructor(stage: Stage, model: Model, happenings: Happenings, files: FileRequests) {
+    this.#stage = stage;
+    this.#model = model;
+    this.#happenings = happenings;
+    this.#files = files;
+  }
+
+  /** Resolves with whether the request has succeeded. */
+  async send(request: Request): Promise<boolean> {
+    const model = this.#model;
+    try {
+      const isDone = (await this.#send(request)) !== false;
+      model.require(
+        !isDone || !isOutside(request),
+        '3 a team stays within its paths',
+        request.path,
+        request.by,
+      );
+      return isDone;
+    } catch (thrown) {
+      if (!(thrown instanceof Refusal)) throw thrown;
+      this.#stage.world.say(`refused: ${thrown.message}`);
+      this.#stage.world.count(`refused ${request.kind} ${thrown.code}`);
+      model.require(
+        thrown.code !== 'internal',
+        '3 a request has no internal error',
+        request.path,
+        thrown.message,
+      );
+      return false;
+    } finally {
+      model.weigh();
+    }
+  }
+
+  /** Resolves with false if there is nothing to ask for. */
+  #send(request: Request): Promise<unknown> {
+    const [stage, { rules }] = [this.#stage, this.#model];
+    const { path } = request;
+    switch (request.kind) {
+      case 'load':
+        return this.#load(request);
+      case 'stop':
+      case 'retry':
+      case 'verify':
+        return this.#steer(request);
+      case 'unschedule':
+        return this.#unschedule(request);
+      case 'rollback':
+        return this.#rollBack(request);
+      case 'remove':
+        return this.#remove(request);
+      case 'hold':
+      case 'release':
+        return this.#hold(request);
+      case 'free':
+        return this.#free(request);
+      case 'rule':
+        return stage
+          .ask(request, 'POST /v1/cache/rules', {}, { path, ...request.change })
+          .then(() => rules.change(path, request.by, request.change));
+      case 'apply': {
+        const setup = {
+          mounts: [
+            {
+              path: BUCKET,
+              writes: 'through',
+              ...(rules.mountFreshness && { freshness: rules.mountFreshness }),
+            },
+          ],
+          rules: [{ path, ...request.rule }],
+          schedules: [request.load],
+        };
+        return stage
+          .ask(request, 'POST /v1/cluster/setup', { prune: String(request.prune) }, setup)
+          .then(() => rules.replace(path, request.rule, request.prune));
+      }
+      case 'transfer':
+      case 'drain':
+      case 'forget':
+        return this.#changeMembers(request);
+      case 'placement':
+        this.#happenings.unsettle();
+        return stage.ask(
+          request,
+          'POST /v1/cluster/placement',
+          {},
+          { placement: request.placement },
+        );
+      case 'mount':
+        return stage
+          .ask(request, 'PATCH /v1/mounts', {}, { path, freshness: request.freshness })
+          .then(() => (rules.mountFreshness = request.freshness));
+      case 'remount':
+        return this.#remount();
+      default:
+        return this.#files.send(request);
+    }
+  }
+
+  async #load(request: StepOf<'load'>): Promise<void> {
+    const [stage, model, { load, by }] = [this.#stage, this.#model, request];
+    const sinceMs = stage.nowMs();
+    if (load.every) {
+      const { schedule } = await stage.ask(request, 'POST /v1/schedules', {}, load);
+      checkOptions(model, load, schedule.spec);
+      return;
+    }
+    const { jobId, followUpJobId, shortfall, outcome } = await stage.ask(
+      request,
+      'POST /v1/jobs',
+      {},
+      load,
+    );
+    const id = followUpJobId ?? jobId;
+    if (load.keep)
+      for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep });
+    const accepted = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
+    if (followUpJobId ?? !shortfall)
+      checkOptions(model, load, accepted.spec, outcome === 'already-running');
+    if (request.isDetached) return;
+    const job = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: LOAD_WAIT });
+    await stage.sleep(100);
+    const disks = await stage.disks();
+    const isAlone = model.passes.size === 0 && model.isCalm(sinceMs);
+    if (job.state === 'SUCCEEDED' && isAlone) checkLoaded(model, job, sinceMs, job.counters, disks);
+  }
+
+  async #steer(request: StepOf<'stop' | 'retry' | 'verify'>): Promise<void> {
+    const [stage, model, { kind, path }] = [this.#stage, this.#model, request];
+    const { id } = await stage.ask(request, 'POST /v1/jobs/lookup', {}, { path });
+    if (kind === 'verify') {
+      await stage.ask(request, 'POST /v1/jobs/:id/verify', { id, repair: 'true' });
+      return;
+    }
+    model.retried = kind === 'retry' ? id : undefined;
+    try {
+      await stage.ask(request, `POST /v1/jobs/:id/${kind}`, { id });
+      await stage.sleep(100);
+    } finally {
+      model.retried = undefined;
+    }
+    if (kind === 'stop') model.require(!model.passes.has(id), '3 a stop stops', path, id);
+  }
+
+  async #unschedule(request: Request): Promise<boolean> {
+    const find = async () =>
+      (await this.#stage.ask(request, 'GET /v1/schedules', {})).schedules.find(
+        (it) => it.spec.path === request.path,
+      );
+    const { id } = (await find()) ?? {};
+    if (!id) return false;
+    await this.#stage.ask(request, 'DELETE /v1/schedules/:id', { id });
+    this.#model.require((await find())?.id !== id, '3 a schedule ends', request.path, id);
+    return true;
+  }
+
+  #named(path: string, which: Which): Snapshot | undefined {
+    const all = this.#model.snapshotsOf(path);
+    return all.find(({ id }) => id === which) ?? all.at(which === 'oldest' ? 0 : -1);
+  }
+
+  async #rollBack(request: StepOf<'rollback'>): Promise<void> {
+    const [stage, model, { path, which }] = [this.#stage, this.#model, request];
+    const id = which && this.#named(path, which)?.id;
+    const shown = await stage.ask(request, 'POST /v1/snapshots/rollback', {}, { path, id });
+    const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
+    const goesOn = schedules.some(
+      ({ spec, paused }) => spec.path === path && spec.snapshot && !paused,
+    );
+    const isShown = model.snapshots.get(id ?? shown.id)?.current === true;
+    model.require(isShown && !goesOn, '3 a rollback stays', path, `to ${shown.id}`);
+  }
+
+  /** Only its maker or an admin may remove a snapshot, and only with force if it is held. */
+  async #removing<Result>(
+    { by, path }: Request,
+    meant: readonly Snapshot[],
+    force: boolean,
+    ask: () => Promise<Result>,
+  ): Promise<Result> {
+    const before = meant.map(({ mayGo }) => mayGo);
+    for (const it of meant)
+      if (by === 'admin' || by === it.pass.spec.owner) it.mayGo = force ? 'now' : 'unless held';
+    try {
+      const result = await ask();
+      await this.#stage.sleep(100);
+      for (const { id } of meant)
+        this.#model.require(
+          !this.#model.snapshots.has(id),
+          '3 a snapshot is removed',
+          path,
+          id,
+          id,
+        );
+      return result;
+    } finally {
+      for (const [at, it] of meant.entries()) it.mayGo = before[at];
+    }
+  }
+
+  #remove(request: StepOf<'remove'>): Promise<unknown> {
+    const { path, which, force } = request;
+    const meant =
+      which === 'all' ? this.#model.snapshotsOf(path) : [this.#named(path, which) ?? []].flat();
+    const body = {
+      path,
+      force,
+      ...(which === 'all' ? { all: true } : { id: meant[0]?.id ?? 'current' }),
+    };
+    return this.#removing(request, meant, force, () =>
+      this.#stage.ask(request, 'POST /v1/snapshots/remove', {}, body),
+    );
+  }
+
+  async #hold(request: StepOf<'hold' | 'release'>): Promise<false> {
+    const { kind, path, which, by } = request;
+    const snapshot = this.#named(path, which);
+    const body = {
+      path,
+      id: snapshot?.id ?? 'current',
+      holder: 'job',
+      ...(kind === 'hold' && { lease: '1d' }),
+    };
+    if (kind === 'release') snapshot?.holders.delete(by);
+    await this.#stage.ask(request, `POST /v1/snapshots/${kind}`, {}, body);
+    if (kind === 'hold') snapshot?.holders.add(by);
+    // A team may hold a snapshot of which it may read a part.
+    return false;
+  }
+
+  async #free(request: StepOf<'free'>): Promise<void> {
+    const [stage, model, { path, evenPinned }] = [this.#stage, this.#model, request];
+    const below = evenPinned
+      ? [...model.snapshots.values()].filter(({ root }) => isWithin(path, root))
+      : [];
+    const sinceMs = stage.nowMs();
+    const wasIdle = model.passes.size === 0;
+    try {
+      await this.#removing(request, below, true, () =>
+        stage.ask(request, 'POST /v1/cache/free', {}, { path, evenPinned }),
+      );
+    } catch (thrown) {
+      if ((thrown as Refusal).code !== 'forbidden') model.free(path, evenPinned, false);
+      throw thrown;
+    }
+    const disks = await stage.disks();
+    const isAlone = wasIdle && !model.touches.some(({ atMs, pass }) => pass && atMs >= sinceMs);
+    model.free(path, evenPinned, isAlone);
+    if (model.isCalm(sinceMs)) checkFreed(model, path, sinceMs, disks);
+  }
+
+  async #changeMembers({ kind, at }: StepOf<'transfer' | 'drain' | 'forget'>): Promise<unknown> {
+    const stage = this.#stage;
+    const host = await stage.hostAt(at + 1);
+    if (kind === 'transfer')
+      return stage.ask(ADMIN, 'POST /v1/cluster/transfer', {}, { to: host.id });
+    const { members } = await stage.ask(ADMIN, 'GET /v1/cluster', {});
+    const dead = members.find(
+      ({ id, state }) => state !== 'left' && !stage.hosts.some((it) => it.id === id),
+    );
+    if (kind === 'forget')
+      return (
+        !!dead && stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: dead.id, force: 'true' })
+      );
+    if (stage.away.size > 0 || !this.#happenings.canSpare([host])) return false;
+    stage.away.add(host);
+    try {
+      this.#model.hasLostHost = true;
+      this.#happenings.unsettle();
+      await stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: host.id });
+      return await stage.waitFor(() => host.isRetired && !host.isUp, 120_000);
+    } finally {
+      stage.away.delete(host);
+      this.#happenings.unsettle();
+    }
+  }
+
+  async #remount(): Promise<void> {
+    const [stage, model] = [this.#stage, this.#model];
+    await stage.ask(ADMIN, 'DELETE /v1/mounts', { path: BUCKET });
+    await stage.sleep(100);
+    model.free(BUCKET, true, true);
+    model.rules.mountFreshness = null;
+    await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: 'through' });
+  }
+}

@@ -1,0 +1,236 @@
+/** The simulated cluster of a run: its hosts, its bucket, and the ways in which people reach them. */
+import { AccessList, hashOf } from '../../../src/auth/access-list.ts';
+import { toRingloadError } from '../../../src/base/errors.ts';
+import { isUnsureError } from '../../../src/base/http/unsure.ts';
+import { call, type Routes } from '../../../src/client/route-calls.ts';
+import { WALL_ORIGIN_MS } from '../cluster/life.ts';
+import { SimCluster } from '../cluster/sim-cluster.ts';
+import type { SimPeer } from '../cluster/sim-peer.ts';
+import { readAsThread, watchThreadCutOff } from '../cluster/thread-reads.ts';
+import { Chance } from '../raft/chance.ts';
+import type { Got } from './manual/readers.ts';
+import type { Disks } from './manual/reports.ts';
+import {
+  ABSENT,
+  FILES,
+  LABEL,
+  PEOPLE,
+  sizeOf,
+  type Content,
+  type Person,
+  type Run,
+} from './manual/steps.ts';
+import { exchange } from './rest.ts';
+import { contentOf, contentOfEtag, SharedBucket } from './shared-bucket.ts';
+
+export const REGION_COUNT = 8;
+/** After these, Ringload's clients send a request again. */
+const PASSING = new Set([
+  'no_leader',
+  'peer_paused',
+  'not_leader',
+  'peer_unreachable',
+  'deadline_exceeded',
+]);
+const PATIENCE_MS = 90_000;
+
+const ACCESS = new AccessList(
+  Object.entries(PEOPLE).map(([name, { paths, maxKept }]) => ({
+    name,
+    ...(name === 'admin' ? { role: 'admin' } : { role: 'load', paths }),
+    ...(maxKept && { limits: { maxKept } }),
+    tokenHashes: [hashOf(name)],
+    keys: new Map(),
+  })),
+);
+
+export interface Caller {
+  readonly by: Person;
+  readonly at: number;
+}
+
+export const ADMIN: Caller = { by: 'admin', at: 0 };
+
+/** The error document of a response. */
+export class Refusal extends Error {
+  readonly code: string;
+
+  constructor(code: string, detail: string) {
+    super(`${code}: ${detail}`);
+    this.code = code;
+  }
+}
+
+export class Stage extends SimCluster {
+  readonly bucket: SharedBucket;
+  /** The routes that have succeeded. */
+  readonly called = new Set<string>();
+  /** Stalled, stopping or starting. */
+  readonly away = new Set<SimPeer>();
+  #requestCount = 0;
+
+  constructor({ seed, hostCount, isVersioned }: Run, log?: (line: string) => void) {
+    super(
+      seed,
+      {
+        electionTicks: 10,
+        regionCount: REGION_COUNT,
+        ufsLatencyMs: 10,
+        steps: [],
+        access: ACCESS,
+        configure: (config, index) => ({
+          ...config,
+          peer: { ...config.peer, labels: index % 2 === 0 ? [LABEL] : [] },
+          ufs: { ...config.ufs, mounts: [] },
+          raft: { ...config.raft, tickMs: 250 },
+          liveness: { ...config.liveness, pingIntervalMs: 1000 },
+          load: { ...config.load, maxRunningJobs: 1 + (seed % 2), maxActiveJobs: 64 },
+        }),
+      },
+      log ? { log } : {},
+    );
+    this.bucket = this.world.ufs = new SharedBucket(this.world, new Chance(seed, 4), 10);
+    Object.assign(this.bucket, { isVersioned, takesWrites: true });
+    this.world.history.checksFiles = false;
+    for (let count = 0; count < hostCount; count++) this.addPeer();
+  }
+
+  /** Those that are members, or will be again. */
+  get hosts(): SimPeer[] {
+    return this.peers.filter(({ isRetired }) => !isRetired);
+  }
+
+  get responding(): SimPeer[] {
+    return this.hosts.filter((host) => host.services && !this.away.has(host));
+  }
+
+  nowMs(): number {
+    return WALL_ORIGIN_MS + this.world.time.nowMs;
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.world.time.after(ms, resolve));
+  }
+
+  /** Resolves with whether the condition has come true in time. */
+  async waitFor(isTrue: () => unknown, maxMs: number, stepMs = 100): Promise<boolean> {
+    for (const untilMs = this.nowMs() + maxMs; !(await isTrue());) {
+      if (this.nowMs() >= untilMs) return false;
+      await this.sleep(stepMs);
+    }
+    return true;
+  }
+
+  async hostAt(at: number): Promise<SimPeer> {
+    if (!(await this.waitFor(() => this.responding.length, PATIENCE_MS)))
+      throw new Error('no host responds');
+    return this.responding[at % this.responding.length]!;
+  }
+
+  /** @throws Refusal */
+  async ask<Name extends keyof Routes>(
+    { by, at }: Caller,
+    name: Name,
+    input: Routes[Name]['input'],
+    body?: unknown,
+    headers: Record<string, string> = {},
+  ): Promise<Routes[Name]['response'] & { readonly isCutOff: boolean }> {
+    const { method, target } = call(name, {}, input);
+    const own = { authorization: `Bearer ${by}`, 'idempotency-key': String(++this.#requestCount) };
+    for (const untilMs = this.nowMs() + PATIENCE_MS; ;) {
+      const { services, life } = (await this.hostAt(at)).running!;
+      const sent = exchange(services!.respond, {
+        method,
+        target,
+        headers: { ...own, ...headers },
+        body,
+      });
+      const reply = await Promise.race([sent, life.ended.catch(() => undefined)]);
+      if (!reply) continue;
+      const { error = reply.status >= 400 ? reply.value : undefined } = reply.value as {
+        error?: unknown;
+      };
+      if (!error) {
+        this.called.add(name);
+        return { ...(reply.value as object), isCutOff: reply.isCutOff } as never;
+      }
+      const { code, detail } = error as { code: string; detail: string };
+      if (
+        !PASSING.has(code) ||
+        (method === 'GET' && target.startsWith('/v1/files')) ||
+        this.nowMs() > untilMs
+      )
+        throw new Refusal(code, detail);
+      await this.sleep(500);
+    }
+  }
+
+  /** A copy of an object onto itself, which only the S3 port takes. @throws Refusal */
+  async changeMetadata({ by, at }: Caller, path: string): Promise<void> {
+    const principal = ACCESS.ofToken(by)!;
+    try {
+      const writes = (await this.hostAt(at)).services!.http.write([path], true);
+      const source = await writes.findSource(path, { principal, target: path });
+      await writes.copy(path, source, { principal, replaces: { metadata: true, tags: false } });
+    } catch (thrown) {
+      const { code, message } = toRingloadError(thrown);
+      throw new Refusal(code, message);
+    }
+  }
+
+  /** As a serving thread reads. A response that is cut is asked for again. */
+  async read(at: number, path: string, attemptCount = 2): Promise<Got<Content>> {
+    const { services, life } = (await this.hostAt(at)).running!;
+    const wasCutOff = watchThreadCutOff(services!);
+    const read = async (): Promise<Got<Content>> => {
+      const { record, body } = await readAsThread(services!, path);
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
+      return {
+        value: contentOf(Buffer.concat(chunks)),
+        isUnsure: 'isUnsure' in record,
+        isCutOff: wasCutOff(),
+      };
+    };
+    return Promise.race([read(), life.ended]).catch((thrown: unknown) => {
+      const { code, message } = toRingloadError(thrown);
+      if (code === 'ufs_not_found')
+        return { value: ABSENT, isUnsure: isUnsureError(thrown), isCutOff: wasCutOff() };
+      return code === 'ufs_changed' && attemptCount > 1
+        ? this.read(at, path, attemptCount - 1)
+        : `${code}: ${message}`;
+    });
+  }
+
+  /** The truth, which no user can ask for. */
+  async disks(): Promise<Disks> {
+    const caches = this.hosts.flatMap(({ running }) => running?.cache ?? []);
+    const cached = new Map<
+      string,
+      { path: string; content: Content; segments: { bytes: number; copies: number }[] }
+    >();
+    for (const cache of caches) {
+      const seen = new Set<string>();
+      for await (const { key } of cache.segments()) {
+        const { path, version, segmentSizeBytes: size, index } = key;
+        const [name, content] = [[path, version, size].join(), contentOfEtag(version)];
+        if (!FILES.includes(path) || seen.has(`${name} ${index}`)) continue;
+        seen.add(`${name} ${index}`);
+        const length = Math.ceil(sizeOf(content) / size);
+        const segments = Array.from({ length }, (_, at) => ({
+          bytes: Math.min(size, sizeOf(content) - at * size),
+          copies: 0,
+        }));
+        if (!cached.has(name)) cached.set(name, { path, content, segments });
+        cached.get(name)!.segments[index]!.copies++;
+      }
+    }
+    const sumOf = (field: 'pinnedBytes' | 'leasedBytes') =>
+      caches.reduce((sum, it) => sum + it.usage()[field], 0);
+    return {
+      cached: [...cached.values()],
+      pinnedBytes: sumOf('pinnedBytes'),
+      leasedBytes: sumOf('leasedBytes'),
+    };
+  }
+}
