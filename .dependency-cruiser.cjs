@@ -12,6 +12,12 @@ const {
   STORE_KINDS,
   DYNAMIC_IN_CLI,
   PACKAGES,
+  ASSEMBLY,
+  HOST,
+  SIMULATORS,
+  SIMULATOR_ENTRIES,
+  SERVICES,
+  PLATFORM_PARTS,
 } = require('./scripts/layers.cjs');
 
 const escape = (text) => text.replace(/[.+?^${}()|[\]\\]/g, '\\$&');
@@ -95,9 +101,43 @@ const packageRule = ([name, places]) =>
     { path: packagePath(name) },
   );
 
+const OF_SIMULATORS = `^tests/sim/(${SIMULATORS.join('|')})/`;
+
+const assemblyRules = [
+  error(
+    'assembly-without-host',
+    'the assembly of a peer gets files, sockets, threads and the clock from its platform',
+    { path: ASSEMBLY.map(at) },
+    {
+      path: [
+        ...HOST.map(at),
+        '^(node:)?(child_process|dns|fs|https?|net|os|perf_hooks|timers|tls|worker_threads)(/|$)',
+      ],
+      dependencyTypesNot: ['type-only'],
+    },
+  ),
+  error(
+    'simulators-open-peers',
+    `of src/node a simulator imports only: ${SIMULATOR_ENTRIES.join(', ')}`,
+    { path: OF_SIMULATORS },
+    { path: at('node'), pathNot: SIMULATOR_ENTRIES.map(at) },
+  ),
+  error(
+    'simulators-build-no-service',
+    'a simulator takes its services from openPeer, and imports only their types',
+    { path: OF_SIMULATORS, pathNot: '(\\.test|/planted-(bugs|defects))\\.ts$' },
+    { path: SERVICES.map(at), pathNot: PLATFORM_PARTS.map(at), dependencyTypesNot: ['type-only'] },
+  ),
+];
+
 module.exports = {
   forbidden: [
-    error('no-cycles', 'files must not import each other in a circle', {}, { circular: true }),
+    error(
+      'no-cycles',
+      'files must not import each other in a circle',
+      { path: '^src/' },
+      { circular: true },
+    ),
     error(
       'pure-store-kinds',
       'a kind of store imports types, src/base and other kinds',
@@ -163,6 +203,7 @@ module.exports = {
     ...FOLDERS.flatMap((folder) => importRules(folder, IMPORTS[folder])),
     ...Object.entries(WINGS).flatMap(([folder, wings]) => wingRules(folder, wings)),
     ...FOLDERS.map(ioRule),
+    ...assemblyRules,
     ...DYNAMIC_IN_CLI.map(dynamicRule),
     ...Object.entries(PACKAGES).map(packageRule),
   ],

@@ -36,7 +36,7 @@ const STRUCTURE_CHECKS = [
     name: 'check: layers',
     command: [
       ...bin('dependency-cruiser/bin/dependency-cruise.mjs'),
-      ...['--config', '.dependency-cruiser.cjs', '--output-type', 'err-long', 'src'],
+      ...['--config', '.dependency-cruiser.cjs', '--output-type', 'err-long', 'src', 'tests/sim'],
     ],
   },
   { name: 'check: dead code', command: [...bin('knip/bin/knip.js'), '--no-progress'] },

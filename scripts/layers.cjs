@@ -194,7 +194,50 @@ const PACKAGES = {
   commander: ['cli'],
 };
 
+/** The assembly of a peer. It gets the host only as a `Platform`, so it takes no value from `HOST`. */
+const ASSEMBLY = [
+  'node/open-peer.ts',
+  'node/platform.ts',
+  'node/peer-config.ts',
+  'node/closer.ts',
+  'node/parts',
+];
+const HOST = ['node/host', 'node/ports', 'node/system.ts'];
+
+/** The folders of `tests/sim` whose peers `openPeer` assembles. */
+const SIMULATORS = ['cluster', 'fleet', 'history', 'hosts', 'model'];
+/** All that these may import of `src/node`. */
+const SIMULATOR_ENTRIES = ASSEMBLY.filter((place) => place !== 'node/parts');
+/** They construct no service, so they import only types from here. A file that plants defects may do more. */
+const SERVICES = [
+  ...[
+    'cluster/membership',
+    'versions',
+    'load/job/leader',
+    'load/job/owner',
+    'load/job/room',
+    'read',
+  ],
+  ...['repair', 'retention', 'write', 'guests', 'peers', 'admin', 'http'],
+];
+/** The exceptions: settings, a constant, the memory of the state, and the work of a store thread. */
+const PLATFORM_PARTS = [
+  'admin/config',
+  'versions/leases/lease-grants.ts',
+  'cluster/membership/consensus/replicated-state.ts',
+  'write/objects/object-writes.ts',
+  'write/objects/io/running-sums.ts',
+  'write/renames/byte-work.ts',
+  'http/s3/writes/request-body.ts',
+];
+
 module.exports = {
+  ASSEMBLY,
+  HOST,
+  SIMULATORS,
+  SIMULATOR_ENTRIES,
+  SERVICES,
+  PLATFORM_PARTS,
   IMPORTS,
   WINGS,
   CORE,

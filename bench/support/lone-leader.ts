@@ -17,6 +17,7 @@ import type { UnderStore } from '../../src/stores/under-store.ts';
 import { idOf } from '../../tests/ring/fixtures.ts';
 import { NullOwners } from './null-owners.ts';
 import { NO_MOVES } from '../../tests/load/job/support/no-moves.ts';
+import { DRIVER_STAND_INS } from '../../tests/support/stand-ins/load.ts';
 
 export interface LoneLoad {
   readonly store: UnderStore;
@@ -48,6 +49,7 @@ export async function runLoneLoad(load: LoneLoad): Promise<LoneLoadFigures> {
   const cpuBefore = process.cpuUsage();
   const { state, failure, checkpoint } = await new Promise<Verdict>((resolve, reject) => {
     const driver = new JobDriver({
+      ...DRIVER_STAND_INS,
       start: {
         ref: { jobId: jobId('bench'), run: 1, term: term(1) },
         spec: { ...JOB_DEFAULTS, ...load.spec },

@@ -79,6 +79,6 @@ export interface PeerNetwork extends CallTransport {
   /** The link to one of the wanted peers. */
   linkTo(peer: PeerId): LinkStatus | undefined;
   /** The peer or this one is on a crowded host: their link gets the grace for such a delay. */
-  expectDelay?(peer: PeerId, delayMs: number): void;
+  expectDelay(peer: PeerId, delayMs: number): void;
   close(): Promise<void>;
 }

@@ -60,7 +60,7 @@ export class SnapshotSharing {
       // An earlier attempt may still hold other records.
       if (sum.recordCount !== recordCount) return;
       if (changed.some((span) => spans.overlapping(span).length > 0)) return;
-      if (await snapshotRecords?.freeze({ space, root, copies, sum, holder }))
+      if (await snapshotRecords.freeze({ space, root, copies, sum, holder }))
         ownCopy.share(
           space,
           shelves.filter((shelf) => shelf.sum.isSound),

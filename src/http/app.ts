@@ -12,14 +12,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import { attemptOf } from './rest/attempts.ts';
 import { Grants } from './rest/access/grants.ts';
-import {
-  admission,
-  findCaller,
-  guard,
-  OPEN,
-  requireRole,
-  type Callers,
-} from './rest/access/guard.ts';
+import { admission, findCaller, guard, requireRole, type Callers } from './rest/access/guard.ts';
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
 import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
@@ -49,9 +42,9 @@ export interface HttpAppOptions {
   readonly worker?: WorkerServices;
   /** The version that `/version` returns. */
   readonly version?: string;
-  readonly onExchange?: (exchange: HttpExchange) => void;
-  /** Who may use the port. Default: everybody. */
-  readonly callers?: Callers;
+  readonly onExchange: (exchange: HttpExchange) => void;
+  /** Who may use the port. */
+  readonly callers: Callers;
   /** Names of this peer, for {@link refuseForeignPages}. Default: only localhost. */
   readonly hosts?: readonly string[];
   /** What the hub's protocol serves. Absent: the port has no such routes. */
@@ -68,10 +61,10 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
     logger: options.logger,
     clock: options.clock,
     version: options.version ?? 'unknown',
-    onExchange: options.onExchange ?? (() => undefined),
+    onExchange: options.onExchange,
   };
   const port = options.port ?? 'rest';
-  const callers = options.callers ?? OPEN;
+  const { callers } = options;
   const admit = admission(services, deps);
   const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
   for (const route of routeTable(deps, { files: requestLimits.limited(services.files) }, options)) {
@@ -110,7 +103,7 @@ export function routeTable(
   services: Pick<HttpServices, 'files'>,
   options: Pick<HttpAppOptions, 'port' | 'worker' | 'repositories' | 'callers'>,
 ): readonly Route[] {
-  const { port = 'rest', worker, repositories, callers = OPEN } = options;
+  const { port = 'rest', worker, repositories, callers } = options;
   const grants = new Grants(callers, deps.clock);
   return [
     workerHealthRoute(port),

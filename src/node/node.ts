@@ -50,13 +50,14 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const certificate = await openTls(loaded.config, { ...options, closer });
   const host = hostOf(options, closer, certificate);
   const peer = await openPeer(host.platform, peerConfigOf(loaded));
-  const { threads, s3Endpoint } = await openClientThreads({ ...peer, host });
+  const { wiring, reads, writing, services } = peer;
+  const { threads, s3Endpoint } = await openClientThreads({ wiring, reads, writing, host });
   // Not earlier: files need the serving threads.
   host.rest.respondWith(peer.restRoutes(host.localSocket));
-  const workerAddress = await openWorkerPort({ ...peer, host, threads });
+  const workerAddress = await openWorkerPort({ wiring, services, host, threads });
   const { announce, ...life } = peer.life;
   announce(s3Endpoint);
-  const { self, membership, announcement, state, second, guests } = peer.cluster;
+  const { self, membership, announcement, state, second, guests } = wiring.cluster;
   return {
     ...life,
     peerId: self,

@@ -1,7 +1,7 @@
 /**
  * The one assembly of a peer, member or guest. Production and the simulators call it, each with its platform.
  *
- * The parts are opened in the order of the layers on the architecture page, and each gets only earlier ones.
+ * The parts are opened in the order of the picture on the architecture page, and each gets only earlier ones.
  * They are closed in reverse, so leadership is handed over while the links are still open.
  */
 import type { RequestListener } from 'node:http';
@@ -14,24 +14,29 @@ import { type Wiring, openClusterParts } from './parts/cluster/cluster-parts.ts'
 import { watchDataDir } from './parts/data-dir-watch.ts';
 import { type JobParts, openJobParts } from './parts/job-parts.ts';
 import { type PeerLife, type PortState, openLife } from './parts/life-parts.ts';
-import { openLocalParts } from './parts/local-parts.ts';
+import { openLocalParts, type LocalParts } from './parts/local-parts.ts';
 import { openMountParts } from './parts/mount-parts.ts';
 import { openReadLink } from './parts/open-read-link.ts';
 import { type ReadParts, openReadParts } from './parts/read-parts.ts';
 import { restRoutesOf } from './parts/rest-routes.ts';
-import { type ServiceParts, openServices } from './parts/service-parts.ts';
+import { openServices } from './parts/services/service-parts.ts';
 import { type ChangeParts, openChangeParts } from './parts/write/change-parts.ts';
 import { type WritingParts, openWriteParts } from './parts/write/write-parts.ts';
 import type { PeerConfig } from './peer-config.ts';
 import type { Platform } from './platform.ts';
+import type { HttpServices } from '../http/rest/services.ts';
+import type { PathReadiness } from '../read/readiness/path-readiness.ts';
 
-export interface Peer extends Wiring, ServiceParts {
+export interface Peer {
+  readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly repair: RepairParts;
   readonly rules: RulesInForce;
   readonly reads: ReadParts;
   readonly jobs: JobParts;
   readonly writing: WritingParts;
+  readonly services: HttpServices;
+  readonly readiness: PathReadiness;
   readonly life: PeerLife;
   /** @param socket where programs of this host may ask for the places of files */
   readonly restRoutes: (socket: LocalSocket | undefined) => RequestListener;
@@ -50,19 +55,37 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
   };
   const { wiring, order, compat } = await openGround(platform, loaded, ports);
   const readLink = openReadLink(wiring);
-  const repair = openRepairParts({ ...wiring, order, readLink });
+  const repair = openRepairParts({ wiring, order, readLink });
   const rules = openRetention(wiring);
-  const reads = openReadParts({ ...wiring, order, readLink, repair, rules, compat });
-  const jobs = openJobParts({ ...wiring, order, repair, reads });
-  const writing = openWriteParts({ ...wiring, order, reads });
-  const parts = { ...wiring, order, repair, rules, reads, jobs, writing };
-  const services = openServices({ ...parts, readLink, ports });
-  const life = await openLife({ ...wiring, repair, ports });
+  const reads = openReadParts({ wiring, order, readLink, repair, rules, compat });
+  const jobs = openJobParts({ wiring, order, repair, reads });
+  const writing = openWriteParts({ wiring, order, reads });
+  const { services, readiness, repositories } = openServices({
+    wiring,
+    ports,
+    order,
+    readLink,
+    repair,
+    rules,
+    reads,
+    jobs,
+    writing,
+  });
+  const life = await openLife({ wiring, repair, ports });
+  const restRoutes: Peer['restRoutes'] = (socket) =>
+    restRoutesOf({ wiring, reads, services, repositories }, socket);
   return {
-    ...parts,
-    ...services,
+    wiring,
+    order,
+    repair,
+    rules,
+    reads,
+    jobs,
+    writing,
+    services,
+    readiness,
     life,
-    restRoutes: (socket) => restRoutesOf({ ...parts, ...services }, socket),
+    restRoutes,
   };
 }
 
@@ -75,24 +98,30 @@ async function openGround(
   const { disks, closer, metrics } = platform;
   const local = await openLocalParts(platform, loaded);
   const logger = platform.logger.child({ peer: local.identity.peerId });
-  const alone = {
+  const access = disks.watchAccess(logger);
+  const cluster = await openClusterParts({ platform, loaded, local, access, closer, logger });
+  const wiringOver = (seen: LocalParts): Wiring => ({
     platform,
     loaded,
-    local,
-    access: disks.watchAccess(logger),
+    local: seen,
+    cluster,
+    access,
     closer,
     logger,
     metrics,
-  };
-  const cluster = await openClusterParts(alone);
-  // From here on, parts see the stores as all members agree on them.
-  const stores = openMountParts({ ...alone, cluster, ports });
-  const compat = disks.openEarlierData({ ...local, cluster, logger });
+  });
+  // Later parts see the stores as all members agree on them, and the catalogue as the changes leave it.
+  const stores = openMountParts({ wiring: wiringOver(local), ports });
+  const compat = disks.openEarlierData({
+    catalog: local.catalog,
+    shared: local.shared,
+    cluster,
+    logger,
+  });
   if (compat) closer.own('data of earlier releases', compat);
   const files = disks.openChangeFiles(cluster.membership.clusterId, logger);
-  const order = openChangeParts({ ...alone, local: { ...local, stores }, cluster, files, compat });
-  // From here on, parts see the catalogue as the changes leave it.
-  const wiring: Wiring = { ...alone, local: { ...local, stores, catalog: order.catalog }, cluster };
+  const order = openChangeParts({ wiring: wiringOver({ ...local, stores }), files, compat });
+  const wiring = wiringOver({ ...local, stores, catalog: order.catalog });
   watchDataDir(wiring);
   return { wiring, order, compat };
 }

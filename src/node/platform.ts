@@ -58,6 +58,7 @@ import type { Closer } from './closer.ts';
 import type { EarlierParts, Translations } from './earlier-releases.ts';
 import type { Reloads } from './reloads.ts';
 import type { Identity } from '../cluster/membership/membership.ts';
+import type { LinkRules } from '../cluster/membership/link-rules.ts';
 
 export interface Platform {
   readonly version: string;
@@ -165,13 +166,6 @@ export interface Links {
   readonly probePort: PortProbe;
   /** Tells clients what this peer waits for. */
   readonly explainWait: (text: string) => void;
-}
-
-/** Rules that decide which peers may connect. */
-export interface LinkRules {
-  readonly clusterId: () => ClusterId | undefined;
-  readonly isMember: (id: PeerId) => boolean;
-  readonly joinRequestTypes: readonly string[];
 }
 
 export interface OpenLinks {

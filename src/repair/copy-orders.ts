@@ -92,7 +92,7 @@ export interface CopyOptions extends OrderTaker {
   /** Called for each segment that was not on this peer before. */
   readonly onCopied: () => void;
   /** The cache protects what a job has stored. */
-  readonly endLease?: (key: SegmentKey, job: JobId) => unknown;
+  readonly endLease: (key: SegmentKey, job: JobId) => unknown;
   /** Protects segments of snapshots from eviction, as far as they are here. */
   readonly keep: (files: readonly FileSegments[]) => Promise<unknown>;
 }
@@ -118,7 +118,7 @@ export function copySegments(
     // A file may have been freed while earlier units were copied.
     const wanted = unit.filter(({ record }) => mayStore(record));
     const loaded = await copier.load(wanted, signal);
-    for (const { key, job } of wanted) if (job) options.endLease?.(key, job);
+    for (const { key, job } of wanted) if (job) options.endLease(key, job);
     const kept = wanted.filter(({ record }) => record.space);
     if (kept.length > 0)
       await keep(kept.map(({ record, key }) => ({ record, indexes: [key.index] })));

@@ -53,9 +53,9 @@ export interface RepairNetwork {
   move(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
   /**
    * Lets the peer keep those of these segments of snapshots that it has. Resolves with their indexes,
-   * for each file. Absent: there are no snapshots.
+   * for each file.
    */
-  readonly keep?: (
+  readonly keep: (
     peer: PeerId,
     files: readonly FileSegments[],
   ) => Promise<readonly (readonly number[])[]>;

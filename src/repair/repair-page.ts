@@ -40,8 +40,8 @@ export interface PageOptions {
   readonly jobOrder: JobOrder;
   /** Whether a free covers the record. Such a record is not repaired. */
   readonly isFreed: (record: FileRecord) => boolean;
-  /** Whether this peer has yet to check the record, because it has missed a load. Default false. */
-  readonly isBehind?: (record: FileRecord) => boolean;
+  /** Whether this peer has yet to check the record, because it has missed a load. */
+  readonly isBehind: (record: FileRecord) => boolean;
   readonly pins: () => Pins;
   readonly logger: Logger;
 }
@@ -53,7 +53,7 @@ export interface Pins {
   /** False also for a path below a root, if a rule further in lifts the pin. */
   readonly has: (path: string) => boolean;
   /** The job of another principal that has brought this version below a pin with a limit. */
-  readonly otherJobOf?: (record: FileRecord) => JobId | undefined;
+  readonly otherJobOf: (record: FileRecord) => JobId | undefined;
 }
 
 /**
@@ -144,7 +144,7 @@ export class PageRepair {
 
   async run(tasks: readonly FileTask[]): Promise<PageOutcome> {
     const { isJobActive, isFreed, isBehind } = this.#options;
-    for (const { record } of tasks) if (isBehind?.(record)) this.#unfinished.add(record.path);
+    for (const { record } of tasks) if (isBehind(record)) this.#unfinished.add(record.path);
     const files = tasks
       .filter(({ record: { loadedBy } }) => loadedBy === undefined || !isJobActive(loadedBy))
       .filter(({ record }) => !isFreed(record) && !this.#unfinished.has(nameOf(record)));
@@ -223,7 +223,7 @@ export class PageRepair {
     const steps = plans.flatMap(({ record, index, steps, isMissing }) =>
       steps.map(({ to, wave, sources, isFurther = false }) => {
         const risk = pins().has(record.path) && ({ risk: 'pinned' } as const);
-        const job = risk && pins().otherJobOf?.(record);
+        const job = risk && pins().otherJobOf(record);
         const order: CopyOrder = {
           record: this.#sentTo(to, record),
           index,
@@ -275,7 +275,6 @@ export class PageRepair {
    */
   async #keep(plans: readonly SegmentPlan[]): Promise<void> {
     const { keep } = this.#options.network;
-    if (!keep) return;
     // The file of an unreachable owner is unfinished already.
     const byOwner = groupBy(plans, ({ owners, steps, record, index }) => {
       const newHomes = this.#movedTo.get(record);

@@ -48,15 +48,15 @@ export interface RepairerOptions extends PageOptions {
   readonly differences: (query: DifferenceQuery) => Promise<readonly Difference[]>;
   /** Those of these peers that say that they still move files. */
   readonly movingAmong: (peers: readonly PeerId[]) => Promise<PeerId[]>;
-  readonly witnesses?: Pick<Witnesses, 'repair'>;
-  /** The segments that such a file lacks count for its snapshots alone. Default false. */
-  readonly hasSnapshots?: (path: string) => boolean;
+  readonly witnesses: Pick<Witnesses, 'repair'>;
+  /** The segments that such a file lacks count for its snapshots alone. */
+  readonly hasSnapshots: (path: string) => boolean;
   /** Called when it has seen to differences. */
-  readonly onCompared?: () => void;
+  readonly onCompared: () => void;
   /** Called when files that other peers have named lack segments everywhere. */
-  readonly onMissing?: () => void;
+  readonly onMissing: () => void;
   /** Called when repair has done what it can for the moment. */
-  readonly onPause?: () => void;
+  readonly onPause: () => void;
   readonly clock: Clock;
   /** Undefined if that ring is forgotten. */
   readonly ownersAt: (epoch: number) => RingOwners | undefined;
@@ -197,7 +197,7 @@ export class Repairer {
     const { clock, placement, onPause } = this.#options;
     // A round also sees to the requests that come while it waits for the ring.
     if (!this.#isWanted()) {
-      onPause?.();
+      onPause();
       return true;
     }
     if (this.#missingBefore === undefined) this.#progress.begin(clock.nowMs());
@@ -213,7 +213,7 @@ export class Repairer {
       await this.#check(round, requests, mayCompare);
       if (!this.#isCurrent(round)) return false;
       requests = undefined;
-      if (mayCompare) onPause?.();
+      if (mayCompare) onPause();
     } finally {
       if (requests) this.#requests.addAll(requests);
       this.#requests.names.addAll(round.unfinished);
@@ -274,7 +274,7 @@ export class Repairer {
         'move',
         async (page, ring) => {
           const tasks = await withTwins(catalog, page, (record) => moves.taskOf(record, ring));
-          await witnesses?.repair(
+          await witnesses.repair(
             staying(moves.hasNewWitness ? page : page.filter(({ space }) => space), tasks),
           );
           return tasks;
@@ -309,7 +309,7 @@ export class Repairer {
     const { missingCount, leftOutCount } = this.#lacks;
     if (requests.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
-    if (this.#lacks.missingCount > missingCount) this.#options.onMissing?.();
+    if (this.#lacks.missingCount > missingCount) this.#options.onMissing();
     for (const [root, pass] of passes)
       await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
     if (isAll) {
@@ -350,11 +350,11 @@ export class Repairer {
         const task = checkOf(record, ring, self);
         return doubt === 'records' || task.leaves ? task : { ...task, targets: [] };
       });
-      if (withWitnessed) await witnesses?.repair(staying(page, tasks));
+      if (withWitnessed) await witnesses.repair(staying(page, tasks));
       return tasks;
     });
     const isDone = peersOn(now).every((peer) => peers.includes(peer));
-    if (isDone && care === 'restore') onCompared?.();
+    if (isDone && care === 'restore') onCompared();
     return isDone;
   }
 
@@ -380,7 +380,7 @@ export class Repairer {
       }).run(tasks);
       this.#progress.endPage();
       for (const [record, count] of outcome.missingCounts)
-        if (record.space ?? !this.#options.hasSnapshots?.(record.path))
+        if (record.space ?? !this.#options.hasSnapshots(record.path))
           this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
       this.#lacks.leftOutCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;

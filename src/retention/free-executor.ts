@@ -111,8 +111,8 @@ export class FreeExecutor {
 export interface FreeingParts {
   readonly cache: Pick<SegmentCache, 'segments' | 'free'>;
   readonly catalog: Pick<FileCatalog, 'scan' | 'deleteAll'>;
-  /** Whether a snapshot has the segment. Default: none has. */
-  readonly isInSnapshot?: (key: SegmentKey) => boolean;
+  /** Whether a snapshot has the segment. */
+  readonly isInSnapshot: (key: SegmentKey) => boolean;
 }
 
 const PAGE_MAX_COUNT = 1000;
@@ -203,7 +203,7 @@ async function freeOne(
     if (outcome === 'missing') continue;
     const segment = { segments: 1, bytes: lengthBytes };
     sum.amounts = { ...sum.amounts, [outcome]: plus(segment, sum.amounts[outcome]) };
-    if (outcome === 'leased' && isInSnapshot?.(key))
+    if (outcome === 'leased' && isInSnapshot(key))
       sum.amounts = { ...sum.amounts, inSnapshots: plus(segment, sum.amounts.inSnapshots) };
     if (outcome === 'freed') return;
   }

@@ -28,8 +28,8 @@ export interface FreeParts extends CountParts {
     /** A number that grows while the peer deletes. */
     freeSteps(peer: PeerId): Promise<number>;
   };
-  /** Such a member holds up no free. Default: none is. */
-  readonly isDown?: (peer: PeerId) => boolean;
+  /** Such a member holds up no free. */
+  readonly isDown: (peer: PeerId) => boolean;
   /**
    * Lets the cluster agree on the free. Resolves with the number of the free, and with the files that the
    * first attempt of the request has counted. @throws no_leader, conflict
@@ -109,7 +109,7 @@ function reportOf(
     peers.reduce((total, peer) => plus(total, peer[name]), NOTHING_FREED.freed);
   const [freed, leased, pinned] = [sum('freed'), sum('leased'), sum('pinned')];
   const isKept = leased.segments + pinned.segments > 0;
-  const complete = !isKept && peers.every(({ id, error }) => error === undefined || isDown?.(id));
+  const complete = !isKept && peers.every(({ id, error }) => error === undefined || isDown(id));
   const inSnapshots = sum('inSnapshots');
   const part = inSnapshots.segments > 0 && { inSnapshots };
   return { path, files, freed, leased, ...part, pinned, peers, complete };

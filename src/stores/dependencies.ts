@@ -69,7 +69,7 @@ export interface UnderStoreDependencies {
   readonly random: Random;
   readonly logger: Logger;
   /** Called each time a store asks to slow down, or fails a request that may be repeated. */
-  readonly onSetback?: (error: RingloadError) => void;
+  readonly onSetback: (error: RingloadError) => void;
   /**
    * Environment variables: those that mounts name for their credentials, AWS_ENDPOINT_URL(_S3),
    * AWS_REGION, AWS_DEFAULT_REGION, and those for proxies and certificate authorities. The AWS SDK reads
@@ -78,18 +78,18 @@ export interface UnderStoreDependencies {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Absent: there are no other peers. */
   readonly hosts?: OtherHosts;
-  /** Whether the caches have a file at or below the path. Absent: they have none. */
-  readonly isCached?: (path: string) => Promise<boolean>;
-  /** The mount point of a file system that belongs there and is not mounted. Absent: all are. */
-  readonly unmountedAt?: (directory: NearestEntry) => Promise<string | undefined>;
+  /** Whether the caches have a file at or below the path. */
+  readonly isCached: (path: string) => Promise<boolean>;
+  /** The mount point of a file system that belongs there and is not mounted. */
+  readonly unmountedAt: (directory: NearestEntry) => Promise<string | undefined>;
   /** Only on the main thread. Absent: nothing is loaded. */
   readonly loaded?: LoadedVersions;
   /**
    * A peer opens each store on the main thread, and again in each store thread. A store
    * marks with this each function whose state must exist only once. The returned function always runs
-   * in the instance of the main thread; its input and result are cloned. Absent: there is one instance.
+   * in the instance of the main thread; its input and result are cloned.
    */
-  readonly onMainThread?: <Input, Result>(
+  readonly onMainThread: <Input, Result>(
     name: string,
     work: StoreFunction<Input, Result>,
   ) => StoreFunction<Input, Result>;
@@ -99,15 +99,6 @@ export interface UnderStoreDependencies {
   readonly queue?: QueueMemory | undefined;
   /** Resolves host names for the agents of the store. Default, and for lanes: the system. */
   readonly lookup?: LookupFunction;
-}
-
-/** See {@link UnderStoreDependencies.onMainThread}. */
-export function onMainThread<Input, Result>(
-  dependencies: Pick<UnderStoreDependencies, 'onMainThread'>,
-  name: string,
-  work: StoreFunction<Input, Result>,
-): StoreFunction<Input, Result> {
-  return dependencies.onMainThread?.(name, work) ?? work;
 }
 
 /** The scope of a call that has not begun yet. @throws cancelled if the store is closed or the caller gave up */

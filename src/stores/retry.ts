@@ -65,7 +65,7 @@ export interface RetryPolicy {
   readonly retryDelayMs: number;
   readonly retryDelayMaxMs: number;
   /** Called each time the store asks to slow down. */
-  readonly onSetback?: ((error: RingloadError) => void) | undefined;
+  readonly onSetback: (error: RingloadError) => void;
 }
 
 const THROTTLED_FACTOR = 4;
@@ -96,7 +96,7 @@ export class RetryLoop {
       return;
     }
     if (failure.again === 'later' || failure.again === 'soon')
-      this.#policy.onSetback?.(failure.error);
+      this.#policy.onSetback(failure.error);
     // A long wait is the caller's: a job has patience for it, and a reader has not.
     const { waitMs = 0 } = failure;
     const isOver = this.#count >= retryMaxCount || waitMs > retryDelayMaxMs;

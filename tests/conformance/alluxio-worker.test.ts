@@ -14,6 +14,7 @@ import { fakeServices, type FakeServices } from '../http/rest/fake-services.ts';
 import { routesOf } from '../http/rest/route-table.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { leaveFilesToThread } from '../support/threads.ts';
+import { APP_STAND_INS } from '../support/stand-ins/ports.ts';
 
 const MODIFIED_MS = 1_700_000_000_500;
 
@@ -58,7 +59,7 @@ class WorkerPort implements AsyncDisposable {
     this.#endThread = leaveFilesToThread(server, 'worker', undefined, this.services);
     const browse = (request: BrowseRequest) => browseStore(this.under, request);
     Object.assign(this.services.files, { browse });
-    const respond = createHttpApp(this.services, options).callback();
+    const respond = createHttpApp(this.services, { ...APP_STAND_INS, ...options }).callback();
     server.on('request', (request, response) => void respond(request, response));
   }
 

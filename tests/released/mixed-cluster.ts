@@ -25,6 +25,7 @@ import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { StallWatch } from '../../src/base/stall-watch.ts';
 import { withSharing } from '../../src/cache/sharing/sharing-catalog.ts';
+import { SNAPSHOT_PIECE_MAX_CHARS } from '../../src/cluster/membership/consensus/raft-link.ts';
 
 export interface PeerParts {
   readonly Announcer: typeof Announcer;
@@ -162,6 +163,10 @@ export class MixedPeer {
       reads: { format: parts === CURRENT ? CLUSTER_FORMAT : PREVIOUS_RELEASE.format, generation },
     };
     const forming = parts.formCluster({
+      addressesBehind: async () => [],
+      onWait: () => undefined,
+      access: { list: undefined },
+      snapshotPieceMaxChars: SNAPSHOT_PIECE_MAX_CHARS,
       config: CONFIG,
       joinAddresses,
       expect: 0,

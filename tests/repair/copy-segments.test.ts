@@ -13,6 +13,7 @@ import { recordOf } from './support/world.ts';
 import { idOf, RecordingLogger } from '../node/support/fakes.ts';
 import { Copier } from '../../src/load/fill/copier.ts';
 import { MIB } from '../../src/base/units.ts';
+import { loaderStandIns } from '../support/stand-ins/load.ts';
 
 const SEGMENT_BYTES = 1000;
 
@@ -20,6 +21,7 @@ function world(lacking: readonly number[] = []) {
   const cache = new MemorySegmentCache({ capacityBytes: 64 * MIB, crc32c: nativeCrc32c });
   const filled: string[] = [];
   const loader = new SegmentLoader({
+    ...loaderStandIns(),
     cache,
     hungPeers: newMutes(),
     logger: silentLogger,
@@ -46,6 +48,7 @@ function world(lacking: readonly number[] = []) {
     told.copiedCount += 1;
   };
   const options = {
+    endLease: () => undefined,
     copier: new Copier({ loader, clock, cpuCount: 1 }),
     keep: () => Promise.resolve(),
     ...{ endpointOf, clock, logger, onCopied },

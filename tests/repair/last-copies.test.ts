@@ -27,6 +27,7 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
     const copied: number[] = [];
     const round = new LastCopies(
       {
+        notes: { async *joints() {} },
         self,
         catalog,
         loop: world.peer('a').loop,

@@ -20,7 +20,11 @@ async function free(
 ): Promise<FreeReport> {
   const { signal } = new AbortController();
   let report: FreeReport | undefined;
-  for await (const event of freePath({ path, evenPinned }, world.freeing, signal))
+  for await (const event of freePath(
+    { path, evenPinned },
+    { isDown: () => false, ...world.freeing },
+    signal,
+  ))
     if ('report' in event) ({ report } = event);
   if (!report) throw new Error('no report');
   return report;

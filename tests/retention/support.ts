@@ -132,7 +132,7 @@ export class CacheWorld {
       self,
       generation,
       state,
-      parts,
+      parts: { isInSnapshot: () => false, ...parts },
       notify: tell,
       clock,
       logger: silentLogger,

@@ -13,6 +13,7 @@ function loopOf(clock: ManualClock, budget = new RetryBudget(), retryMaxCount = 
   // Highest chance: the jitter gives (almost) the whole delay.
   const random = { next: () => 0.999_999 };
   return new RetryLoop({
+    onSetback: () => undefined,
     clock,
     random,
     budget,

@@ -28,6 +28,7 @@ import {
   type ClientThreadOptions,
 } from '../../src/read/server/io/threads/thread-messages.ts';
 import type { FileRead, RequestHead, ThreadEngine } from '../../src/read/read-plan.ts';
+import { threadFilesStandIns } from './stand-ins/read.ts';
 
 export interface ClientThreadData {
   /** Present: the thread has the door for objects. News are other clients. */
@@ -66,6 +67,7 @@ const doors = new ThreadDoors(
   { nowMs, logger: silentLogger, versionOf: nothing },
 );
 const files = new ThreadFiles({
+  ...threadFilesStandIns(),
   ...{ findRecord: nothing, openSegment: nothing, ownersOf: nothing, nowMs, ranges },
   main: calledFiles(mainThreadCalls),
   choice: new SourceChoice({ clock: systemClock, random: systemRandom() }),

@@ -29,6 +29,7 @@ function threadsOf(laneMaxCount: number): LaneThreads {
   const threads =
     shared.get(laneMaxCount) ??
     new LaneThreads({
+      onReplaced: () => undefined,
       control: newControl(),
       threadCount: 1,
       directIo: 'auto',
@@ -68,6 +69,7 @@ export class LaneReader implements AsyncDisposable {
     const file = await open(path, 'w+');
     await using _closing = { [Symbol.asyncDispose]: () => file.close() };
     const mover = new ExtentMover({
+      refused: () => undefined,
       target: { path, offset, length, ownsPages: isLarge, isDirect: isLarge },
       run: (order, until) =>
         this.#threads.run({ ...order, request: onThisHost(order.request) }, until),

@@ -22,6 +22,7 @@ import { Handover, httpReaderOf } from '../../src/read/server/io/handover.ts';
 import type { ClientThreadData } from './client-thread.ts';
 import { DEFAULT_TIMERS } from '../../src/base/short-timers.ts';
 import type { HttpServices } from '../../src/http/rest/services.ts';
+import { CLIENT_SERVER_STAND_INS } from './stand-ins/ports.ts';
 
 const share = () => ({ data: {} });
 export const DATA_THREAD = { file: new URL('data-thread.js', import.meta.url), share };
@@ -106,6 +107,7 @@ export function leaveFilesToThread(
     isClosed: false,
     adopt: (socket, port) => {
       started ??= startClientServer({
+        ...CLIENT_SERVER_STAND_INS,
         ...{ host: '127.0.0.1', port: undefined, what: 'test thread', thread: clientThread() },
         ...(services && { handleCalls: filesForThread(services.files, services.resolveLinks) }),
         ...{ respond: unused, onRefused: unused, logger: silentLogger },

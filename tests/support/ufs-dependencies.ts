@@ -30,5 +30,14 @@ export function ufsDependencies(
   env: Record<string, string> = {},
   clock: Clock = systemClock,
 ): UnderStoreDependencies {
-  return { clock, random: new SeededRandom(1), logger: silentLogger, env };
+  return {
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    env,
+    onSetback: () => undefined,
+    isCached: async () => false,
+    unmountedAt: async () => undefined,
+    onMainThread: (_name, work) => work,
+  };
 }

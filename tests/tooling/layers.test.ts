@@ -95,6 +95,16 @@ const PLANTED: readonly Planted[] = [
   ['cli', 'value cli/sample', 'dynamic-cli-sample'],
   ['cli', 'dynamic node'],
 
+  // The assembly of a peer.
+  ['node/parts', 'value node/host', 'assembly-without-host'],
+  ['node/parts', "import 'node:fs/promises';", 'assembly-without-host'],
+  ['node/parts', 'type node/ports'],
+  ['../tests/sim/cluster', 'type node/parts', 'simulators-open-peers'],
+  ['../tests/sim/fleet', 'value admin/services', 'simulators-build-no-service'],
+  ['../tests/sim/cluster', 'value read/engine', 'simulators-build-no-service'],
+  ['../tests/sim/cluster', 'type admin/services'],
+  ['../tests/sim/cluster', 'value stores'],
+
   ['node', 'value ../tests', 'src-stays-in-src'],
 ];
 
@@ -131,16 +141,27 @@ const LAYERS = createRequire(import.meta.url)(join(process.cwd(), 'scripts/layer
   'IMPORTS' | 'WINGS' | 'IO_OF' | 'PACKAGES',
   Table
 > &
-  Record<'CORE' | 'BESIDE_CORE' | 'IO' | 'WIRING' | 'DYNAMIC_IN_CLI', readonly string[]>;
+  Record<
+    | 'CORE'
+    | 'BESIDE_CORE'
+    | 'IO'
+    | 'WIRING'
+    | 'DYNAMIC_IN_CLI'
+    | 'ASSEMBLY'
+    | 'HOST'
+    | 'SERVICES'
+    | 'PLATFORM_PARTS',
+    readonly string[]
+  >;
 
 const placeOf = (entry: string): string => entry.replace(/^types:/, '');
 
-/** What dependency-cruiser says of `src` in a folder. */
+/** What dependency-cruiser says of `src` and the simulators in a folder. */
 async function cruise(cwd: string): Promise<Cruise> {
   const cruiser = join(process.cwd(), 'node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
   const { stdout } = await promisify(execFile)(
     process.execPath,
-    [cruiser, '--config', '.dependency-cruiser.cjs', '--output-type', 'json', 'src'],
+    [cruiser, '--config', '.dependency-cruiser.cjs', '--output-type', 'json', 'src', 'tests/sim'],
     { cwd, maxBuffer: 256 * 1024 * 1024 },
   );
   return JSON.parse(stdout) as Cruise;
@@ -200,6 +221,10 @@ test('layers: a folder imports only earlier ones, and every place that is named 
     IO,
     WIRING,
     DYNAMIC_IN_CLI,
+    LAYERS.ASSEMBLY,
+    LAYERS.HOST,
+    LAYERS.SERVICES,
+    LAYERS.PLATFORM_PARTS,
   ].flat();
   t.deepEqual(
     places.filter((place) => !place.includes('*') && !existsSync(`src/${place}`)),

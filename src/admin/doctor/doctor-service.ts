@@ -42,8 +42,7 @@ export interface DoctorOptions extends Pick<
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
   readonly schedules: () => readonly ScheduleStatus[];
-  /** Default: there is no access file. */
-  readonly principals?: () => readonly Principal[];
+  readonly principals: () => readonly Principal[];
   readonly probePort: PortProbe;
   readonly machine: string;
   readonly stalls: StallWatch;
@@ -128,7 +127,7 @@ export class DoctorService {
         ...checkCluster(view, offsets),
         ...checkQuorum(view, machines),
         ...checkSchedules(this.#options.schedules()),
-        ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
+        ...checkTeams(this.#options.principals(), state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,

@@ -33,7 +33,7 @@ export interface MountOptions {
   /** Why the store of a mount could not be used lately; undefined if it could. */
   readonly knownReason: (mount: string) => string | undefined;
   /** What the store has done to requests in the last milliseconds. */
-  readonly setbackOf?: MountHealth['setbackOf'];
+  readonly setbackOf: MountHealth['setbackOf'];
   /** With their settings. `ringload mount` does not change those of this peer's configuration. */
   readonly inForce: readonly MountInForce[];
   readonly clock: Clock;
@@ -81,7 +81,7 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const { read } = progress;
     if (isLate && read && clock.nowMs() - read.lastMs < STALL_MS) return [slowStore(path, read)];
     const known = isLate ? knownReason(path) : undefined;
-    const setback = isLate && known === undefined && options.setbackOf?.(path, SETBACK_MS);
+    const setback = isLate && known === undefined && options.setbackOf(path, SETBACK_MS);
     if (setback)
       return [wrong(MOUNT, `${path}: cannot ${progress.step} it in time: the store ${setback}`)];
     const isStalled = isLate && progress.step === 'read';

@@ -24,7 +24,7 @@ export interface SupportOptions extends Pick<
   readonly usage: () => CacheUsage;
   readonly version: string;
   /** The last lines of the log; undefined if none are kept. */
-  readonly recentLog?: () => string;
+  readonly recentLog: () => string;
   readonly mounted: { readonly inForce: readonly MountConfig[] };
   readonly access: { readonly list: AccessList | undefined };
   /** The environment variables that these mounts use. */
@@ -54,7 +54,7 @@ export class SupportService {
   async #own(): Promise<PeerReport['files']> {
     const { metrics, recentLog } = this.#options;
     const texts = {
-      'log.txt': recentLog?.() ?? '',
+      'log.txt': recentLog(),
       'metrics.txt': await metrics.render(),
       'settings.txt': this.#settings(),
       'state.json': `${JSON.stringify(this.#state(), null, 2)}\n`,

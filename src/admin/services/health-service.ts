@@ -1,29 +1,29 @@
 /** Reports whether this peer can do its work, with the reasons if it cannot. */
 import type { Ailments } from '../../base/ailments.ts';
-import { type PeerId, type RaftId, isGuestId } from '../../base/ids.ts';
+import { type PeerId, isGuestId } from '../../base/ids.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isPresent, type Member } from '../../cluster/state/records/member.ts';
+import type { Member } from '../../cluster/state/records/member.ts';
 import { CUT_OFF, type Currency } from '../../versions/leases/currency.ts';
+import { type LocalView, votersSeen } from '../../peers/quorum.ts';
 
 export interface HealthOptions {
   readonly self: PeerId;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
   readonly cache: SegmentCache;
-  readonly ailments?: Pick<Ailments, 'list'>;
-  /** Absent: this peer is never cut off. */
-  readonly currency?: Pick<Currency, 'isCutOff' | 'isRefusing' | 'watch'>;
+  readonly ailments: Pick<Ailments, 'list'>;
+  readonly currency: Pick<Currency, 'isCutOff' | 'isRefusing' | 'watch'>;
   /** Why clients should not send requests here yet, or any more. Undefined if they may. */
-  readonly obstacle?: () => string | undefined;
-  /** Undefined if this peer has all of the path. Absent: it has no path. */
-  readonly lackOf?: (path: string) => Promise<string | undefined>;
+  readonly obstacle: () => string | undefined;
+  /** Undefined if this peer has all of the path. */
+  readonly lackOf: (path: string) => Promise<string | undefined>;
   /** Other troubles with which the peer still works. */
-  readonly troubles?: () => readonly string[];
+  readonly troubles: () => readonly string[];
   /** Why the cluster of this peer should take no loads. Undefined if it should. */
-  readonly clusterObstacle?: () => string | undefined;
+  readonly clusterObstacle: () => string | undefined;
   /** Why a rolling upgrade should not stop the next peer yet. Undefined if it may. */
-  readonly lag?: () => string | undefined;
+  readonly lag: () => string | undefined;
 }
 
 export class HealthService {
@@ -37,18 +37,18 @@ export class HealthService {
   notReadyReasons(purpose: 'loads' | 'reads', isSyncNeeded = false): readonly string[] {
     const { self, state, leader, cache, obstacle, clusterObstacle } = this.#options;
     const reasons: string[] = [];
-    const found = obstacle?.();
+    const found = obstacle();
     if (found !== undefined) reasons.push(found);
-    if (this.#options.currency?.isRefusing) reasons.push(CUT_OFF);
+    if (this.#options.currency.isRefusing) reasons.push(CUT_OFF);
     // Without a disk, reads are served from other peers.
     const needsDisk = purpose === 'loads' || isSyncNeeded;
     if (needsDisk && !cache.usage().directories.some((directory) => directory.state === 'ok')) {
       reasons.push('no cache directory is in service');
     }
-    const lag = isSyncNeeded ? this.#options.lag?.() : undefined;
+    const lag = isSyncNeeded ? this.#options.lag() : undefined;
     if (lag !== undefined) reasons.push(lag);
     if (purpose === 'reads') return reasons;
-    const ofCluster = clusterObstacle?.();
+    const ofCluster = clusterObstacle();
     if (ofCluster !== undefined) reasons.push(ofCluster);
     if (leader() === undefined) reasons.push('no leader is elected');
     if (isGuestId(self)) return reasons;
@@ -60,12 +60,12 @@ export class HealthService {
 
   /** Undefined if this peer has all loaded files of the path on its own disk. */
   lackOf(path: string): Promise<string | undefined> {
-    return this.#options.lackOf?.(path) ?? Promise.resolve(`this peer does not have ${path}`);
+    return this.#options.lackOf(path);
   }
 
   /** @returns whether the peer was cut off at any moment since this call */
   watchCutOff(): () => boolean {
-    return this.#options.currency?.watch() ?? (() => false);
+    return this.#options.currency.watch();
   }
 
   /** Troubles with which the peer still works, such as a disk that is too full. */
@@ -73,35 +73,14 @@ export class HealthService {
     const { self, state, cache, ailments, troubles, currency } = this.#options;
     const address = state().members.get(self)?.address ?? self;
     const paths = cache.usage().directories.map(({ path }) => path);
-    const ofDisks = (ailments?.list() ?? []).flatMap(({ subject, text }) =>
-      paths.includes(subject) ? text : [],
-    );
-    const ofCluster = currency?.isCutOff ? CUT_OFF : undefined;
-    return [ofCluster, ...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
+    const ofDisks = ailments
+      .list()
+      .flatMap(({ subject, text }) => (paths.includes(subject) ? text : []));
+    const ofCluster = currency.isCutOff ? CUT_OFF : undefined;
+    return [ofCluster, ...ofDisks, ...troubles()].flatMap((text) =>
       text === undefined ? [] : [`peer ${address}: ${text}`],
     );
   }
-}
-
-/**
- * What this peer sees of the others by its own links. No peer judges which members are alive while there is no
- * quorum: the states of the members are then those of the last moment with one.
- */
-export interface LocalView {
-  readonly self: PeerId;
-  readonly members: readonly Member[];
-  readonly voters: readonly RaftId[];
-  readonly isLinked: (peer: PeerId) => boolean;
-}
-
-/** The members with a vote, and how many of them this peer reaches, itself included. */
-export function votersSeen({ self, members, voters, isLinked }: LocalView): {
-  readonly count: number;
-  readonly reachableCount: number;
-} {
-  const present = members.filter((member) => isPresent(member) && voters.includes(member.raftId));
-  const reachable = present.filter(({ id }) => id === self || isLinked(id));
-  return { count: present.length, reachableCount: reachable.length };
 }
 
 /** The members with their states. Without a quorum those that this peer does not reach are down. */

@@ -50,12 +50,12 @@ export interface JobServiceOptions
   readonly state: () => ClusterState;
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
   /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
-  readonly expectLoad?: (() => void) | undefined;
+  readonly expectLoad: () => void;
   /** @throws cache_full when the load is soon found too large for the caches */
-  readonly refuseOversized?: (spec: JobSpec) => Promise<void>;
+  readonly refuseOversized: (spec: JobSpec) => Promise<void>;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
-  readonly untilNumbered?: (spec: RecordedSpec) => Promise<void>;
-  readonly onJob?: (spec: JobSpec) => void;
+  readonly untilNumbered: (spec: RecordedSpec) => Promise<void>;
+  readonly onJob: (spec: JobSpec) => void;
   /** Returns a new, unique id. */
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
@@ -94,7 +94,7 @@ export class JobService {
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
-    this.#options.onJob?.(spec);
+    this.#options.onJob(spec);
     if (result.outcome !== 'already-running') return result;
     // From the leader, because this peer may not know the job yet.
     const joined = await this.status({ id: result.jobId });
@@ -107,16 +107,16 @@ export class JobService {
     mayLoad: ((path: string) => void) | undefined,
     attempt: Attempt,
   ): Promise<SubmitResult> {
-    this.#options.expectLoad?.();
+    this.#options.expectLoad();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
     const { keepMs, joinsOnly, ...submitted } = checked;
-    if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
+    if (keepMs !== undefined) await this.#options.refuseOversized(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
-    await this.#options.untilNumbered?.(submitted);
+    await this.#options.untilNumbered(submitted);
     const command = {
       kind: 'job.submit',
       jobId: newJobId(),
@@ -195,7 +195,7 @@ export class JobService {
     if (status) await this.#preflight.checkIndex(status.spec, mayLoad);
     const { proposer, clock, state, untilNumbered } = this.#options;
     const spec = state().jobs.get(jobId)?.spec;
-    if (spec) await untilNumbered?.(spec);
+    if (spec) await untilNumbered(spec);
     const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
     return (await attempt.commit(proposer, command)) as { jobId: JobId };
   }

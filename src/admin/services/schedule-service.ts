@@ -20,13 +20,13 @@ export interface ScheduleServiceOptions
   extends
     PreflightOptions,
     CatchUpOptions,
-    Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack'>,
+    Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack' | 'limitsOf'>,
     Pick<ClusterParts, 'proposer'> {
   readonly limits: SchedulerOptions['limits'];
   readonly coordinator: Pick<Coordinator, 'checkedOf'>;
   readonly onChange: (listener: () => void) => void;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
-  readonly untilNumbered?: (spec: RecordedSpec) => Promise<void>;
+  readonly untilNumbered: (spec: RecordedSpec) => Promise<void>;
 }
 
 export class ScheduleService {
@@ -61,7 +61,7 @@ export class ScheduleService {
     let { spec } = settings;
     const { schedule, job } = (await attempt.once(async () => {
       spec = await this.#prepare(settings);
-      await this.#options.untilNumbered?.(spec);
+      await this.#options.untilNumbered(spec);
       return attempt.commit(proposer, {
         kind: 'schedule.set',
         id: newJobId(),
@@ -70,7 +70,7 @@ export class ScheduleService {
         atMs: clock.wallMs(),
       });
     })) as Required<ScheduleResult>;
-    onJob?.(spec);
+    onJob(spec);
     const joined = job.outcome === 'already-running' && this.#options.state().jobs.get(job.jobId);
     const shortfall = joined && shortfallOf(joined.spec, spec);
     return { schedule: this.#statusOf(schedule), ...job, ...(shortfall && { shortfall }) };

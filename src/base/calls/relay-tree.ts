@@ -33,7 +33,7 @@ export interface TreeOptions {
   readonly clock: Clock;
   readonly isReachable: (peer: PeerId) => boolean;
   /** Such a peer is asked directly, so that it holds up no group. */
-  readonly isSlow?: (peer: PeerId) => boolean;
+  readonly isSlow: (peer: PeerId) => boolean;
 }
 
 interface Transport {
@@ -91,7 +91,7 @@ export class RelayTree {
     };
     const order = { origin: this.#self, ...call };
     const responses = new Map<PeerId, Promise<unknown>>();
-    const sorted = peers.filter((peer) => isReachable(peer) && !isSlow?.(peer)).sort();
+    const sorted = peers.filter((peer) => isReachable(peer) && !isSlow(peer)).sort();
     const before = sorted.filter((peer) => peer < this.#self);
     for (const group of split([...sorted.slice(before.length), ...before])) {
       const outcomes = this.#askGroup(order, group).then(

@@ -54,8 +54,8 @@ export interface SharedSegmentsOptions {
   readonly crc32c: Crc32c;
   /** Reads into `target` what needs no wait, and returns the number of bytes. @throws what the system says */
   readonly read: (path: string, target: Buffer, position: number) => number;
-  /** Fills `target`, up to the end of the file. Absent: `read` gets everything. */
-  readonly readLater?: (path: string, target: Buffer, position: number) => unknown;
+  /** Fills `target`, up to the end of the file. */
+  readonly readLater: (path: string, target: Buffer, position: number) => unknown;
 }
 
 interface Found {
@@ -237,7 +237,7 @@ export class SharedSegments {
 
   async #fetchRecord(found: Found, byteCount = RECORD_READ_BYTES): Promise<Buffer> {
     const bytes = Buffer.alloc(byteCount);
-    await this.#options.readLater?.(this.#pathsOf(found.slot).sidecar, bytes, found.indexOffset);
+    await this.#options.readLater(this.#pathsOf(found.slot).sidecar, bytes, found.indexOffset);
     const length = Math.min(claimedLength(bytes, 0) ?? 0, RECORD_MAX_BYTES);
     return length > byteCount ? this.#fetchRecord(found, length) : bytes.subarray(0, length);
   }

@@ -29,7 +29,7 @@ export interface CacheParts {
   readonly leaseRecords: LeaseRecords;
   readonly readBudget: ReadBudget;
   readonly chunks: ChunkPool;
-  readonly scan: ScanSegment | undefined;
+  readonly scan: ScanSegment;
   /** By slot. */
   readonly regions: readonly Region[];
   readonly board: RegionBoard;

@@ -145,7 +145,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   async check(): Promise<SegmentCheck> {
     const { lengthBytes, crc32c } = this;
     try {
-      if (await this.#cache.scan?.({ ...this.place(), lengthBytes, crc32c }))
+      if (await this.#cache.scan({ ...this.place(), lengthBytes, crc32c }))
         return { state: 'sound', lengthBytes, crc32c };
       let crc = 0;
       for await (const chunk of this.read(0, lengthBytes)) crc = this.#cache.crc32c(chunk, crc);

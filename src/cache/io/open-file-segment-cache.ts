@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
-import type { Crc32c } from '../segment-cache.ts';
+import type { Crc32c, ScanSegment } from '../segment-cache.ts';
 import { hashSegmentKey, memoized, type HashKey } from '../index/key-hash.ts';
 import {
   LARGE_ALIGNMENT_BYTES,
@@ -78,8 +78,8 @@ export interface FileSegmentCacheOptions {
   readonly demands?: { readonly value: number };
   /** Memory for the records of segments that are read often, in bytes. Default 16 MiB. */
   readonly recordCacheMaxBytes?: number;
-  /** Absent: this thread reads the bytes of checks and moves. */
-  readonly scan?: CacheParts['scan'];
+  /** Reads the bytes of checks and moves. If it declines, this thread does. */
+  readonly scan: ScanSegment;
   /** Tests replace the disk, the checksum function and the hash of keys. */
   readonly disk?: Disk;
   readonly crc32c?: Crc32c;

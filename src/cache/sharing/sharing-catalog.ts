@@ -30,7 +30,7 @@ const AFTER_INTERNAL = endOfPrefix(`${JOINT_SPACE}/`);
 
 export interface SharingParts {
   readonly catalog: FileCatalog;
-  readonly snapshotRecords?: SnapshotRecords;
+  readonly snapshotRecords: SnapshotRecords;
 }
 
 export function withSharing(

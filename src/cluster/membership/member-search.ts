@@ -24,8 +24,8 @@ export interface SearchOptions {
   readonly calls: MemberCalls;
   /** `host:port` of the configured peers. */
   readonly addresses: readonly string[];
-  /** Further `host:port` for the names among them. Never rejects. Absent: there are none. */
-  readonly addressesBehind?: (addresses: readonly string[]) => Promise<readonly string[]>;
+  /** Further `host:port` for the names among them. Never rejects. */
+  readonly addressesBehind: (addresses: readonly string[]) => Promise<readonly string[]>;
   readonly book: AddressBook;
   readonly isMember: (id: PeerId) => boolean;
   /** Whether this peer knows a leader: it then learns new addresses from the cluster state. */
@@ -33,7 +33,7 @@ export interface SearchOptions {
   /** Called when the book has a new place. */
   readonly onFound: () => void;
   /** Called when the peer at that address belongs to the cluster, and takes this one for no member. */
-  readonly onRefused?: (address: string) => Promise<void>;
+  readonly onRefused: (address: string) => Promise<void>;
   readonly clock: Clock;
 }
 
@@ -59,14 +59,14 @@ export class MemberSearch {
     const { calls, addresses, addressesBehind, hasLeader, onRefused } = this.#options;
     if (hasLeader()) return;
     // Sorted, so that all members ask the same ones.
-    const behind = ((await addressesBehind?.(addresses)) ?? []).toSorted();
+    const behind = (await addressesBehind(addresses)).toSorted();
     await Promise.all(
       [...addresses, ...behind.slice(0, BEHIND_MAX_COUNT)].map(async (address) => {
         try {
           this.#note(await calls.places.askAt(address, this.#places()));
         } catch (thrown) {
           // Else no member is there: the next search asks again.
-          if (toRingloadError(thrown).code === 'forbidden') await onRefused?.(address);
+          if (toRingloadError(thrown).code === 'forbidden') await onRefused(address);
         }
       }),
     );

@@ -4,6 +4,7 @@ import { raftId, type ClusterId, type PeerId, type RaftId } from '../../base/ids
 import { refusalOf } from '../refusal.ts';
 import type { Founding } from './entering/founding.ts';
 import type { MemberCalls } from './member-calls.ts';
+import type { ConsensusStart } from '../../raft/options.ts';
 
 export interface Identity {
   readonly peerId: PeerId;
@@ -51,3 +52,20 @@ export async function checkSameCluster(
 
 /** Raft number of the peer that founds the cluster. The cluster numbers all later members. */
 export const FOUNDER_RAFT_ID = raftId(1);
+
+/**
+ * Tells consensus how to start. If this peer is already a member, its log must exist: without it,
+ * the peer might vote twice.
+ */
+export function consensusStartOf({ raftId, isEntering }: Membership): ConsensusStart {
+  if (!isEntering) return { kind: 'restart' };
+  return raftId === FOUNDER_RAFT_ID ? { kind: 'bootstrap', voters: [raftId] } : { kind: 'join' };
+}
+
+/** The identity of a peer that has its log. */
+export function settledIdentity(
+  { peerId, generation }: Identity,
+  { clusterId, raftId }: Membership,
+): Identity {
+  return { peerId, generation, membership: { clusterId, raftId } };
+}

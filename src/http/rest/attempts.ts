@@ -13,7 +13,7 @@ export async function attemptOf(ctx: HttpContext, route: Route, deps: HttpDeps):
   const { attempts } = deps.services;
   const { arrivedMs, caller } = ctx.state;
   const change = changeOf(ctx, route);
-  if (!change || !attempts) return NO_CLIENT;
+  if (!change) return NO_CLIENT;
   const key = change === 'keyed' ? keyOf(ctx) : undefined;
   if (key === undefined) return attempts.begin(undefined, arrivedMs);
   const body = await readBody(ctx, deps);

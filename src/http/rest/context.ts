@@ -21,7 +21,7 @@ export interface HttpState {
   attempt: Attempt;
   /** Present once something has asked for the body. */
   body?: Promise<Buffer>;
-  pathOfBucket: NonNullable<HttpServices['pathOfBucket']>;
+  pathOfBucket: HttpServices['pathOfBucket'];
   /** Undefined if the request has no valid token. */
   caller: Principal | undefined;
   use: Use;

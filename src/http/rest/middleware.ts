@@ -31,7 +31,7 @@ export function requestIdOf(given: string): string {
  * errors to responses.
  */
 export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
-  const { pathOfBucket = () => undefined } = deps.services;
+  const { pathOfBucket } = deps.services;
   return async (ctx, next) => {
     ctx.state.requestId = requestIdOf(ctx.get('X-Request-Id'));
     ctx.state.path = ctx.req.url?.split('?', 1)[0] ?? '/';

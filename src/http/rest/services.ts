@@ -45,8 +45,7 @@ interface AuditService {
 export type WriteService = (paths: readonly string[], isOverLoopback: boolean) => Writes;
 
 export interface HttpServices {
-  /** Absent: keys are ignored, and this process never stands still. */
-  readonly attempts?: Attempts;
+  readonly attempts: Attempts;
   /** Absent: the requests for any cluster are served. */
   readonly clusterId?: string;
   readonly write: WriteService;
@@ -75,7 +74,7 @@ export interface HttpServices {
   readonly setup: Calls<SetupService>;
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
-  readonly pathOfBucket?: (name: string) => string | undefined;
+  readonly pathOfBucket: (name: string) => string | undefined;
   /** Undefined: this peer has no local socket. */
   readonly offerPlaces?: () => PlaceOffer | undefined;
   readonly health: Calls<HealthService>;

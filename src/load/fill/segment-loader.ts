@@ -40,13 +40,12 @@ export type { LoadOutcome, LoadRequest } from './load-request.ts';
 export interface SegmentLoaderOptions {
   readonly cache: SegmentCache;
   readonly plane: DataPlane;
-  /** Absent: no limit of bandwidth applies. */
-  readonly bandwidth?: Bandwidth;
+  readonly bandwidth: Bandwidth;
   readonly hungPeers: SourceChoice<string>;
   readonly logger: Logger;
-  readonly observe?: FillObserver;
+  readonly observe: FillObserver;
   /** Counts the fills that readers wait for. */
-  readonly demands?: DemandCount;
+  readonly demands: DemandCount;
 }
 
 type Sources = Pick<CopySources, keyof CopySources>;
@@ -98,7 +97,7 @@ export class SegmentLoader {
       plane: options.plane,
       bandwidth: options.bandwidth,
       findTwin: (key) => this.#findTwin(key),
-      observe: options.observe ?? (() => undefined),
+      observe: options.observe,
       onCopied: (endpoint, bytes) => this.#sources?.noteCopied(endpoint, bytes),
       onReceived: ({ name, trail }, { attributes }) => {
         if (trail && attributes) this.#reported.set(name, attributes);
@@ -162,7 +161,7 @@ export class SegmentLoader {
 
   /** The copies from other peers that readers wait for. */
   awaitedCopies(): { readonly path: string; readonly endpoint: string }[] {
-    if (this.#options.demands?.value === 0) return [];
+    if (this.#options.demands.value === 0) return [];
     return [...this.#fills.values()].flatMap((fill) =>
       fill.urgency.isUrgent && fill.hasSource && fill.source.kind === 'peer'
         ? { path: fill.request.key.path, endpoint: fill.source.endpoint }
@@ -265,7 +264,7 @@ export class SegmentLoader {
     signal.addEventListener('abort', waiter.leave);
     // Repair copies are not urgent: prefetches must not pause for them, however long a peer takes.
     if (job !== undefined || isRepair === true || fill.urgency.isUrgent) return;
-    fill.endDemand = this.#options.demands?.begin();
+    fill.endDemand = this.#options.demands.begin();
     fill.urgency.raise();
   }
 

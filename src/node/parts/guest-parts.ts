@@ -1,5 +1,4 @@
 /** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
-import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
@@ -13,22 +12,19 @@ import { RingCopies } from '../../guests/ring-copies.ts';
 import { SelectionKeeper } from '../../guests/selection-keeper.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { RecordSearchOptions } from '../../read/engine/records/record-search.ts';
 import type { OwnCache } from '../../read/engine/sources/own-cache.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import { BorrowedRecords } from '../../guests/borrowed-records.ts';
 import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
-import { jobOrderOf } from './caches/repair-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
+import { selectableBytesOf } from '../../guests/guest-room.ts';
+import { copyForReader } from '../../guests/reader-copies.ts';
 
-/** Of the cache, at least, for what readers read and for the ends of regions. */
-const SPARE_SHARE = 0.05;
-const SPARE_REGION_COUNT = 2;
-
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly readLink: ReadLink;
 }
@@ -43,7 +39,7 @@ interface Reading {
 }
 
 export interface GuestParts {
-  readonly reads: Pick<RecordSearchOptions, 'guest' | 'guestNames'>;
+  readonly records: BorrowedRecords;
   readonly copy: NonNullable<OwnCache['copy']>;
   readonly readiness: GuestReadiness;
   /** Begins to copy what selects the guest. To be called when the cache knows all its segments. */
@@ -52,7 +48,8 @@ export interface GuestParts {
 
 /** Undefined on a member. */
 export function openGuestParts(context: Context, reading: Reading): GuestParts | undefined {
-  const { local, cluster, readLink, closer, logger } = context;
+  const { readLink } = context;
+  const { local, cluster, closer, logger } = context.wiring;
   const { state, changes, network, endpointOf, announcement, guests } = cluster;
   const { clock, cache, loader, copier, stores } = local;
   const calls = { ...cluster.bindCalls(COPY_CALLS), records: cluster.calls.records };
@@ -65,19 +62,35 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     return undefined;
   }
   const placement = () => cluster.ring.readPlacement();
-  const shared = { calls, state, changes, placement, cache, catalog, names, marks };
   const { hung } = readLink;
-  const ring = new RingCopies({ ...shared, hung, jobOrder: jobOrderOf(() => state.current) });
+  const ring = new RingCopies({
+    calls,
+    cache,
+    placement,
+    changes,
+    hung,
+    jobOrder: cluster.jobOrder,
+  });
   readLink.onRecord = (record) => ring.compareFiles([record]).catch(() => undefined);
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
   const {
     tls,
     cache: { regionSizeBytes },
-  } = context.loaded.config;
+  } = context.wiring.loaded.config;
   const endpoint = tls.certFile !== '' ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
   const expires = (path: string): boolean => rules.expires(path);
-  const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
+  const others = new OtherGuests({
+    calls,
+    state,
+    placement,
+    catalog,
+    cache,
+    names,
+    changes,
+    self: cluster.self,
+    endpoint,
+  });
   const progress = closer.own('progress of copies', openProgress(context));
   const copies = new GuestCopies({
     hung,
@@ -99,7 +112,13 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     zone,
   });
   const keeper = new SelectionKeeper({
-    ...shared,
+    marks,
+    names,
+    cache,
+    changes,
+    state,
+    placement,
+    catalog,
     ring,
     copies,
     copier,
@@ -109,7 +128,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     labels,
     compileFilters,
     ownCopy,
-    sharing: new SnapshotSharing({ ...local, catalog, ownCopy }),
+    sharing: new SnapshotSharing({ snapshotRecords: local.snapshotRecords, catalog, ownCopy }),
     fillCall: guests.calls.fill,
     listRecords: (request) => files().listRecords(request),
     self: cluster.self,
@@ -117,7 +136,10 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     repaired: context.order.repaired,
     mounts: () => stores.mounts,
     roomBytes: (isHere) =>
-      roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, regionSizeBytes),
+      selectableBytesOf(
+        isHere ? cache.configuredBytes : cache.usage().capacityBytes,
+        regionSizeBytes,
+      ),
     regionSizeBytes,
     diskFault: () => {
       const failed = cache.usage().directories.find((each) => each.state === 'failed');
@@ -147,15 +169,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     };
   };
   return {
-    reads: { guest: new BorrowedRecords(shared), guestNames: names },
-    copy: async (slice, signal) => {
-      const { key, lengthBytes } = fillOf(slice);
-      // A loaded file may be only at other guests.
-      const mayPass = slice.record.loadedBy === undefined && !loader.isLoading(key);
-      if (mayPass && cache.declines(key, lengthBytes, slice))
-        throw new RingloadError('not_found', 'this guest would not keep the segment');
-      return copies.forReader(slice, signal);
-    },
+    records: new BorrowedRecords({ changes, marks, catalog, names }),
+    copy: (slice, signal) => copyForReader({ cache, loader, copies }, slice, signal),
     readiness: {
       isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
       hasAllNames: async (path) => (await names.wholeAt(path)) !== undefined,
@@ -164,17 +179,13 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   };
 }
 
-function openProgress({ local, cluster }: Context): CopyProgress {
+function openProgress({ wiring: { local, cluster } }: Context): CopyProgress {
   const kind = 'guest_stalled';
   const subject = cluster.announcement.address;
   const remedy = 'check its disk, and its way to the data ports of the members; it keeps trying';
   return new CopyProgress({
-    ...local,
+    loader: local.loader,
+    clock: local.clock,
     onVerdict: (text) => local.ailments.report(kind, text ? [{ kind, subject, text, remedy }] : []),
   });
-}
-
-function roomOf(capacityBytes: number, regionSizeBytes: number): number {
-  const spareBytes = Math.max(SPARE_SHARE * capacityBytes, SPARE_REGION_COUNT * regionSizeBytes);
-  return capacityBytes - Math.min(capacityBytes / 2, spareBytes);
 }

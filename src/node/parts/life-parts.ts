@@ -1,16 +1,15 @@
 /** Opens the peer's life in its cluster: its admission, its announcement, and the ways in which it ends. */
 import { isBack } from '../../admin/services/start-sync.ts';
 import { sleep } from '../../base/clock.ts';
-import type { JobId, PeerId } from '../../base/ids.ts';
+import type { PeerId } from '../../base/ids.ts';
 import { Announcer } from '../../cluster/membership/announcer.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { untilAdmissionApplied } from '../../cluster/membership/entering/admission-wait.ts';
-import { expectedFilesOf } from '../../load/job/room/expected-files.ts';
 import { shareDemands, BandwidthLeases } from '../../peers/shared-limits.ts';
 import { stopTimesOf } from '../limits.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
-import { unprotectEndedJobs } from './job-parts.ts';
+import { expectedByHolder, unprotectEndedJobs } from '../../load/job/owner/job-watches.ts';
 
 /** What the peer knows of the ports for its clients, which are opened after it. */
 export interface PortState {
@@ -37,14 +36,16 @@ export interface PeerLife {
   drain(): Promise<boolean>;
 }
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly ports: PortState;
   readonly repair: Pick<RepairParts, 'rescue'>;
 }
 
 /** Resolves when the peer may serve clients. @throws the reason of `giveUp` */
 export async function openLife(context: Context): Promise<PeerLife> {
-  const { platform, local, cluster, ports, closer, logger } = context;
+  const { ports } = context;
+  const { platform, local, cluster, closer, logger } = context.wiring;
   const { self, state, announcement, consensus, duplicateId, oldPeers } = cluster;
   const ends = [consensus.failed, duplicateId.found, oldPeers.barred];
   if (!cluster.guests.follower) {
@@ -57,13 +58,20 @@ export async function openLife(context: Context): Promise<PeerLife> {
       giveUp: platform.giveUp,
     });
   }
-  const announcer = new Announcer({ ...cluster, clock: local.clock, logger });
+  const announcer = new Announcer({
+    announcement,
+    proposer: cluster.proposer,
+    state,
+    network: cluster.network,
+    clock: local.clock,
+    logger,
+  });
   return {
     announce: (s3Endpoint) => {
       ports.s3Endpoint = s3Endpoint;
       ports.obstacle = undefined;
-      shareLimits(context);
-      readIndex(context);
+      shareLimits(context.wiring);
+      readIndex(context.wiring);
       closer.own('announcements', announcer).start();
     },
     wasAnnounced: () => state.current.members.get(self)?.generation === announcement.generation,
@@ -78,7 +86,9 @@ function shareLimits({ local, cluster, loaded, closer }: Wiring): void {
   shareDemands(demands, clock, cluster);
   const state = () => cluster.state.current;
   const leases = new BandwidthLeases({
-    ...cluster,
+    calls: cluster.calls,
+    consensus: cluster.consensus,
+    leader: cluster.leader,
     state,
     bandwidth,
     limits: loaded.config.ufs,
@@ -89,10 +99,7 @@ function shareLimits({ local, cluster, loaded, closer }: Wiring): void {
 
 /** Reads the rest of the cache's index, which the start has left for later. */
 function readIndex({ local: { cache }, cluster: { state, announcement, guests } }: Wiring): void {
-  cache.expectedBy = (holder) => {
-    const job = state.current.jobs.get(holder.split('/')[0] as JobId);
-    return job && expectedFilesOf(state.current, job.spec);
-  };
+  cache.expectedBy = (holder) => expectedByHolder(state.current, holder);
   void cache.readRest().then(() => {
     if (guests.follower) return;
     unprotectEndedJobs(cache, state.current);
@@ -107,7 +114,11 @@ function readIndex({ local: { cache }, cluster: { state, announcement, guests } 
   });
 }
 
-async function drain({ local, cluster, loaded, ports, repair, closer }: Context): Promise<boolean> {
+async function drain({
+  wiring: { local, cluster, loaded, closer },
+  ports,
+  repair,
+}: Context): Promise<boolean> {
   ports.obstacle = 'this peer is stopping';
   const times = stopTimesOf(loaded);
   const { follower } = cluster.guests;

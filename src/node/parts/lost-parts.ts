@@ -1,29 +1,25 @@
 /** Opens what deals with bytes that the caches have lost. */
 import { catchUp } from '../../admin/services/catch-up.ts';
-import { loadedPathsOf, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
-import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { LostVersions } from '../../read/engine/records/lost-versions.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
-import { reachesMajority } from './cluster/quorum.ts';
+import { reachesMajority } from '../../peers/quorum.ts';
 import type { ChangeParts } from './write/change-parts.ts';
-import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
 import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
 import { AbsentRecords } from '../../read/engine/records/absent-records.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly readLink: ReadLink;
   readonly order: ChangeParts;
 }
 
 /** What the finder needs for files whose bytes or records the members that respond do not have. */
 export function openLostParts({
-  local,
-  cluster,
+  wiring: { local, cluster, logger },
   readLink,
   order,
-  logger,
-}: Context): Pick<FileFinderOptions, 'lost' | 'absent' | 'partOf' | 'atLoadedCommit'> {
+}: Context): Pick<FileFinderOptions, 'lost' | 'absent'> {
   const { ring, state, changes, calls } = cluster;
   const placement = () => ring.readPlacement();
   const hasQuorum = (): boolean =>
@@ -46,23 +42,16 @@ export function openLostParts({
       const { last } = changes.log;
       const isApplied = (): boolean => changes.numberOf(change.path) > last;
       await order.writes.order([change]);
-      if (!isApplied()) await catchUp({ ...cluster, clock: local.clock });
+      if (!isApplied())
+        await catchUp({
+          calls: cluster.calls,
+          leader: cluster.leader,
+          consensus: cluster.consensus,
+          clock: local.clock,
+        });
       return isApplied();
     },
     logger,
   });
-  return {
-    lost,
-    absent,
-    partOf: (path) => partOfChanged(cluster, path),
-    atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
-  };
-}
-
-function partOfChanged({ state, changes }: ClusterParts, path: string): number | undefined {
-  const number = changes.numberOf(path);
-  if (number === 0 || loadedPathsOf(state.current).every(({ part }) => part === undefined))
-    return undefined;
-  const load = provedLoadOf(state.current, path);
-  return load && load.number < number ? load.part : undefined;
+  return { lost, absent };
 }

@@ -18,13 +18,14 @@ const STORES_WAIT_MS = 3000;
 /** How old the news of a store may be for `mount list`. */
 const NEWS_MAX_AGE_MS = 2000;
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly ports: Pick<PortState, 's3Endpoint'>;
 }
 
 /** Returns the under stores for everything that asks which version an object has. */
 export function openMountParts(context: Context): UnderStores {
-  const { platform, local, cluster, logger } = context;
+  const { platform, local, cluster, logger } = context.wiring;
   const { self, network, calls, state } = cluster;
   const { mounted, clock, identity } = local;
   const file = platform.disks.mountsFile;
@@ -50,7 +51,7 @@ function ownFacts(
   context: Context,
   endpoints: EndpointWatch,
 ): (request: { asksStores: boolean }) => Promise<PeerFacts> {
-  const { platform, loaded, local, access } = context;
+  const { platform, loaded, local, access } = context.wiring;
   const { mounted, health, clock, cache } = local;
   const startedAtMs = clock.wallMs();
   const settings = sharedSettings(loaded.describeOrigins());
@@ -79,7 +80,7 @@ function ownFacts(
       mounts,
       cache: { capacityBytes, usedBytes },
       endpoints: clientEndpoints(context),
-      troubles: troublesOf(context),
+      troubles: troublesOf(context.wiring),
       ailments: local.ailments.list(),
     };
   };
@@ -87,8 +88,10 @@ function ownFacts(
 
 /** With the host that this peer announces in place of a wildcard, and `https` where TLS is required. */
 function clientEndpoints({
-  loaded: { config, secrets },
-  cluster,
+  wiring: {
+    loaded: { config, secrets },
+    cluster,
+  },
   ports,
 }: Context): NonNullable<PeerFacts['endpoints']> {
   const scheme = config.tls.required ? 'https' : 'http';

@@ -15,5 +15,15 @@ export function openReadLink({ local, cluster, closer, metrics }: Wiring): ReadL
   const onCrossZone = (bytes: number): void =>
     metrics.count('cross_zone_bytes_total', { kind: 'copy' }, bytes);
   local.loader.connect(new CopySources({ state, ring, endpointOf, onCrossZone }));
-  return new ReadLink({ ...local, client: local.movers.client, ...cluster });
+  return new ReadLink({
+    catalog: local.catalog,
+    cache: local.cache,
+    loader: local.loader,
+    hungPeers: local.hungPeers,
+    client: local.movers.client,
+    network: cluster.network,
+    calls,
+    state,
+    endpointOf,
+  });
 }

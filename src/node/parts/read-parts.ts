@@ -22,7 +22,7 @@ import type { ReadBook } from '../../retention/usage/read-book.ts';
 import { openKeptVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts } from './guest-parts.ts';
-import { jobOrderOf, type RepairParts } from './caches/repair-parts.ts';
+import type { RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { openLostParts } from './lost-parts.ts';
 import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
@@ -34,12 +34,15 @@ import { ServedCurrency } from '../../read/engine/records/served-currency.ts';
 import { RenameGate } from '../../write/renames/rename-gate.ts';
 import type { Translations } from '../earlier-releases.ts';
 import { openNames, openSnapshotParts } from './caches/name-parts.ts';
+import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
+import { partOfChanged } from '../../versions/loads/loaded-part.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
 const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly readLink: ReadLink;
   readonly order: ChangeParts;
   readonly repair: RepairParts;
@@ -94,7 +97,13 @@ function openHotCopies(
 
 /** Counts the reads of all threads. */
 function watchReads(
-  { cluster: { ring }, readLink, metrics }: Context,
+  {
+    wiring: {
+      cluster: { ring },
+      metrics,
+    },
+    readLink,
+  }: Context,
   hot: HotCopies,
   readBook: ReadBook,
 ): ReadWatch {
@@ -118,7 +127,8 @@ function watchReads(
 }
 
 export function openReadParts(context: Context): ReadParts {
-  const { local, cluster, readLink, rules, order, loaded, metrics, closer, logger } = context;
+  const { readLink, rules, order } = context;
+  const { local, cluster, loaded, metrics, closer, logger } = context.wiring;
   const { cache, loader, stores, shared, clock } = local;
   const { openStoreRange, browse } = local.movers;
   const { ring, state, changes } = cluster;
@@ -136,9 +146,9 @@ export function openReadParts(context: Context): ReadParts {
   cluster.network.onLinkChange(({ peerId, reachable, wasExpected }) => {
     if (reachable && wasExpected !== true) choice.noteAlive(peerId);
   });
-  const hot = openHotCopies(context, choice);
-  const waitBook = openWaitBook(context);
-  const readBook = openReadBook(context, rules, waitBook.meter);
+  const hot = openHotCopies(context.wiring, choice);
+  const waitBook = openWaitBook(context.wiring);
+  const readBook = openReadBook(context.wiring, rules, waitBook.meter);
   const watch = watchReads(context, hot, readBook);
   const guest = openGuestParts(context, {
     rules,
@@ -149,7 +159,10 @@ export function openReadParts(context: Context): ReadParts {
   });
   if (guest) void cache.readRest().then(guest.start);
   const sources: SegmentSources = new SegmentSources({
-    ...watch,
+    onServed: watch.onServed,
+    onRelayed: watch.onRelayed,
+    onUnreadable: watch.onUnreadable,
+    onTrouble: watch.onTrouble,
     cache: { ...ownCacheOf(cache, loader), copy: guest?.copy },
     network: readLink,
     openStoreRange,
@@ -159,11 +172,12 @@ export function openReadParts(context: Context): ReadParts {
     logger,
   });
   const { load, ufs } = loaded.config;
-  const jobOrder = jobOrderOf(() => cluster.state.current);
-  const kept = openKeptVersions(context, rules, () => files);
+  const kept = openKeptVersions(context.wiring, rules, () => files);
+  const { lost, absent } = openLostParts(context);
   const files: SnapshotReader = new SnapshotReader(
     {
-      ...guest?.reads,
+      guest: guest?.records,
+      guestNames: order.guestNames,
       names,
       loaded: () => cluster.state.current,
       reach: local.reach,
@@ -173,7 +187,8 @@ export function openReadParts(context: Context): ReadParts {
         served.found(found, learned);
       },
       openStoreRange,
-      ...watch,
+      onRead: watch.onRead,
+      onPassedThrough: watch.onPassedThrough,
       catalog: drainAwareCatalog({
         catalog: local.catalog,
         drainingPeers: () => ring.drainingPeers(),
@@ -182,7 +197,7 @@ export function openReadParts(context: Context): ReadParts {
       stores,
       sources,
       changes,
-      newestOf: (records) => newestRecord(records, jobOrder),
+      newestOf: (records) => newestRecord(records, cluster.jobOrder),
       missedWrites,
       network: readLink,
       placement,
@@ -191,7 +206,10 @@ export function openReadParts(context: Context): ReadParts {
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
-      ...openLostParts(context),
+      lost,
+      absent,
+      partOf: (path) => partOfChanged(state.current, path, changes.numberOf(path)),
+      atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
       onUnsure: () => metrics.count('unsure_responses_total', {}),
       onMixedSource: (path) => {
         metrics.count('mixed_copies_total', {});
@@ -206,7 +224,9 @@ export function openReadParts(context: Context): ReadParts {
     snapshots,
   );
   const served: ServedRecords = new ServedRecords({
-    ...local,
+    shared,
+    catalog: local.catalog,
+    clock,
     changes,
     isServed: (record) => files.isServed(record),
     snapshotRootOf: (path) => snapshotSetAt(cluster.state.current, path)?.root,

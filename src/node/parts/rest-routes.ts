@@ -8,15 +8,20 @@ import { type LocalSocket, offerOf } from '../../read/server/io/place-offer.ts';
 import { restCallers } from './access-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ReadParts } from './read-parts.ts';
-import type { ServiceParts } from './service-parts.ts';
+import type { HubRepositories } from '../../http/hub/repositories.ts';
+import type { HttpServices } from '../../http/rest/services.ts';
 
-interface Context extends Wiring, ServiceParts {
+interface Context {
+  readonly wiring: Wiring;
+  readonly services: HttpServices;
+  readonly repositories: HubRepositories;
   readonly reads: Pick<ReadParts, 'waitBook'>;
 }
 
 /** @param socket where programs of this host may ask for the places of files */
 export function restRoutesOf(context: Context, socket: LocalSocket | undefined): RequestListener {
-  const { platform, loaded, cluster, access, reads, repositories, logger, metrics } = context;
+  const { reads, repositories } = context;
+  const { platform, loaded, cluster, access, logger, metrics } = context.wiring;
   const offerPlaces = (): PlaceOffer | undefined =>
     socket && {
       ...offerOf(socket),

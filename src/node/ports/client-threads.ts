@@ -30,7 +30,7 @@ const DEFAULT_REGION = 'us-east-1';
 /** Clients may have so many serving threads also under low limits of files and memory. */
 const AFFORDABLE_MIN_COUNT = 8;
 
-interface Context extends Peer {
+interface Context extends Pick<Peer, 'wiring' | 'reads' | 'writing'> {
   readonly host: Host;
 }
 
@@ -42,7 +42,7 @@ export interface ClientThreads {
 
 /** @throws address_in_use */
 export async function openClientThreads(context: Context): Promise<ClientThreads> {
-  const { loaded, local, closer, logger, metrics } = context;
+  const { loaded, local, closer, logger, metrics } = context.wiring;
   const { config, secrets } = loaded;
   const { host } = config.s3;
   const port = mayOpenS3(config, secrets) ? config.s3.port : undefined;
@@ -123,7 +123,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
 
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
 function notifyThreads(
-  { local, cluster, loaded, access, reads: { served, readBook } }: Context,
+  { wiring: { local, cluster, loaded, access }, reads: { served, readBook } }: Context,
   server: ClientServer,
 ): void {
   const { state, network, ring, endpointOf } = cluster;
@@ -190,11 +190,8 @@ function notifyThreads(
 }
 
 function threadData({
+  wiring: { local, cluster, loaded, access },
   host,
-  local,
-  cluster,
-  loaded,
-  access,
 }: Context): Omit<EngineThreadData, keyof SharedCache> {
   return {
     mounts: local.stores.mounts,
@@ -222,7 +219,7 @@ function fixedResponse(error: Error): ThreadResponse {
   return refusalResponse(error, request, who);
 }
 
-function createService({ loaded, local, reads, writing, logger }: Context): S3Service {
+function createService({ wiring: { loaded, local, logger }, reads, writing }: Context): S3Service {
   const { stores } = local;
   const { region, domain } = loaded.config.s3;
   return new S3Service({

@@ -15,14 +15,15 @@ import { ownNames } from '../../admin/config/trust.ts';
 import type { Host } from '../host/host.ts';
 import type { Peer } from '../open-peer.ts';
 
-interface Context extends Peer {
+interface Context extends Pick<Peer, 'wiring' | 'services'> {
   readonly host: Host;
   readonly threads: ClientServer;
 }
 
 /** Returns `http://host:port`, or undefined when the port stays closed. @throws address_in_use */
 export async function openWorkerPort(context: Context): Promise<string | undefined> {
-  const { loaded, local, services, closer, logger, metrics } = context;
+  const { services } = context;
+  const { loaded, local, closer, logger, metrics } = context.wiring;
   const { worker, peer } = loaded.config;
   if (!worker.enabled) return undefined;
   const port = httpPortOf('worker', {
@@ -45,9 +46,9 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     clock: local.clock,
     port: 'worker',
     worker: doors,
-    version: context.platform.version,
+    version: context.wiring.platform.version,
     hosts: ownNames(loaded.config),
-    callers: restCallers(loaded, context.access),
+    callers: restCallers(loaded, context.wiring.access),
     onExchange: (exchange) => {
       metrics.httpRequest(exchange);
     },

@@ -11,7 +11,7 @@ import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
-import { rangesOf, type OpenStoreRange } from '../../load/fill/pieces.ts';
+import type { OpenStoreRange } from '../../load/fill/pieces.ts';
 import {
   versionGone,
   type AskedRange,
@@ -41,15 +41,14 @@ import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  /** Absent: this thread reads from `stores`. */
-  readonly openStoreRange?: OpenStoreRange | undefined;
+  readonly openStoreRange: OpenStoreRange;
   /** Holds back what would show half a rename of a directory. */
-  readonly renames?: {
+  readonly renames: {
     find<T>(path: string, work: () => Promise<T>): Promise<T>;
     browse<T>(request: LevelRequest, work: () => Promise<T>): Promise<T>;
   };
   /** Called with each file that is found, and again with attributes that its record lacks. */
-  readonly onFound?: (found: MarkedFile, learned?: ObjectAttributes) => void;
+  readonly onFound: (found: MarkedFile, learned?: ObjectAttributes) => void;
 }
 
 /** Most segments of one page of `placement`. */
@@ -74,14 +73,13 @@ export class FileReader extends FileFinder implements FileService {
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
-        missedWrites?.isCurrent(prefix) !== false &&
-        changes?.changingPaths?.().some((path) => path.startsWith(prefix)) !== true,
+        missedWrites.isCurrent(prefix) &&
+        !changes.changingPaths().some((path) => path.startsWith(prefix)),
     });
     this.#ranges = new RangeReader({
       ...options,
-      openStoreRange: options.openStoreRange ?? rangesOf(options.stores),
       ahead: new ByteRoom(AHEAD_MAX_BYTES),
-      reads: options.shared?.reads,
+      reads: options.shared.reads,
       explainLoss: (loss) => this.explainLoss(loss),
     });
   }
@@ -92,7 +90,7 @@ export class FileReader extends FileFinder implements FileService {
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {
     const browse = () => this.#lister.browse(request);
-    return this.#options.renames?.browse(request, browse) ?? browse();
+    return this.#options.renames.browse(request, browse);
   }
 
   /**
@@ -106,7 +104,7 @@ export class FileReader extends FileFinder implements FileService {
       return kept !== undefined && kept.version !== version;
     };
     const isMixed = await differs().catch(() => true);
-    if (isMixed) this.#options.onMixedSource?.(path);
+    if (isMixed) this.#options.onMixedSource(path);
     return isMixed;
   }
 
@@ -123,12 +121,8 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   protected async isLoadedDirectory(path: string): Promise<boolean> {
-    const state = this.#options.loaded?.();
-    if (
-      !state ||
-      !isTouchedByLoad(state, path) ||
-      this.#lister.absent.browse({ prefix: `${path}/` })
-    )
+    const state = this.#options.loaded();
+    if (!isTouchedByLoad(state, path) || this.#lister.absent.browse({ prefix: `${path}/` }))
       return false;
     return hasFileBelow(
       this.#options,
@@ -154,8 +148,8 @@ export class FileReader extends FileFinder implements FileService {
   override async find(path: string, by?: LookupBy): Promise<MarkedFile> {
     const { renames, onFound } = this.#options;
     const find = () => super.find(path, by);
-    const found = await (renames?.find(path, find) ?? find());
-    onFound?.(found);
+    const found = await renames.find(path, find);
+    onFound(found);
     return found;
   }
 
@@ -164,12 +158,12 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   protected onKept(found: MarkedFile): void {
-    this.#options.onFound?.(found);
+    this.#options.onFound(found);
   }
 
   override async attributesAtStore(found: MarkedFile): Promise<ObjectAttributes | undefined> {
     const attributes = await super.attributesAtStore(found);
-    if (attributes && attributes !== found.attributes) this.#options.onFound?.(found, attributes);
+    if (attributes && attributes !== found.attributes) this.#options.onFound(found, attributes);
     return attributes;
   }
 
@@ -224,7 +218,7 @@ export class FileReader extends FileFinder implements FileService {
 
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches({ path, snapshot, ifMissing }: FileRecord): boolean {
-    const freshness = this.#options.freshnessOf?.(path);
+    const freshness = this.#options.freshnessOf(path);
     return !ifMissing && decide({ freshness, ...(snapshot && { snapshot: 'shown' }) }) === 'bypass';
   }
 
@@ -244,7 +238,7 @@ export class FileReader extends FileFinder implements FileService {
     const read = (): Promise<FilePage> => this.listShown(asked);
     const page = await read();
     if (!check || !page.unanswered) return page;
-    const known = await this.#options.names?.ifKnown(asked.root, read);
+    const known = await this.#options.names.ifKnown(asked.root, read);
     return known ? { ...known, isComplete: true } : page;
   }
 

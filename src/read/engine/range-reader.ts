@@ -23,9 +23,9 @@ const LOST_MAX_COUNT = 1000;
 
 export interface RangeWatch {
   /** Called for each segment, or part of one, that a principal has got. */
-  readonly onRead?: (reader: string, path: string, from: ServedFrom, bytes: number) => void;
+  readonly onRead: (reader: string, path: string, from: ServedFrom, bytes: number) => void;
   /** Called with the bytes of each range of a file that is never cached, for metrics. */
-  readonly onPassedThrough?: (bytes: number) => void;
+  readonly onPassedThrough: (bytes: number) => void;
 }
 
 export interface RangeReaderOptions extends RangeWatch, Pick<AheadLimits, 'paced'> {
@@ -109,7 +109,7 @@ export class RangeReader {
     // The bytes of a snapshot's file are the segments of its live path.
     const record = { ...file, path: livePathOf(file.path) };
     const onSent: ReadHints['onSent'] = (from, bytes) => {
-      if (reader !== undefined) onRead?.(reader, record.path, from, bytes);
+      if (reader !== undefined) onRead(reader, record.path, from, bytes);
     };
     const release = reads?.begin(record, range);
     try {
@@ -144,7 +144,7 @@ export class RangeReader {
     const piece = await openStoreRange({ path, version, sizeBytes, offset, length }, signal);
     try {
       const { failure, sentBytes } = yield piece;
-      onPassedThrough?.(sentBytes);
+      onPassedThrough(sentBytes);
       onSent('ufs', sentBytes);
       if (failure) throw failure;
     } finally {

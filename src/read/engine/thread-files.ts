@@ -60,11 +60,11 @@ export interface ThreadFilesOptions extends FirstTryOptions {
   /** Finds a segment in this peer's cache. */
   readonly openSegment: (key: SegmentKey, hash?: KeyHash) => HeldSegment | undefined;
   /** After `openSegment` has failed: the read of the segment's checksums from the disk, if one is under way. */
-  readonly pendingRecord?: (key: SegmentKey) => Promise<unknown> | undefined;
+  readonly pendingRecord: (key: SegmentKey) => Promise<unknown> | undefined;
   readonly main: MainThreadFiles;
-  readonly waits?: WaitMeter;
+  readonly waits: WaitMeter;
   readonly ranges: Pick<RangeReader, 'open' | 'lostByteIn'>;
-  readonly reads?: Pick<OpenReads, 'begin'>;
+  readonly reads: Pick<OpenReads, 'begin'>;
 }
 
 type DeferredPlan = () => Promise<StreamedPlan>;
@@ -107,7 +107,7 @@ export class ThreadFiles {
     let attemptCount = 0;
     const deferred: DeferredPlan[] = [];
     const { path, range, isHead } = request;
-    const wait = this.#options.waits?.begin('read', path);
+    const wait = this.#options.waits.begin('read', path);
     if (wait && !isHead && (!range || (range.kind === 'from' && range.first === 0)))
       wait.amount = 1;
     return {
@@ -168,7 +168,7 @@ export class ThreadFiles {
   ): Promise<StreamedPlan> {
     const { main, ranges, waits } = this.#options;
     const { path } = request;
-    if (failure) waits?.fail(path, withoutInternals(failure));
+    if (failure) waits.fail(path, withoutInternals(failure));
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     let isUnsure = false;
     try {
@@ -187,7 +187,7 @@ export class ThreadFiles {
     } catch (thrown) {
       // HEAD is how programs ask whether a file exists.
       if (!request.isHead || toRingloadError(thrown).code !== 'ufs_not_found')
-        waits?.fail(path, thrown);
+        waits.fail(path, thrown);
       return plannedHead(marked(door.refuse(thrown), isUnsure || isUnsureError(thrown)));
     }
   }
@@ -228,7 +228,7 @@ export class ThreadFiles {
   }
 
   #pendingRecord({ record }: ServedFile, { index }: Within): Promise<unknown> | undefined {
-    return this.#options.pendingRecord?.(segmentKeyOf(record, index));
+    return this.#options.pendingRecord(segmentKeyOf(record, index));
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */

@@ -136,7 +136,7 @@ export class SnapshotKeeper {
 
   async #note(records: readonly FileRecord[]): Promise<void> {
     const { catalog, snapshotRecords } = this.#options;
-    await snapshotRecords?.notes.add(records.filter(({ space }) => isSharedSpace(space)));
+    await snapshotRecords.notes.add(records.filter(({ space }) => isSharedSpace(space)));
     const parts = records
       .filter(({ space }) => !isSharedSpace(space))
       .map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
@@ -181,7 +181,7 @@ export class SnapshotKeeper {
 
   async #leaseAll(): Promise<void> {
     const { catalog, snapshotRecords } = this.#options;
-    const walks = [this.#pagesOf(JOINT_SPACE), snapshotRecords?.notes.joints('') ?? []];
+    const walks = [this.#pagesOf(JOINT_SPACE), snapshotRecords.notes.joints('')];
     for await (const { space } of spacesIn(catalog)) walks.push(this.#pagesOf(space));
     for (const walk of walks) {
       for await (const page of walk) {
@@ -225,7 +225,7 @@ export class SnapshotKeeper {
     this.#isSweepQueued = false;
     for (const root of this.#unswept) {
       this.#unswept.delete(root);
-      await snapshotRecords?.sweep(
+      await snapshotRecords.sweep(
         root,
         (records) => this.#giveUp(records),
         () => this.#isClosed,

@@ -92,7 +92,7 @@ export class SnapshotReader extends FileReader {
       ...options,
       // Serving threads would go on with a plain record below a root after a step.
       onFound: (found, learned) => {
-        if (!snapshotSetAt(parts.state(), found.path)) options.onFound?.(found, learned);
+        if (!snapshotSetAt(parts.state(), found.path)) options.onFound(found, learned);
       },
     });
     this.#options = options;
@@ -157,7 +157,7 @@ export class SnapshotReader extends FileReader {
     if (found.snapshot === undefined) return super.attributesAtStore(found);
     const { mark: _, ...file } = found;
     const attributes = await super.attributesAtStore({ ...file, path: livePathOf(file.path) });
-    if (attributes) this.#options.onFound?.(found, attributes);
+    if (attributes) this.#options.onFound(found, attributes);
     return attributes;
   }
 
@@ -281,7 +281,7 @@ export class SnapshotReader extends FileReader {
     const { stores, shared, onFound } = this.#options;
     stores.storeOf(path);
     const place = snapshotPlaceOf(path);
-    const mark = shared?.marks.now(hashOfText(path));
+    const mark = shared.marks.now(hashOfText(path));
     const snapshot = place ? this.#snapshotAt(place) : await this.#snapshotOf(path);
     if (!snapshot) return super.find(path);
     const record = await names.get(snapshot, place?.livePath ?? path).catch(this.#failCaughtUp);
@@ -296,7 +296,7 @@ export class SnapshotReader extends FileReader {
       source: 'catalog',
       ...(mark && { mark }),
     };
-    onFound?.(found);
+    onFound(found);
     return found;
   }
 
@@ -356,8 +356,7 @@ export class SnapshotReader extends FileReader {
         const request = { root, limit: Math.min(limit, PAGE_MAX_COUNT), ...from };
         const list = () =>
           withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(root).list(request, signal));
-        const page = await (renames?.browse({ prefix: `${root}/`, delimiter: '', limit }, list) ??
-          list());
+        const page = await renames.browse({ prefix: `${root}/`, delimiter: '', limit }, list);
         if (page.hasOwnOrder) return undefined;
         const items = page.objects.map((object) => this.store.fileOf(object));
         return { items, end: page.done ? undefined : page.cursor };

@@ -11,7 +11,12 @@
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
-import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  snapshotSetAt,
+  type SnapshotState,
+  setsAround,
+  currentOf,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 
 const PAGE_MAX_COUNT = 500;
@@ -43,4 +48,9 @@ export function scanIn(space: string, { root, after, limit, level }: LevelScan):
     limit,
     ...(level && { level: { ...level, space } }),
   };
+}
+
+/** The names of a path in the current snapshots at, above or below it. */
+export function namesInCurrentSnapshots(state: SnapshotState, path: string): string[] {
+  return setsAround(state, path).map((set) => nameOf({ path, space: currentOf(set).space }));
 }

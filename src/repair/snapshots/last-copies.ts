@@ -61,7 +61,7 @@ export interface RescueOptions extends DifferenceParts {
   readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly keeper: Pick<SnapshotKeeper, 'release'>;
   readonly catalog: FileCatalog;
-  readonly notes?: Pick<SegmentNotes, 'joints'> | undefined;
+  readonly notes: Pick<SegmentNotes, 'joints'>;
   readonly network: Required<Omit<RepairNetwork, 'move'>> & {
     /** Those of these records that the peer has. */
     records(peer: PeerId, names: readonly string[]): Promise<readonly FileRecord[]>;
@@ -245,9 +245,9 @@ export class LastCopies {
     const isDue = (record: FileRecord): boolean => isMeant(record) && !isDone(record);
     const { root, space, open } = group;
     const notes = isSharedSpace(space)
-      ? this.#options.notes?.joints(root, open.all)
+      ? this.#options.notes.joints(root, open.all)
       : this.#pagesIn(group, partsSpaceOf(space));
-    for await (const page of notes ?? [])
+    for await (const page of notes)
       yield await this.#rightNotes(group, page.map((it) => ({ ...it, space })).filter(isDue));
     for await (const page of this.#pagesIn(group)) yield page.filter(isDue);
   }

@@ -269,7 +269,7 @@ export class JobVerifier {
     const { network, placement, job } = this.#options;
     let open = segments.filter((segment) => segment.owners.some((peer) => segment.isLacking(peer)));
     if (open.length === 0) return;
-    const full = (this.#fullPeers ??= (await network.fullPeers?.()) ?? []);
+    const full = (this.#fullPeers ??= await network.fullPeers());
     while (open.length > 0) {
       open = open.filter((segment) => {
         const { record, index, owners, copies } = segment;

@@ -16,8 +16,8 @@ export interface VerifyNetwork {
   check(peer: PeerId, lists: readonly FileSegments[]): Promise<readonly SegmentCheck[]>;
   /** The under store comes after the sources of an order. @throws as above */
   restore(peer: PeerId, orders: readonly CopyOrder[]): Promise<Results<Restored>>;
-  /** The peers whose disks are full, or were during the job. Never rejects. Absent: none. */
-  readonly fullPeers?: () => Promise<readonly PeerId[]>;
+  /** The peers whose disks are full, or were during the job. Never rejects. */
+  readonly fullPeers: () => Promise<readonly PeerId[]>;
   /** Stores the records on `peer`. False where the peer has a newer one. @throws as above */
   restoreRecords(peer: PeerId, records: readonly FileRecord[]): Promise<Results<boolean>>;
 }

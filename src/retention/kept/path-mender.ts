@@ -140,7 +140,7 @@ async function plainPage(
   const isOpen = (record: FileRecord): boolean =>
     (record.sizeBytes > 0 && !segments.has(hashSegmentKey(segmentKeyOf(record, 0)))) ||
     (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
-  const isPinned = (it: FileRecord): boolean => pins().has(it.path) && !pins().otherJobOf?.(it);
+  const isPinned = (it: FileRecord): boolean => pins().has(it.path) && !pins().otherJobOf(it);
   // A later load with `fit` has changed the part of the record.
   const asLoaded = (it: FileRecord): FileRecord =>
     load.filters && firstNumberOf(it) <= load.number ? withPart(it) : it;

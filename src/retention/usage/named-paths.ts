@@ -22,3 +22,13 @@ export function namedPaths(state: ClusterState, ofPrincipals: readonly string[])
   const all = [...state.rules.keys(), ...state.snapshots.keys(), ...ofPrincipals, ...loads.flat()];
   return [...new Set(all)].slice(0, NAMED_MAX_COUNT).sort();
 }
+
+/** Most changes of the state are checkpoints of known jobs. */
+export function namesSamePaths(before: ClusterState, next: ClusterState): boolean {
+  const { jobs } = before;
+  const parts = ['rules', 'snapshots', 'loadedPaths', 'schedules'] as const;
+  return (
+    parts.every((part) => before[part] === next[part]) &&
+    (jobs === next.jobs || [...next.jobs.keys()].every((id) => jobs.has(id)))
+  );
+}

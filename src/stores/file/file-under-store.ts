@@ -254,7 +254,7 @@ export class FileUnderStore implements UnderStore {
 
   async #requireMounted(scope: Scope, path?: string): Promise<void> {
     const { isCached } = this.#dependencies;
-    if (isCached) await this.#folder.requireMounted(isCached, scope, path);
+    await this.#folder.requireMounted(isCached, scope, path);
   }
 
   async #list(request: ListRequest, scope: Scope): Promise<ListPage> {

@@ -152,7 +152,6 @@ export class MountedFolder {
     scope: Scope,
     isForWrite: boolean,
   ): Promise<void> {
-    if (!this.#unmountedAt) return;
     // A write itself meets an error again, and refuses links.
     const entry = await this.#entryNear(path, mount, scope).catch(unlessOfSystem);
     if (!entry || !(isForWrite || entry.isEmpty)) return;

@@ -16,7 +16,7 @@ import type { BigIntStats } from 'node:fs';
 import { HUNG, RingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { RangeRequest } from '../range-reads.ts';
 import type { UfsObject } from '../under-store.ts';
-import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { FileMount } from './kind.ts';
 
 /** Looks at a file now. `isShared`: the file system is known to give all hosts the same inodes. */
@@ -49,8 +49,8 @@ export class FileVersions {
     this.#stat = stat;
     this.#isAutomatic = inodes === 'auto';
     this.#ignoresInodes = inodes === 'ignore';
-    this.agreed = onMainThread(dependencies, 'versions', (objects) => this.#agreed(objects));
-    this.#checkOther = onMainThread(dependencies, 'check', (input) =>
+    this.agreed = dependencies.onMainThread('versions', (objects) => this.#agreed(objects));
+    this.#checkOther = dependencies.onMainThread('check', (input) =>
       this.#check(input, input.opened),
     );
     dependencies.hosts?.respond(path, async (question) => {

@@ -22,7 +22,7 @@ import {
 } from '../repository-index.ts';
 import { checkRange, type RangeMover, type RangeRequest } from '../range-reads.ts';
 import type { ApiResponse, ListPage, ListRequest, UfsObject } from '../under-store.ts';
-import { onMainThread, openScope, type UnderStoreDependencies } from '../dependencies.ts';
+import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
 import { isRedirectHead } from '../kit/requests/store-client.ts';
@@ -63,7 +63,7 @@ export class HubUnderStore extends HttpStore {
         const snapshot = place && this.#snapshots.atHand(place);
         return snapshot && this.#requestFor(place, snapshot, wanted);
       },
-      locate: onMainThread(dependencies, 'locate', (wanted) => this.#locate(wanted).catch(retried)),
+      locate: dependencies.onMainThread('locate', (wanted) => this.#locate(wanted).catch(retried)),
     });
     super(mount, dependencies, protocol);
     this.#mount = mount;
@@ -72,7 +72,7 @@ export class HubUnderStore extends HttpStore {
     this.#protocol = protocol;
     this.#snapshots = new Snapshots(this, protocol, this.#clock);
     this.#addresses = new SharedResults(this.#clock, ADDRESS_MAX_COUNT);
-    this.#readIndex = onMainThread(dependencies, 'index', (range, signal = this.closing) =>
+    this.#readIndex = dependencies.onMainThread('index', (range, signal = this.closing) =>
       this.#until(signal, () => this.#indexRange(range)),
     );
   }

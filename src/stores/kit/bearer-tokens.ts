@@ -7,7 +7,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
+import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { Signer, StoreRequest } from './protocol.ts';
 
 const AHEAD_MAX_MS = 5 * 60_000;
@@ -53,7 +53,7 @@ export class BearerTokens {
     source: TokenSource,
     dependencies: Pick<UnderStoreDependencies, 'clock' | 'onMainThread' | 'thread'>,
   ) {
-    const share = onMainThread(dependencies, 'token', (known?: string) => this.#otherThan(known));
+    const share = dependencies.onMainThread('token', (known?: string) => this.#otherThan(known));
     this.#source = dependencies.thread ? () => share(this.#lastValue) : source;
     this.#clock = dependencies.clock;
   }

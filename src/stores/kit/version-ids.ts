@@ -9,7 +9,7 @@
  */
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
-import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '../dependencies.ts';
+import type { StoreFunction, UnderStoreDependencies } from '../dependencies.ts';
 import type { UfsObject } from '../under-store.ts';
 import { isUnable } from '../write-outcome.ts';
 import { TokenChain, type StorePage } from './listing-order.ts';
@@ -39,7 +39,7 @@ interface RefusedVersion extends FileVersion {
 export type FindVersionId = StoreFunction<RefusedVersion, string | undefined>;
 
 export function versionIdFinder(
-  dependencies: UnderStoreDependencies,
+  dependencies: Pick<UnderStoreDependencies, 'clock' | 'logger' | 'loaded' | 'onMainThread'>,
   list: ListVersions,
 ): FindVersionId {
   const { clock, logger, loaded } = dependencies;
@@ -60,7 +60,7 @@ export function versionIdFinder(
     barrenCount = found?.hasVersions ? 0 : barrenCount + 1;
     return found?.id;
   };
-  return onMainThread(dependencies, 'version-id', async (file: RefusedVersion) => {
+  return dependencies.onMainThread('version-id', async (file: RefusedVersion) => {
     const { path, version, mayBeLoaded } = file;
     const isWanted =
       (await loaded?.isInSnapshot(path, version)) === true ||

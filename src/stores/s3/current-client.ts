@@ -14,7 +14,7 @@ import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
 import { parsePath } from '../path.ts';
 import type { Failure } from '../retry.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
-import { onMainThread, type StoreFunction, type UnderStoreDependencies } from '../dependencies.ts';
+import type { StoreFunction, UnderStoreDependencies } from '../dependencies.ts';
 import { classifyFailure } from '../kit/failures.ts';
 import type { RefusedRequest, Signer, StoreRequest } from '../kit/protocol.ts';
 import { createSockets, type StoreSockets } from '../kit/requests/sockets.ts';
@@ -79,12 +79,12 @@ export class CurrentClient {
     this.#time = new StoreTime(dependencies.clock);
     this.#sockets = createSockets(this.#limits, dependencies);
     this.#client = new SdkClient(mount, this.#limits, this.#sockets, dependencies);
-    this.#keysOfMainThread = onMainThread(dependencies, 'keys', () =>
+    this.#keysOfMainThread = dependencies.onMainThread('keys', () =>
       this.#keys().catch((thrown: unknown) => {
         throw classifyFailure(thrown, `sign for ${mount.path}`, S3_DIALECT).error;
       }),
     );
-    this.#renew = onMainThread(dependencies, 'renew', (renewal) =>
+    this.#renew = dependencies.onMainThread('renew', (renewal) =>
       Promise.resolve(this.#renewAfter(renewal)),
     );
   }

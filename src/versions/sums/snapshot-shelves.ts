@@ -30,7 +30,7 @@ import type { RingView } from '../../cluster/membership/ring-view.ts';
 export interface SnapshotShelvesOptions {
   readonly self: PeerId;
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
-  readonly snapshotRecords?: Pick<SnapshotRecords, 'read' | 'notes'>;
+  readonly snapshotRecords: Pick<SnapshotRecords, 'read' | 'notes'>;
   readonly state: ReplicatedState;
   readonly ring: RingView;
 }
@@ -72,8 +72,7 @@ export class SnapshotShelves {
     segments: HashedSegments | undefined,
   ): Promise<ShelfQuery> {
     this.#widenFor(snapshots);
-    const freezes =
-      (await this.#options.snapshotRecords?.read(async (view) => view.freezes.all)) ?? [];
+    const freezes = await this.#options.snapshotRecords.read(async (view) => view.freezes.all);
     const present = new Set(peers);
     const asked = snapshots.map(({ space, ...copies }) => {
       const own = freezes.filter((it) => it.space === space && !it.isBroken);
@@ -134,13 +133,11 @@ export class SnapshotShelves {
   async #scan({ root, after, before, limit }: ScanRequest): Promise<SnapshotFile[]> {
     const { catalog, snapshotRecords } = this.#options;
     const spaces = await this.#spacesAt(root);
-    const shared =
-      (await snapshotRecords?.read((view) => sharedIn(view, { root, after, limit }))) ?? [];
+    const shared = await snapshotRecords.read((view) => sharedIn(view, { root, after, limit }));
     const last = shared[limit - 1];
     const end = last ? nameAfter(last.path) : before;
     const asked = { root, after, limit, ...(end && { before: end }) };
-    const noted =
-      (await snapshotRecords?.read((view) => notedIn(view, snapshotRecords, asked))) ?? [];
+    const noted = await snapshotRecords.read((view) => notedIn(view, snapshotRecords, asked));
     if (spaces.length + noted.length === 0) return shared;
     const files = new Map(shared.map((file) => [file.path, file]));
     const add = ({ path, versions }: SnapshotFile): void =>

@@ -42,7 +42,7 @@ export interface UnorderedChangesOptions {
   /** Whether the cluster counts that start of a peer as ended. */
   readonly hasEnded: (writer: Pick<Writer, 'id' | 'generation'>) => boolean;
   /** Serving threads ask no other peer for a reserved path: that peer may not have been told. */
-  readonly shared?: { reserve(path: string): void; release(path: string): void } | undefined;
+  readonly shared: { reserve(path: string): void; release(path: string): void };
   readonly clock: Clock;
 }
 
@@ -118,7 +118,7 @@ export class UnorderedChanges {
   #add(drafts: readonly ChangeDraft[], from: Origin | undefined): void {
     for (const draft of drafts) {
       const known = this.#changed.get(draft.path);
-      if (!known) this.#options.shared?.reserve(draft.path);
+      if (!known) this.#options.shared.reserve(draft.path);
       const origin = known && !known.origin && !known.isOrdered ? undefined : from;
       const deep = known?.isDeep && { isDeep: known.isDeep };
       this.#changed.set(draft.path, { ...draft, ...deep, origin, waitedTicks: 0 });
@@ -142,8 +142,8 @@ export class UnorderedChanges {
     const { changes, shared, clock, journal } = this.#options;
     const intents = [...this.#writers.values()].flatMap((writer) => writer.intents);
     const open = new Set(intents.flatMap(({ paths }) => paths));
-    for (const path of open) shared?.reserve(path);
-    for (const path of this.#open) shared?.release(path);
+    for (const path of open) shared.reserve(path);
+    for (const path of this.#open) shared.release(path);
     this.#open = open;
     changes.unordered = { changed: this.#changed, open };
     if (this.#isClosed) return;
@@ -195,7 +195,7 @@ export class UnorderedChanges {
         : isOrdered && isCurrent();
       if (!isLogged || this.#changed.get(path) !== entry) continue;
       this.#changed.delete(path);
-      shared?.release(path);
+      shared.release(path);
     }
   }
 

@@ -47,7 +47,7 @@ export interface WriteNotices {
   /** Resolves when the store may be touched. @throws peer_paused */
   begin(paths: readonly string[], kind: NoticeKind, arrivedMs?: number): Promise<WriteNotice>;
   /** For a write that goes on sending to the store after its beginning. @throws peer_paused */
-  requireNoPause?(arrivedMs: number): Promise<void>;
+  requireNoPause(arrivedMs: number): Promise<void>;
 }
 export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
@@ -288,7 +288,7 @@ export class ObjectWrites implements W.Writes {
 
   /** @throws a refusal */
   async #requireNoPause({ arrivedMs = Infinity }: W.ByPrincipal): Promise<void> {
-    await this.#options.notices.requireNoPause?.(arrivedMs).catch((thrown: unknown) => {
+    await this.#options.notices.requireNoPause(arrivedMs).catch((thrown: unknown) => {
       throw refusal('paused', toRingloadError(thrown).message);
     });
   }

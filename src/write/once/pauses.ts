@@ -21,8 +21,7 @@ const ROW_MAX_COUNT = 3;
 
 export interface PausesOptions {
   readonly clock: Clock;
-  /** Absent: this process never stands still. */
-  readonly stalls?: Pick<StallWatch, 'stalls' | 'expectedDelayMs'> | undefined;
+  readonly stalls: Pick<StallWatch, 'stalls' | 'expectedDelayMs'>;
   readonly onRefused: () => void;
 }
 
@@ -51,10 +50,10 @@ export class Pauses {
   /** The end of the waking after the last pause that counts. */
   #awakeMs(): number {
     const { stalls } = this.#options;
-    const wakingMs = WAKING_MS + (stalls?.expectedDelayMs() ?? 0);
+    const wakingMs = WAKING_MS + stalls.expectedDelayMs();
     let awakeMs = -Infinity;
     let last = { endMs: -Infinity, lengthMs: 0, rowCount: 0 };
-    for (const { endMs, lengthMs } of stalls?.stalls() ?? []) {
+    for (const { endMs, lengthMs } of stalls.stalls()) {
       const startMs = endMs - lengthMs - SAMPLE_MS;
       // A short stall prolongs a waking.
       if (endMs - startMs <= LEASE_MS && startMs >= awakeMs) continue;

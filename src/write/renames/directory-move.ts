@@ -104,7 +104,7 @@ export class DirectoryMove extends Move {
     await this.#move(isFirst);
     // The caches may have files that the store had dropped. A change of their names makes the peers look them up.
     await this.ask(async () => {
-      for await (const paths of this.parts.cachedBelow?.(this.rename.source) ?? [])
+      for await (const paths of this.parts.cachedBelow(this.rename.source))
         await this.#each(
           paths,
           (path) => path,

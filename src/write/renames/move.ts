@@ -23,8 +23,8 @@ export interface MoveParts {
   readonly bytes: ByteWork;
   /** Of the target of a file. */
   readonly over: Over;
-  /** The paths of the cached files below a directory, page by page. Absent: nothing is loaded. */
-  readonly cachedBelow?: ((directory: string) => AsyncIterable<readonly string[]>) | undefined;
+  /** The paths of the cached files below a directory, page by page. */
+  readonly cachedBelow: (directory: string) => AsyncIterable<readonly string[]>;
   readonly writes: Pick<WriteOrder, 'begin'>;
   /** Whether the rename is still this attempt's at some time after the call. False without a quorum. */
   readonly confirm: () => Promise<boolean>;

@@ -48,11 +48,11 @@ export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'ca
   /** Whether this peer has applied all that was committed at the call. False without a quorum. */
   readonly catchUp: () => Promise<boolean>;
   /** Called before the client is told. Never rejects. */
-  readonly onMoved?: (files: readonly StoredWrite[]) => Promise<void>;
-  /** As `checkDirectory` takes it. Absent: there are no snapshots. */
-  readonly shown?: Parameters<typeof checkDirectory>[3];
-  /** As `FileReader` has it. Absent: nothing is loaded. */
-  readonly isMixedSource?: ((directory: string) => Promise<boolean>) | undefined;
+  readonly onMoved: (files: readonly StoredWrite[]) => Promise<void>;
+  /** As `checkDirectory` takes it. */
+  readonly shown: Parameters<typeof checkDirectory>[3];
+  /** As `FileReader` has it. */
+  readonly isMixedSource: (directory: string) => Promise<boolean>;
   readonly guard: Pick<VersionGuard, 'admitReplace'>;
   readonly stores: UnderStores;
   readonly clock: Clock;
@@ -179,7 +179,7 @@ export class Renamer {
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
-      if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource?.(rename.source)))
+      if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource(rename.source)))
         this.#mixed.set(keyOf(rename), { isMixed: true });
       this.#proposing.set(keyOf(rename), over);
       try {
@@ -262,7 +262,7 @@ export class Renamer {
       const fields = { source, target, ...errorFields(fromWireError(failure)) };
       logger.error(`the rename of a ${kind} has failed`, fields);
     }
-    await this.#options.onMoved?.(move.files);
+    await this.#options.onMoved(move.files);
     this.#versions.set(number, move.versions);
     await this.#commit(
       { kind: 'rename.end', number, attempt, ...(failure && { failure }) },

@@ -35,6 +35,7 @@ for (const [path, source, code, pattern] of ADVICE) {
   test(`mount checks: the advice fits ${code} of ${path} in the ${source}`, async (t) => {
     const store = refusingStore(() => new RingloadError(code, 'it is in another region'));
     const [check] = await checkMounts({
+      setbackOf: () => undefined,
       stores: { mounts: [path], storeOf: () => store },
       knownReason: () => undefined,
       inForce: [{ path, source }],
@@ -56,6 +57,7 @@ for (const [credentials, pattern] of [
     const details = { s3Code: 'ExpiredToken' };
     const store = refusingStore(() => new RingloadError('ufs_credentials', 'expired', { details }));
     const [check] = await checkMounts({
+      setbackOf: () => undefined,
       stores: { mounts: ['s3://b'], storeOf: () => store },
       knownReason: () => undefined,
       inForce: [{ path: 's3://b', source: 'configuration', ...(credentials && { credentials }) }],

@@ -22,7 +22,13 @@ async function checksWith(...waitsMs: number[]): Promise<string> {
     },
   };
   const stores = { mounts: ['file:///d'], storeOf: () => store };
-  const checks = checkMounts({ stores, knownReason: () => undefined, inForce: [], clock });
+  const checks = checkMounts({
+    setbackOf: () => undefined,
+    stores,
+    knownReason: () => undefined,
+    inForce: [],
+    clock,
+  });
   for (let step = 0; step < 50; step++) {
     await new Promise((resolve) => setImmediate(resolve));
     clock.advance(100);

@@ -25,6 +25,7 @@ import {
   stateOf,
 } from '../../node/support/fakes.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
+import { HEALTH_STAND_INS } from '../../support/stand-ins/admin.ts';
 
 const REPORT: RepairReport = {
   epoch: epoch(3),
@@ -244,6 +245,7 @@ test('health: a disk that is too full is a warning that names peer, directory an
   const shortage = { freeBytes: 2048, neededBytes: 64 * 1024 };
   const usage = { directories: [{ path: '/1', state: 'ok', shortage }] };
   const health = new HealthService({
+    ...HEALTH_STAND_INS,
     self: idOf('a'),
     state: () => stateOf([memberOf('a')]),
     leader: () => idOf('a'),
@@ -275,6 +277,7 @@ function reasons(
   };
   const members = state === 'none' ? [] : [memberOf('a', { state })];
   const health = new HealthService({
+    ...HEALTH_STAND_INS,
     self: idOf('a'),
     state: () => stateOf(members),
     leader: () => (leader ? idOf('a') : undefined),

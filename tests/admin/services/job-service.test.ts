@@ -18,6 +18,7 @@ import {
   memberOf,
   stateOf,
 } from '../../node/support/fakes.ts';
+import { JOB_SERVICE_STAND_INS } from '../../support/stand-ins/admin.ts';
 
 const SPEC: JobSpec = { ...JOB_DEFAULTS, path: 's3://b/d' };
 const job = (name: string, path: string, given: object = {}) =>
@@ -47,6 +48,7 @@ async function world() {
     };
     const times: { elapsedMs: number } = { elapsedMs: 0 };
     const service = new JobService({
+      ...JOB_SERVICE_STAND_INS,
       proposer: proposer as Proposer,
       times: {
         elapsedOf: () => times.elapsedMs,

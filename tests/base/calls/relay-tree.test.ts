@@ -37,6 +37,7 @@ class World {
         request: (to, type, payload, ms) => this.#request(id, to, type, payload, ms),
       } as CallTransport;
       const calls = callBinder(id, transport, {
+        isSlow: () => false,
         clock: this.clock,
         isReachable: (peer) => !this.unreachable.has(peer),
       })(TABLE);

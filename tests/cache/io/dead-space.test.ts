@@ -15,6 +15,7 @@ import {
 import { unsyncedDisk as disk } from '../support/unsynced-disk.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
 const KEPT = 's3://bucket/kept';
@@ -70,6 +71,7 @@ test('dead space: what lives between holes is moved, not evicted', async (t) => 
 test('dead space: that of one directory is used before another one evicts', async (t) => {
   await using folder = await temporaryFolder();
   const cache = await openFileSegmentCache({
+    scan: NO_SCAN,
     directories: ['a', 'b'].map((name) => ({
       path: join(folder.path, name),
       capacityBytes: 9 * REGION_BYTES,

@@ -21,6 +21,7 @@ import {
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 const BLOCK = 64 * 1024;
 
@@ -28,6 +29,7 @@ const codeOf = (error: unknown): unknown => (error as { code?: unknown } | undef
 
 function openTwo(path: string, disk = newFaultyDisk(), errorMaxCount = 3) {
   return openFileSegmentCache({
+    scan: NO_SCAN,
     directories: ['a', 'b'].map((name) => ({
       path: join(path, name),
       capacityBytes: 4 * REGION_BYTES,
@@ -364,6 +366,7 @@ test('reservations give up with cache_full when a reader stays', async (t) => {
 test('options: less than two regions, odd sizes and doubled directories are refused', async (t) => {
   const open = (options: object) =>
     openFileSegmentCache({
+      scan: NO_SCAN,
       directories: [{ path: '/nowhere/cache', capacityBytes: 2 * REGION_BYTES }],
       regionSizeBytes: REGION_BYTES,
       clock: wallClock,

@@ -14,6 +14,7 @@ import { newFaultyDisk, type DiskOperation } from '../support/faulty-disk.ts';
 import { bytesOf, keyOf, loadBytes, storeBytes } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sampleStep } from '../../support/depth.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 const REGION_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 20_000;
@@ -24,6 +25,7 @@ type Disk = ReturnType<typeof newFaultyDisk>;
 
 function open(disk: Disk, placeWaitMs = 10): Promise<FileSegmentCache> {
   return openFileSegmentCache({
+    scan: NO_SCAN,
     directories: ['/a', '/b'].map((path) => ({ path, capacityBytes: 4 * REGION_BYTES })),
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,

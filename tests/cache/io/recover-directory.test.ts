@@ -18,6 +18,7 @@ import {
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 const BLOCK = 64 * 1024;
 const jobA = jobId('00000000-0000-4000-8000-00000000000a');
@@ -127,6 +128,7 @@ test('recovery: copies in two directories count once, and stay dropped', async (
   await using folder = await temporaryFolder();
   const open = () =>
     openFileSegmentCache({
+      scan: NO_SCAN,
       directories: ['a', 'b'].map((name) => ({
         path: join(folder.path, name),
         capacityBytes: 2 * REGION_BYTES,

@@ -73,7 +73,12 @@ test('shared index: the bytes of an evicted segment stay until its thread closes
   await using folder = await temporaryFolder();
   const segmentCache = await openSmallCache(folder.path, { regionCount: 4 });
   const shared = segmentCache.shareWithThread();
-  const cache = new SharedSegments({ cache: shared, crc32c: nativeCrc32c, read: () => 0 });
+  const cache = new SharedSegments({
+    readLater: () => undefined,
+    cache: shared,
+    crc32c: nativeCrc32c,
+    read: () => 0,
+  });
   let file = 0;
   const fill = async (count: number): Promise<void> => {
     for (const end = file + count; file < end; file++)

@@ -20,6 +20,7 @@ import {
   type SegmentCache,
 } from '../../../src/cache/segment-cache.ts';
 import type { ExtentWriter } from '../../../src/load/fill/data-plane.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 export type TestCache = SegmentCache & ExtentWriter;
 
@@ -40,6 +41,7 @@ export function openSmallCache(
 ): Promise<FileSegmentCache> {
   const { regionCount = 4, ...rest } = options;
   return openFileSegmentCache({
+    scan: NO_SCAN,
     directories: [{ path, capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,

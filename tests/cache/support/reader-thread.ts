@@ -39,7 +39,12 @@ const read = (path: string, target: Buffer, position: number): number => {
   if (fd === undefined) files.set(path, (fd = openSync(path, 'r')));
   return readSync(fd, target, 0, target.length, position);
 };
-const cache = new SharedSegments({ cache: segments, crc32c: nativeCrc32c, read });
+const cache = new SharedSegments({
+  readLater: () => undefined,
+  cache: segments,
+  crc32c: nativeCrc32c,
+  read,
+});
 
 function isSound({ path, offset, lengthBytes, blockCrc32c }: HeldSegment): boolean {
   const bytes = Buffer.alloc(lengthBytes);

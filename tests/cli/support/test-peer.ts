@@ -11,6 +11,7 @@ import { createHttpApp } from '../../../src/http/app.ts';
 import type { World } from './world.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
+import { APP_STAND_INS } from '../../support/stand-ins/ports.ts';
 
 export interface SeenRequest {
   readonly method: string;
@@ -40,6 +41,7 @@ export class TestPeer implements AsyncDisposable {
   static async start(world: World, port = 0, clusterId?: string): Promise<TestPeer> {
     const services = Object.assign(world.services(), clusterId !== undefined && { clusterId });
     const routes = createHttpApp(services, {
+      ...APP_STAND_INS,
       logger: silentLogger,
       clock: systemClock,
     }).callback();

@@ -41,6 +41,8 @@ import { fakeMounts } from '../../http/rest/fake-mounts.ts';
 import { FAKE_WRITES, NOTHING_HIDDEN } from '../../support/fake-writes.ts';
 import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
 import type { HttpServices } from '../../../src/http/rest/services.ts';
+import { systemClock } from '../../../src/node/system.ts';
+import { firstAttempts } from '../../support/stand-ins/admin.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');
 export const PEER_B = peerId('bbbbbbbb-0000-4000-8000-000000000002');
@@ -156,6 +158,8 @@ export class World {
     };
     return {
       appends: { tell: () => Promise.resolve() },
+      attempts: firstAttempts(systemClock),
+      pathOfBucket: () => undefined,
       schedules: fakeSchedules(),
       snapshots: { ...NO_SNAPSHOTS, list: async () => ({ snapshots: [], stale: this.stale }) },
       setup: {

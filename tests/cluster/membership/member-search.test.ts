@@ -20,6 +20,7 @@ async function comeBack(world: MemoryWorld, name: string, addresses: readonly st
   };
   connect();
   const search = new MemberSearch({
+    onRefused: async () => undefined,
     ...{ calls: peer.calls, addresses, book, clock: world.clock },
     addressesBehind: (names) =>
       Promise.resolve(names.includes('group') ? NAMES.map((each) => `new-${each}`) : []),

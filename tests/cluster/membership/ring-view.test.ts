@@ -5,6 +5,7 @@ import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { recordAtHomes } from '../../../src/read/engine/sources/read-network.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
 import { idOf, memberOf, stateOf } from '../../node/support/fakes.ts';
+import { NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
 
 const SEGMENT = { path: '/f', index: 0, segmented: true };
 
@@ -151,7 +152,12 @@ test('readers: find a record at peers with labels while its owner on the ring is
   const placement = world.view.readPlacement();
   const find = (network = { recordAt }) =>
     recordAtHomes(
-      { network, placement, isFreed: () => false, needsSlow: () => true },
+      {
+        network: { ...network, hung: NO_HUNG_MEMBERS },
+        placement,
+        isFreed: () => false,
+        needsSlow: () => true,
+      },
       SEGMENT.path,
     );
   t.not(order[0], idOf('a'));

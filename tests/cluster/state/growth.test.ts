@@ -104,7 +104,12 @@ const LOOKS: Readonly<Record<string, Look>> = {
   'each member is sent a raft message': (state) => {
     const calls = peerCalls(idOf('a'), new FakeNetwork());
     const options = { self: raftId(1), calls, clock: new ManualClock(), logger: silentLogger };
-    const link = new RaftLink({ ...options, state: () => state });
+    const link = new RaftLink({
+      ownDelayMs: () => 0,
+      onDelayExpected: () => undefined,
+      ...options,
+      state: () => state,
+    });
     for (const member of state.members.values()) link.send(member.raftId, '');
   },
   'links are compared with the ring': (state) => {

@@ -39,6 +39,8 @@ import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
 import { FAKE_WRITES, NOTHING_HIDDEN } from '../../support/fake-writes.ts';
 import type { HttpServices } from '../../../src/http/rest/services.ts';
+import { firstAttempts } from '../../support/stand-ins/admin.ts';
+import { APP_STAND_INS } from '../../support/stand-ins/ports.ts';
 
 export const PEER_ID = '11111111-1111-4111-8111-111111111111';
 
@@ -311,6 +313,8 @@ export function fakeServices(): FakeServices {
   const files = new FakeFiles();
   const replicated = new ReplicatedState();
   const services: FakeServices = {
+    attempts: firstAttempts(systemClock),
+    pathOfBucket: () => undefined,
     replicated,
     events: new EventBook(replicated),
     appends: { tell: () => Promise.resolve() },
@@ -433,6 +437,7 @@ export class TestServer implements AsyncDisposable {
     services: FakeServices = fakeServices(),
   ): Promise<TestServer> {
     const app = createHttpApp(services, {
+      ...APP_STAND_INS,
       ...{ logger: silentLogger, clock: systemClock, hosts: ['h'] },
       repositories: fakeRepositories(),
       ...options,

@@ -4,9 +4,11 @@ import type { HttpDeps } from '../../../src/http/rest/context.ts';
 import type { Route } from '../../../src/http/rest/route.ts';
 import { fakeRepositories } from '../hub/fake-repositories.ts';
 import { fakeServices } from './fake-services.ts';
+import { APP_STAND_INS } from '../../support/stand-ins/ports.ts';
 
 export function tableOf(options: Partial<HttpAppOptions> = {}): readonly Route[] {
   return routeTable({} as HttpDeps, fakeServices(), {
+    ...APP_STAND_INS,
     repositories: fakeRepositories(),
     ...options,
   });

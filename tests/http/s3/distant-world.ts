@@ -14,6 +14,8 @@ import {
 } from '../../../src/read/server/io/segment-server.ts';
 import { SELF } from '../../support/ring-news.ts';
 import { KnownObjectsWorld, TOKEN, type Others } from './known-objects-world.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../support/stand-ins/ports.ts';
+import { NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
 
 const HOME = peerId('home');
 const BOUNDS = { limit: Infinity, refuseFrom: Infinity, dropFrom: Infinity };
@@ -60,6 +62,7 @@ export class DistantWorld implements AsyncDisposable {
     const home = await KnownObjectsWorld.open(capacityBytes);
     const parts: Parts = { openedCount: 0, notedCount: 0, connectionCount: 0, wire: undefined };
     const server = await startSegmentServer({
+      ...SEGMENT_SERVER_STAND_INS,
       thread: cacheThread('data', home),
       onReads: ({ length }) => {
         parts.notedCount += length;
@@ -106,6 +109,7 @@ function othersOf(home: KnownObjectsWorld): Omit<Others, 'shortMaxMs'> {
   return {
     under: home.under,
     network: {
+      hung: NO_HUNG_MEMBERS,
       ...{ listAt: nobody, isLoading: nobody, openSegment: nobody },
       recordAt: (_peer, path) => home.catalog.get(path),
       holds: (_peer, keys) => Promise.resolve(keys.map(() => false)),

@@ -44,6 +44,9 @@ import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { KEY_ID, PATIENT_SERVER, SECRET, unheardWrites } from './support.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
+import { loaderStandIns } from '../../support/stand-ins/load.ts';
+import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 export const SEGMENT = 256 * 1024;
 const REGION = 4 * SEGMENT;
@@ -109,6 +112,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const stores = { storeOf: () => this.under, mounts: ['s3://b'] };
     const { network } = others;
     const loader = new SegmentLoader({
+      ...loaderStandIns(),
       ...{
         cache,
         plane: memoryPlane(this.under, cache),
@@ -119,6 +123,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const options = { stores, placement: () => others.placement, clock, network };
     const choice = new SourceChoice({ clock, random: new SeededRandom(1) });
     const sources = new SegmentSources({
+      ...UNWATCHED,
       ...options,
       ...{ cache: ownCacheOf(cache, loader), choice, logger: silentLogger },
       openStoreRange: rangesOf(stores),
@@ -132,6 +137,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       );
     };
     this.reader = new FileReader({
+      ...readerStandIns(stores, clock),
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
       lost: {
@@ -143,6 +149,8 @@ export class KnownObjectsWorld implements AsyncDisposable {
       },
     });
     this.served = new ServedRecords({
+      snapshotRootOf: () => undefined,
+      changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },
       isServed: (record) => this.reader.isServed(record),
     });
@@ -172,6 +180,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     shared.enterView(VIEW);
     const path = join(folder.path, 'cache');
     const cache = await openFileSegmentCache({
+      scan: NO_SCAN,
       directories: [{ path, capacityBytes }],
       ...{ regionSizeBytes: REGION, clock: wallClock, logger: silentLogger },
     });
@@ -298,6 +307,7 @@ function nobodyElse(): Others {
   return {
     under: new MemoryUnderStore(),
     network: {
+      hung: NO_HUNG_MEMBERS,
       ...{ recordAt: nobody, listAt: nobody, holds: nobody, isLoading: nobody },
       ...{ openSegment: nobody },
     },

@@ -23,6 +23,7 @@ import type { ObjectPart, UfsObject, UnderStores } from '../../../src/stores/und
 import type { ClientThreadData } from '../../support/client-thread.ts';
 import { ReadWorld } from '../../read/engine/support.ts';
 import { clientThread, filesForThread } from '../../support/threads.ts';
+import { CLIENT_SERVER_STAND_INS } from '../../support/stand-ins/ports.ts';
 
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'canary-secret/with+signs';
@@ -41,7 +42,10 @@ export const PAYLOAD_TOOLS = { newSum: newRunningSum, unframe: unframeChunks };
 
 /** Writes where nobody has to hear of them. */
 export function unheardWrites(stores: UnderStores): ObjectWrites {
-  const notices = { begin: async () => ({ end: () => Promise.resolve(true) }) };
+  const notices = {
+    begin: async () => ({ end: () => Promise.resolve(true) }),
+    requireNoPause: async () => undefined,
+  };
   return new ObjectWrites({ stores, notices, ...PAYLOAD_TOOLS, clock: new ManualClock() });
 }
 
@@ -151,6 +155,7 @@ export class S3World implements AsyncDisposable {
     const world = new S3World(options);
     const { service, reads, clock } = world;
     world.#server = await startClientServer({
+      ...CLIENT_SERVER_STAND_INS,
       thread: clientThread({ s3: world.#door }),
       ...PATIENT_SERVER,
       respond: (request) => service.respond(request),
@@ -183,6 +188,7 @@ export class S3World implements AsyncDisposable {
 
   #notices(): WriteNotices {
     return {
+      requireNoPause: async () => undefined,
       begin: async (paths) => {
         this.notices.push(...paths.map((path) => `begin ${path}`));
         return {

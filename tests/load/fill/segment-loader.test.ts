@@ -20,6 +20,7 @@ import {
   WAIT_MS,
 } from './support.ts';
 import { SetSources } from '../../support/copy-sources.ts';
+import { loaderStandIns } from '../../support/stand-ins/load.ts';
 
 const fresh = (): AbortSignal => new AbortController().signal;
 const fault = (code: ErrorCode): RingloadError => new RingloadError(code, code);
@@ -29,6 +30,7 @@ function parts() {
   const plane = new TestPlane(cache);
   const clock = new ManualClock();
   const loader = new SegmentLoader({
+    ...loaderStandIns(),
     ...{ cache, plane: planeOf(plane), hungPeers: newMutes(clock), logger: silentLogger },
   });
   const meters: string[] = [];
@@ -376,6 +378,7 @@ test('segment loader: a reader that joins what a job has begun makes it urgent, 
   const { cache, plane } = parts();
   const demands = new DemandCount();
   const loader = new SegmentLoader({
+    ...loaderStandIns(),
     ...{ cache, plane: planeOf(plane), hungPeers: newMutes(), logger: silentLogger, demands },
   });
   const gate = new Gate();
@@ -444,7 +447,7 @@ for (const [name, { request, ufsBps, draining = [], calls }] of Object.entries(B
     };
     const bandwidth = new Bandwidth(new ManualClock(), ufsBps);
     const parts = { cache, plane, bandwidth, hungPeers: newMutes(), logger: silentLogger };
-    const loader = new SegmentLoader(parts);
+    const loader = new SegmentLoader({ ...loaderStandIns(), ...parts });
     const requests = ['a', 'b', 'c'].map((file) => ({
       ...requestOf({ key: keyOf(`s3://b/${file}`), job: jobId('job'), ...request }),
       signal: fresh(),

@@ -173,6 +173,8 @@ export class FakeNetwork implements PeerNetwork {
     return [...this.table.values()];
   }
 
+  expectDelay(): void {}
+
   touch(): void {}
 
   linkTo(peer: PeerId): LinkStatus | undefined {

@@ -21,6 +21,8 @@ import { SegmentSources } from '../../../src/read/engine/sources/segment-sources
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../../load/fill/support.ts';
+import { loaderStandIns } from '../../support/stand-ins/load.ts';
+import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
 
 export const PATH = 's3://b/a';
 export const SEGMENT = 10;
@@ -68,6 +70,7 @@ export class ReadWorld {
     for (const name of names) {
       const cache = newStore();
       const loader = new SegmentLoader({
+        ...loaderStandIns(),
         ...{
           cache,
           plane: memoryPlane(this.under, cache),
@@ -90,6 +93,7 @@ export class ReadWorld {
     });
     const network = this.#network();
     this.sources = new SegmentSources({
+      ...UNWATCHED,
       cache: ownCacheOf(me.cache, this.loader),
       openStoreRange: rangesOf(stores),
       network,
@@ -101,6 +105,7 @@ export class ReadWorld {
       onUnreadable: () => void this.served.push('error'),
     });
     this.reader = new FileReader({
+      ...readerStandIns(stores, this.clock),
       catalog: me.catalog,
       lost: {
         giveUpRecord: () => Promise.reject(new Error('no member is absent')),
@@ -145,6 +150,7 @@ export class ReadWorld {
       return peer;
     };
     return {
+      hung: NO_HUNG_MEMBERS,
       recordAt: async (id, path) => {
         await this.#ask(`${id} record`);
         return at(id).catalog.get(path);

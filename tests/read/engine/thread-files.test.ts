@@ -11,6 +11,7 @@ import { ThreadRing } from '../../../src/cluster/membership/thread-ring.ts';
 import { ringNews } from '../../support/ring-news.ts';
 import type { ChosenPeer, RemotePlan } from '../../../src/read/read-plan.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
+import { threadFilesStandIns } from '../../support/stand-ins/read.ts';
 
 const RECORD = {
   ...{ path: 's3://b/f', sizeBytes: MIB, version: 'one', mtimeMs: 0, attributes: [] },
@@ -34,6 +35,7 @@ const MAIN = {
 function chooser(length: number): () => ChosenPeer | undefined {
   const clock = new ManualClock();
   const files = new ThreadFiles({
+    ...threadFilesStandIns(),
     findRecord: () => ({ record: RECORD }),
     openSegment: () => undefined,
     main: MAIN,
@@ -64,6 +66,7 @@ test('thread files: the home in this zone is asked first, unless the directory h
   const clock = new ManualClock();
   const isFar = (endpoint: string): boolean => endpoint === 'far';
   const files = new ThreadFiles({
+    ...threadFilesStandIns(),
     findRecord: () => undefined,
     openSegment: () => undefined,
     main: MAIN,

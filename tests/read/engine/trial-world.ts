@@ -25,6 +25,8 @@ import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../../load/fill/support.ts';
 import { holdSegment, memoryPlane } from './support.ts';
+import { loaderStandIns } from '../../support/stand-ins/load.ts';
+import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
 
 export const PATH = 's3://b/a';
 export const SEGMENT_BYTES = 16;
@@ -113,6 +115,7 @@ export class TrialWorld {
     const catalog = new MemoryFileCatalog();
     const { clock, random } = this;
     const loader = new SegmentLoader({
+      ...loaderStandIns(),
       ...{ cache, plane: memoryPlane(this.under, cache), hungPeers: newMutes(clock) },
       logger: silentLogger,
     });
@@ -121,12 +124,14 @@ export class TrialWorld {
     const choice = new SourceChoice({ clock, random });
     const placement = (): ReadPlacement => this.#placement(this.#byId(id));
     const sources = new SegmentSources({
+      ...UNWATCHED,
       ...{ network, choice, placement, clock },
       cache: ownCacheOf(cache, loader),
       openStoreRange: rangesOf(stores),
       logger: silentLogger,
     });
     const reader = new FileReader({
+      ...readerStandIns(stores, clock),
       ...{ catalog, stores, sources, network, placement, clock },
       segmentSizeBytes: SEGMENT_BYTES,
       statTimeoutMs: 5000,
@@ -173,6 +178,7 @@ export class TrialWorld {
       return peer;
     };
     return {
+      hung: NO_HUNG_MEMBERS,
       recordAt: async (id, path) => (await to(id)).catalog.get(path),
       listAt: async (id, request) => (await to(id)).catalog.scan(request),
       isLoading: async (id, key) => (await to(id)).loader.isLoading(key),

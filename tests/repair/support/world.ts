@@ -90,6 +90,12 @@ export class RepairWorld {
       return storeOffered(this.peer(peer).catalog, records, this.#jobOrder);
     };
     const repairer = new Repairer({
+      isBehind: () => false,
+      hasSnapshots: () => false,
+      witnesses: { repair: async () => undefined },
+      onCompared: () => undefined,
+      onMissing: () => undefined,
+      onPause: () => undefined,
       self: id,
       catalog,
       loop,
@@ -99,6 +105,7 @@ export class RepairWorld {
           (it) => this.peers.get(it)?.reachable && this.peer(it).repairer.status.isMoving,
         ),
       network: {
+        keep: async (_peer, files) => files.map(({ indexes }) => indexes),
         holds: async (peer, keys) => {
           await this.#visit(id, peer);
           await this.onHolds(peer);
@@ -128,6 +135,7 @@ export class RepairWorld {
       jobOrder: this.#jobOrder,
       isFreed: () => false,
       pins: () => ({
+        otherJobOf: () => undefined,
         roots: this.pinned,
         has: (path) => this.pinned.some((root) => path.startsWith(root)),
       }),

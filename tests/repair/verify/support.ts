@@ -136,6 +136,7 @@ export class VerifyWorld {
       return this.at(peer);
     };
     return {
+      fullPeers: async () => [],
       scan: async (peer, request) => reach(peer).catalog.scan(request),
       check: async (peer, lists) => {
         const { cache } = reach(peer);

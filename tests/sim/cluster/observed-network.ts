@@ -35,6 +35,10 @@ export class ObservedNetwork implements PeerNetwork {
     this.#links.refuseAsTooOld(peer, instance);
   }
 
+  expectDelay(peer: PeerId, delayMs: number): void {
+    this.#links.expectDelay(peer, delayMs);
+  }
+
   touch(peer: PeerId): void {
     this.#links.touch(peer);
   }

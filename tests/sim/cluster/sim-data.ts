@@ -18,6 +18,7 @@ import { type DataEndpoint, SimDataClient } from './data-network.ts';
 import { tellingOfFills, whenStored } from './followed-fills.ts';
 import type { Life } from './life.ts';
 import type { World } from './world.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 export interface SimDataOptions {
   readonly world: World;
@@ -56,7 +57,7 @@ export function simData(options: SimDataOptions): DataPaths {
         openStoreRange: rangesOf(stores),
         hashSegment: () => Promise.reject(new Error('no object here has a hash')),
         hashThreadCount: 1,
-        scan: () => Promise.resolve(undefined),
+        scan: NO_SCAN,
         browse: () => undefined,
         byteWork: byteWorkIn(stores),
         openWrites: (parts) => writesOf(parts, options),

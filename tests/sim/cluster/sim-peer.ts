@@ -25,6 +25,7 @@ import { sleep } from '../../../src/base/clock.ts';
 import type { PeerConfig } from '../../../src/node/peer-config.ts';
 import { type Services, startProcess } from './sim-process.ts';
 import { SmallFiles } from './small-files.ts';
+import { NO_SCAN } from '../../support/stand-ins/cache.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -207,6 +208,7 @@ export class SimPeer {
   ): Promise<FileSegmentCache> {
     const { world, regionCount } = this.#options;
     const cache = await openFileSegmentCache({
+      scan: NO_SCAN,
       ...policy,
       directories: [{ path: CACHE_DIRECTORY, capacityBytes: regionCount * REGION_BYTES }],
       disk: this.cacheDisk.access(running.life, world.disks),

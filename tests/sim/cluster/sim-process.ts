@@ -47,7 +47,8 @@ export async function startProcess(options: ProcessOptions): Promise<Services> {
 }
 
 function servicesOf(peer: Peer, { counts }: SimMetrics) {
-  const { local, cluster, order, repair, rules, reads, writing, readiness, life, services } = peer;
+  const { order, repair, rules, reads, writing, readiness, life, services } = peer;
+  const { local, cluster } = peer.wiring;
   const { jobs, schedules, snapshots, cache } = services;
   let routes: RequestListener | undefined;
   const respond: RequestListener = (...exchange) =>

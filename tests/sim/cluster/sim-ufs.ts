@@ -2,6 +2,7 @@
  * The under store of a simulated cluster: objects with all the versions they ever had, and for
  * each process a way to it that is slow, refuses, breaks off, lies, or is cut.
  */
+import { setMaxListeners } from 'node:events';
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
@@ -340,6 +341,8 @@ export class SimUfs {
   async #reach(life: Life, signal: AbortSignal, action: string): Promise<void> {
     throwIfCancelled(signal);
     if (!life.begin()) return never();
+    // As at a real store, many calls may share a signal.
+    setMaxListeners(0, signal);
     const { weather } = this;
     this.#world.note('ufs', action.length);
     await sleep(life.clock, this.#chance.between(0.5, weather.latencyMaxMs), signal);

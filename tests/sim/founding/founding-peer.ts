@@ -110,6 +110,8 @@ export class FoundingPeer {
     else {
       const entered = await enterCluster(
         {
+          addressesBehind: async () => [],
+          onWait: () => undefined,
           ...{ newId: randomUUID, joinAddresses: join, expect, logger: silentLogger },
           local: { clock: life.clock, random: () => new SeededRandom(generation), identity },
           ground: { remember: (remembered) => this.#remember(life, remembered) },

@@ -11,9 +11,11 @@ import { inCampaign } from '../../support/campaign.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
-import { DIRECTED_ROUNDS, runHistory, type Directed } from './run-history.ts';
+import { DIRECTED_ROUNDS, runHistory, type Directed, runRename, runStory } from './run-history.ts';
 import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
 import { WriteOrder } from '../../../src/write/changes/write-order.ts';
+import { ServedCurrency } from '../../../src/read/engine/records/served-currency.ts';
+import { RenameGate } from '../../../src/write/renames/rename-gate.ts';
 
 const SEEDS = seeds(sampleOf(4));
 
@@ -23,7 +25,18 @@ interface Defect {
   readonly plant: () => () => void;
 }
 
+/** The steps with which the main thread keeps the serving threads current. */
+const SERVED = ServedCurrency.prototype as unknown as Record<
+  'followChanges' | 'shareCurrency',
+  () => void
+>;
+
 const DEFECTS: readonly Defect[] = [
+  {
+    name: 'the serving threads serve without a lease',
+    directed: 'a follower is cut off, and the leader writes',
+    plant: replaced(SERVED, 'shareCurrency', () => () => undefined),
+  },
   {
     name: 'a peer without a lease takes itself for current',
     directed: 'a follower is cut off, and the leader writes',
@@ -133,6 +146,41 @@ for (const { name, directed, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.sli
     for (const seed of SEEDS) {
       const [failure = 'nothing'] = (await runHistory(seed, { directed })).failures;
       t.regex(failure, /^(?:no older state|all agree|one step)/, `seed ${seed}`);
+    }
+  });
+}
+
+test.serial(
+  'histories: the checker finds that the serving threads hear of no change',
+  async (t) => {
+    t.timeout(600_000);
+    t.teardown(replaced(SERVED, 'followChanges', () => () => undefined)());
+    for (const seed of SEEDS) {
+      const { failures } = await runStory(
+        seed,
+        'a load and a rollback are repeated at another peer',
+      );
+      t.regex(failures[0] ?? 'nothing', /^a change happens once/, `seed ${seed}`);
+    }
+  },
+);
+
+test.serial('histories: nobody sees half a rename of a directory', async (t) => {
+  t.timeout(600_000);
+  for (const seed of SEEDS) t.deepEqual((await runRename(seed)).failures, [], `seed ${seed}`);
+});
+
+for (const [way, what] of [
+  ['browse', 'listings'],
+  ['find', 'reads'],
+] as const) {
+  test.serial(`histories: the checker finds that ${what} pass the gate of renames`, async (t) => {
+    t.timeout(600_000);
+    const pass = <T>(_asked: unknown, work: () => Promise<T>): Promise<T> => work();
+    t.teardown(replaced(RenameGate.prototype, way, () => pass)());
+    for (const seed of SEEDS) {
+      const [failure = 'nothing'] = (await runRename(seed)).failures;
+      t.regex(failure, /^no half rename/, `seed ${seed}`);
     }
   });
 }

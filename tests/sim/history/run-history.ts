@@ -11,6 +11,7 @@ import { Reloads } from '../../history/reloads.ts';
 import { DRAWN_RELOADS, needsWrites, play, type Story } from '../../history/stories.ts';
 import { Tally } from '../../history/tally.ts';
 import { SimScene } from './sim-scene.ts';
+import { renameDirectory, slowLastCopy } from './rename-story.ts';
 
 type Log = ((line: string) => void) | undefined;
 
@@ -82,6 +83,12 @@ export function runDiskStory(seed: number, story: DiskStory, log?: Log): Promise
   const scene = new SimScene(seed, { log, isReadOnly: true });
   scene.world.hasSickDisks = true;
   return simulate(scene, (tally) => DISK_STORIES[story](new Reloads(scene, tally), scene));
+}
+
+export function runRename(seed: number, log?: Log): Promise<Tally> {
+  const scene = new SimScene(seed, { log });
+  slowLastCopy(scene);
+  return simulate(scene, (tally) => renameDirectory(scene, tally));
 }
 
 /** Ends at the first broken promise. */

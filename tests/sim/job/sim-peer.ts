@@ -30,6 +30,11 @@ import type { RunLimits } from '../../../src/load/job/leader/run/run-contract.ts
 import type { LeaderTransport, OwnerTransport } from '../../../src/load/job/protocol.ts';
 import type { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { NO_MOVES } from '../../load/job/support/no-moves.ts';
+import {
+  loaderStandIns,
+  executorStandIns,
+  COORDINATOR_STAND_INS,
+} from '../../support/stand-ins/load.ts';
 
 export interface SimNetwork {
   /** The peer behind a data endpoint, if it can be reached from `from` now. */
@@ -86,12 +91,14 @@ export class SimPeer {
     this.seen = this.#options.state();
     const stores = { storeOf: () => under, mounts: ['s3://b'] };
     this.loader = new SegmentLoader({
+      ...loaderStandIns(),
       cache: this.cache,
       plane: planeOf(this.#plane()),
       hungPeers: newMutes(clock),
       logger: silentLogger,
     });
     this.executor = new Executor({
+      ...executorStandIns(),
       cache: this.cache,
       catalog: this.catalog,
       loader: this.loader,
@@ -110,6 +117,7 @@ export class SimPeer {
       },
     });
     this.coordinator = new Coordinator({
+      ...COORDINATOR_STAND_INS,
       stores,
       owners: { ...NO_MOVES, ...network.owners(this.id) },
       commit: (command) => commit(this, command),

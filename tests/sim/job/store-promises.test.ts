@@ -11,6 +11,7 @@ import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { JOB, SEGMENT_BYTES, SimCluster } from './sim-cluster.ts';
+import { PREFLIGHT_STAND_INS } from '../../support/stand-ins/load.ts';
 
 const PATH = 's3://b/d/weights';
 const SEGMENT_COUNT = 12;
@@ -283,6 +284,7 @@ test('waits: the submit of an index file says whether the wait is worth it', asy
     const { clock, under, spec } = cluster;
     throttle(cluster, waitMs, () => true);
     const preflight = new JobPreflight({
+      ...PREFLIGHT_STAND_INS,
       ...{ clock, stores: { storeOf: () => under, mounts: ['s3://b'] } },
       ...{ segmentMaxBytes: SEGMENT_BYTES, limits: { throttlePatienceMs: 60_000 } },
     });

@@ -30,7 +30,7 @@ export class SharedBucket extends SimUfs {
 
   override storeFor(peer: PeerId, life: Life, needs: StoreNeeds): UnderStore {
     const plain = super.storeFor(peer, life, needs);
-    const findId = versionIdFinder(needs, (path) => {
+    const findId = versionIdFinder({ ...needs, onMainThread: (_name, work) => work }, (path) => {
       const kept = this.isVersioned ? (this.versions.get(path) ?? []) : [];
       return Promise.resolve({
         entries: kept.map(({ version }) => ({ path, version, id: version })),

@@ -81,7 +81,10 @@ test('bearer tokens: one that seems expired when it arrives is used for a while'
 
 test('bearer tokens: a source that never responds is given up', async (t) => {
   const clock = new ManualClock();
-  const waiting = new BearerTokens(() => new Promise(() => undefined), { clock }).signer();
+  const waiting = new BearerTokens(() => new Promise(() => undefined), {
+    clock,
+    onMainThread: (_name, work) => work,
+  }).signer();
   clock.advance(30_000);
   await t.throwsAsync(async () => waiting, { code: 'ufs_unavailable' });
 });

@@ -61,7 +61,13 @@ async function open(refuse?: (request: StoreRequest) => Refusal | false | undefi
   const doctor = async (): Promise<string> => {
     const stores = { mounts: ['s3://b'], storeOf: () => store };
     const clock = new ManualClock();
-    const checks = await checkMounts({ stores, knownReason: () => undefined, inForce: [], clock });
+    const checks = await checkMounts({
+      setbackOf: () => undefined,
+      stores,
+      knownReason: () => undefined,
+      inForce: [],
+      clock,
+    });
     return checks.flatMap((it) => (it.level === 'note' ? it.text : [])).join();
   };
   return { ...scripted, store, set, put, text, doctor };

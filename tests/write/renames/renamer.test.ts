@@ -27,6 +27,10 @@ test('renames: a principal with all open renames keeps no other one out', async 
   };
   const stores = { mounts: ['s3://b'], storeOf: () => under };
   const renamer = new Renamer({
+    onMoved: async () => undefined,
+    shown: { isHidden: async () => false, async *publishedBelow() {} },
+    isMixedSource: async () => false,
+    async *cachedBelow() {},
     runner: { peer: peerId('peer-a'), generation: 1 },
     state,
     commit,

@@ -11,20 +11,13 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { declaredMountPoints, listMounts } from '../../../base/io/mount-table.ts';
 import type { NearestEntry } from '../../../stores/dependencies.ts';
 import type { NoteFile } from '../../../base/model/note-file.ts';
+import type { MountSigns } from '../mount-signs.ts';
 
 /** A host of containers has ever new mount points. */
 const SEEN_MAX_COUNT = 20_000;
 const SAVED_MAX_COUNT = 2000;
 /** File systems that hosts do not share. */
 const LOCAL_TYPE = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|overlay|tmpfs)$/;
-
-interface MountSigns {
-  readonly isCached: (path: string) => Promise<boolean>;
-  /** What {@link MountPoints.typeAt} gives at the members that have one. */
-  readonly typesAt: (location: string) => Promise<readonly string[]>;
-  /** Default: that of the host. */
-  readonly fstab?: string;
-}
 
 export class MountPoints {
   /** Set when the cluster can be asked. */

@@ -22,7 +22,7 @@ export interface SetupServiceOptions
 
 interface ApplyOptions extends Pick<PlanOptions, 'prune' | 'by'> {
   readonly dryRun: boolean;
-  readonly onChange?: (change: SetupChange) => void;
+  readonly onChange: (change: SetupChange) => void;
 }
 
 export class SetupService {
@@ -77,7 +77,7 @@ export class SetupService {
         const what = `${change.action} ${change.kind} ${change.path}`;
         throw new RingloadError(code, `${what}: ${message}; ${rest}`, { details, cause: thrown });
       });
-      onChange?.(change);
+      onChange(change);
     }
     return changes;
   }

@@ -54,7 +54,7 @@ async function copyBlocks(
   const { lengthBytes, crc32c, blockCrc32c, offset } = source;
   const path = copy.directory.files.dataPath(copy.region);
   const copyTo = { path: directory.files.dataPath(place.region), offset: place.offset };
-  if (await cache.scan?.({ path, offset, lengthBytes, crc32c, blockCrc32c, copyTo })) {
+  if (await cache.scan({ path, offset, lengthBytes, crc32c, blockCrc32c, copyTo })) {
     directory.files.markWritten();
     return true;
   }

@@ -27,7 +27,7 @@ export interface SessionOptions extends SessionRole {
    */
   readonly onFirstFrame: (session: LinkSession) => void;
   /** Called when the other side is heard `delayMs` later than pings allow on a healthy link. */
-  readonly onDelay?: (delayMs: number, nowMs: number) => void;
+  readonly onDelay: (delayMs: number, nowMs: number) => void;
   readonly onEnd: (session: LinkSession, reason: WireEnd) => void;
 }
 
@@ -89,7 +89,7 @@ export class LinkSession {
         // One ping may have been spared.
         const delayMs = nowMs - this.#lastHeardMs - 2 * this.#context.limits.pingIntervalMs;
         this.#lastHeardMs = nowMs;
-        if (delayMs > 0) options.onDelay?.(delayMs, nowMs);
+        if (delayMs > 0) options.onDelay(delayMs, nowMs);
       },
       onEnd: (reason) => {
         this.#end(reason);

@@ -49,8 +49,7 @@ export interface ProposerOptions {
   readonly leader: () => PeerId | undefined;
   readonly self: PeerId;
   readonly state: () => ClusterState;
-  /** Absent: no principal has limits. */
-  readonly limitsOf?: LimitsOf;
+  readonly limitsOf: LimitsOf;
 }
 
 export class Proposer {
@@ -125,7 +124,7 @@ export class Proposer {
     throw new RingloadError('conflict', message, { details: { format } });
   }
 
-  readonly limitsOf: LimitsOf = (name) => this.#options.limitsOf?.(name);
+  readonly limitsOf: LimitsOf = (name) => this.#options.limitsOf(name);
 
   #limited(command: Command): Command {
     const owner = command.limits ? undefined : accountOf(this.#options.state(), command);

@@ -19,10 +19,10 @@ export interface RaftLinkOptions {
   readonly state: () => ClusterState;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** How long this process is likely to stall. Default 0. */
-  readonly ownDelayMs?: () => number;
+  /** How long this process is likely to stall. */
+  readonly ownDelayMs: () => number;
   /** Called with each message while that peer or this one is likely to stall. */
-  readonly onDelayExpected?: (peer: PeerId, delayMs: number) => void;
+  readonly onDelayExpected: (peer: PeerId, delayMs: number) => void;
   /** As in {@link SnapshotLink}. */
   readonly pieceMaxChars?: number;
 }
@@ -46,10 +46,10 @@ export class RaftLink implements RaftTransport {
     options.calls.raft.handle((frame: Partial<Record<keyof RaftFrame, unknown>> | null, from) => {
       if (typeof frame?.from !== 'number' || typeof frame.message !== 'string') return;
       const reportedMs = typeof frame.delayMs === 'number' ? frame.delayMs : 0;
-      const delayMs = Math.max(reportedMs, options.ownDelayMs?.() ?? 0);
+      const delayMs = Math.max(reportedMs, options.ownDelayMs());
       if (delayMs > 0) {
         this.#consensus?.expectDelay(asRaftId(frame.from), delayMs);
-        options.onDelayExpected?.(from, delayMs);
+        options.onDelayExpected(from, delayMs);
       }
       this.#receive(from, frame.from, frame.message);
     });
@@ -73,7 +73,7 @@ export class RaftLink implements RaftTransport {
   send(to: RaftId, message: string, snapshot?: SnapshotSend): void {
     const peer = this.peerOf(to);
     const { self: from, ownDelayMs } = this.#options;
-    const delayMs = ownDelayMs?.() ?? 0;
+    const delayMs = ownDelayMs();
     const frame = delayMs > 0 ? { from, message, delayMs } : { from, message };
     if (peer === undefined) snapshot?.onOutcome(false);
     else if (snapshot) this.#snapshots.send(peer, message, snapshot);

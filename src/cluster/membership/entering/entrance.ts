@@ -43,7 +43,7 @@ export interface EntranceOptions {
   /** Resolves when the membership is durable. */
   readonly rememberEntry: (entry: JoinReply) => Promise<void>;
   /** Told what this peer waits for, whenever that changes. */
-  readonly onWait?: (text: string) => void;
+  readonly onWait: (text: string) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -251,7 +251,7 @@ export class Entrance {
     const nowMs = clock.nowMs();
     if (this.#wait?.text !== text) {
       this.#wait = { text, sinceMs: nowMs };
-      onWait?.(text);
+      onWait(text);
     }
     if (nowMs - this.#wait.sinceMs < PATIENCE_MS || this.#said.has(text)) return;
     this.#said.add(text);

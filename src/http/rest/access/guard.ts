@@ -29,13 +29,6 @@ export interface Callers {
   findSigner(id: string): Signer | undefined;
 }
 
-export const OPEN: Callers = {
-  wantsTokens: false,
-  guardsMetrics: false,
-  find: () => undefined,
-  findSigner: () => undefined,
-};
-
 const CHALLENGE = 'Bearer realm="ringload"';
 
 /** Sets `caller`, `use` and `services` of `ctx.state`. */

@@ -15,7 +15,7 @@ import { SAMPLE_MS, type Sample } from './request-meter.ts';
 export interface RequestControlOptions extends LimitBounds {
   readonly clock: Clock;
   /** The share of its time in which the main thread has worked since the last call. */
-  readonly busyShare?: () => number;
+  readonly busyShare: () => number;
 }
 
 /** How much work the endpoints take at the moment. */
@@ -165,7 +165,7 @@ export class RequestControl {
       const wasLate = this.#lateMs >= LATE_MS;
       // A delay is remembered for a moment: samples that it has held up are judged after it.
       this.#lateMs = Math.max(nowMs - dueMs, this.#lateMs / 2);
-      this.#mainShare += SMOOTHING.work * ((busyShare?.() ?? 0) - this.#mainShare);
+      this.#mainShare += SMOOTHING.work * (busyShare() - this.#mainShare);
       this.#cacheShare += SMOOTHING.waits * (Number(this.waitsForCache()) - this.#cacheShare);
       for (const [name, { usedMs }] of this.#endpoints) {
         if (nowMs - usedMs >= KEPT_MS) this.#endpoints.delete(name);

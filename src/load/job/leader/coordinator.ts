@@ -38,8 +38,7 @@ export interface CoordinatorOptions extends Omit<
 > {
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
-  /** Absent: no principal has limits. */
-  readonly limitsOf?: LimitsOf;
+  readonly limitsOf: LimitsOf;
   /** Number of jobs that may run at once. Further jobs wait in the queue. */
   readonly runningMaxCount: number;
 }
@@ -257,10 +256,7 @@ export class Coordinator {
           firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
           ...(job.lastFree !== undefined && { lastFree: job.lastFree }),
         },
-        claim: () =>
-          this.#state &&
-          limitsOf &&
-          claimOf(this.#state, { jobId: job.id, run: job.run }, limitsOf),
+        claim: () => this.#state && claimOf(this.#state, { jobId: job.id, run: job.run }, limitsOf),
         contend: (rivals) => this.#contend(job.id, rivals),
         onGiveUp: (error) => {
           this.#restart(job, term, error);

@@ -40,7 +40,7 @@ export class JobDriver {
   readonly #attempts: Attempts;
   readonly #lister: JobLister;
   readonly #context: EffectContext;
-  readonly #numbers = new PassNumbers(() => this.#options.takeNumber?.());
+  readonly #numbers = new PassNumbers(() => this.#options.takeNumber());
   readonly #pages: PassPages;
   readonly standstill = new Standstill();
   readonly #bottlenecks = new BottleneckWatch();
@@ -53,8 +53,7 @@ export class JobDriver {
   constructor(options: DriverOptions) {
     this.#options = options;
     this.#placement = options.start.placement;
-    const removesDeleted = options.caches !== undefined;
-    this.#run = new JobRun({ ...options.start, removesDeleted });
+    this.#run = new JobRun({ ...options.start, removesDeleted: true });
     this.#lastFree = options.start.lastFree ?? 0;
     const { clock, random, logger, stores, cached, start } = options;
     this.#attempts = new Attempts({ clock, random, limits: start.limits });
@@ -156,7 +155,7 @@ export class JobDriver {
   }
 
   #guestWaitFor(spec: DriverOptions['start']['spec']): GuestWait | undefined {
-    const awaitGuests = this.#options.guests?.(spec);
+    const awaitGuests = this.#options.guests(spec);
     return awaitGuests && new GuestWait(() => markForGuests(this.#context), awaitGuests);
   }
 
@@ -205,7 +204,7 @@ export class JobDriver {
       reason: error.message,
     });
     this.stop();
-    this.#options.onGiveUp?.(error);
+    this.#options.onGiveUp(error);
   }
 
   async #perform(effect: RunEffect): Promise<void> {
@@ -254,7 +253,7 @@ export class JobDriver {
         logger.info('other peers stand in for owners that do not respond', {
           peers: effect.missed.join(' '),
         });
-        onDisplaced?.();
+        onDisplaced();
         return;
       case 'checkpoint':
         return commitCheckpoint(context, effect);

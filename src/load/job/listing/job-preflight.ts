@@ -20,10 +20,10 @@ const INDEX_TIMEOUT_MS = 15_000;
 export interface PreflightOptions {
   readonly stores: UnderStores;
   readonly clock: Clock;
-  /** Whether a rule forbids caching the path. Default: there are no rules. */
-  readonly isSkipped?: (path: string) => boolean;
-  /** Whether the caches have a file at or below the path. Default: they have none. */
-  readonly isCached?: (path: string) => Promise<boolean>;
+  /** Whether a rule forbids caching the path. */
+  readonly isSkipped: (path: string) => boolean;
+  /** Whether the caches have a file at or below the path. */
+  readonly isCached: (path: string) => Promise<boolean>;
   /** Absent: a refusal for the index file does not say whether it is worth the wait. */
   readonly limits?: { readonly throttlePatienceMs: number };
   /** Largest segment: a segment must fit into one region of the cache. */
@@ -50,7 +50,7 @@ export class JobPreflight {
         throw invalidArgument(
           `load ${path}: it is the path of a snapshot, which is cached already`,
         );
-      if (this.#options.isSkipped?.(path) !== true) continue;
+      if (!this.#options.isSkipped(path)) continue;
       const message = `load ${path}: its freshness is skip, so it is never cached`;
       throw new RingloadError('conflict', message);
     }
@@ -95,7 +95,7 @@ export class JobPreflight {
       throw error;
     }
     const { code, message } = nothingAt(spec.path);
-    const isCached = await this.#options.isCached?.(spec.path).catch(() => false);
+    const isCached = await this.#options.isCached(spec.path).catch(() => false);
     const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}`;
     throw new RingloadError(code, isCached === true ? message + advice : message);
   }

@@ -68,7 +68,7 @@ export class ChainedTasks {
     const reported = loader.reported(key);
     const fetcher = reported ? undefined : this.#fetchers.get(segmentName(key));
     if (!fetcher) return reported;
-    return (fetcher.attributes ??= attributesAt?.(fetcher.peer, key).catch(() => undefined));
+    return (fetcher.attributes ??= attributesAt(fetcher.peer, key).catch(() => undefined));
   }
 
   close(): void {

@@ -57,22 +57,21 @@ export interface ExecutorOptions
     inheritLease(job: JobId, from: JobId): void;
   };
   readonly catalog: FileCatalog;
-  /** Absent: a load takes no room from another one. */
-  readonly surplus?: SurplusLeases;
+  readonly surplus: Pick<SurplusLeases, keyof SurplusLeases>;
   readonly leader: LeaderTransport;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: ExecutorLimits;
-  /** Address of this peer, for messages about its cache. Absent: they name no peer. */
-  readonly address?: () => string;
+  /** Address of this peer, for messages about its cache. */
+  readonly address: () => string;
   /** Start generation of this process. */
   readonly generation: number;
   /** Whether this peer has deleted everything that frees up to this number cover. */
-  readonly hasLetGo?: (afterFree: number) => boolean;
+  readonly hasLetGo: (afterFree: number) => boolean;
   /** Whether this peer has been told to stop. It then finishes its tasks, and takes no more. */
-  readonly isStopping?: () => boolean;
-  /** See {@link InventoryReply.beyondRing}. Absent: this peer takes no part in moves. */
-  readonly countBeyondRing?: (
+  readonly isStopping: () => boolean;
+  /** See {@link InventoryReply.beyondRing}. */
+  readonly countBeyondRing: (
     request: InventoryRequest & Pick<MoveRequest, 'to' | 'options'>,
   ) => Promise<ExpectedInventory>;
 }
@@ -129,7 +128,7 @@ export class Executor {
    * replaced this one.
    */
   accept(from: PeerId, batch: TaskBatch): BatchAck {
-    if (this.#closed || this.#options.isStopping?.())
+    if (this.#closed || this.#options.isStopping())
       throw new RingloadError('cancelled', 'this peer is shutting down');
     const known = this.#orders.byJob.get(batch.jobId);
     const order = this.#orders.orderFor(from, batch);
@@ -153,7 +152,7 @@ export class Executor {
    */
   async inventory(request: InventoryRequest): Promise<InventoryReply> {
     const { afterFree = 0 } = request;
-    if (this.#options.hasLetGo?.(afterFree) === false) {
+    if (!this.#options.hasLetGo(afterFree)) {
       const message = `this peer has not yet deleted what free ${String(afterFree)} covers`;
       throw new RingloadError('overloaded', message);
     }
@@ -169,8 +168,8 @@ export class Executor {
         leaseOf(request),
         space ? nameOf({ path, space }) : path,
       );
-      const lost = surplus?.hasLost(lease) === true && { hasLostRoom: true as const };
-      const beyondRing = under && (await this.#options.countBeyondRing?.({ ...request, ...under }));
+      const lost = surplus.hasLost(lease) && { hasLostRoom: true as const };
+      const beyondRing = under && (await this.#options.countBeyondRing({ ...request, ...under }));
       const tally = { ...this.tallies.of(request.jobId) };
       return { inventory, records, generation, tally, ...lost, ...(beyondRing && { beyondRing }) };
     });
@@ -253,7 +252,7 @@ export class Executor {
       if (!hasYielded && !this.isOver(jobId, run)) continue;
       // The fills of a run take a lease of the job itself, which may go on with another run.
       for (const lease of new Set([holder, jobId])) cache.releaseLease(lease);
-      if (surplus) surplus.endCount++;
+      surplus.endCount++;
     }
   }
 
@@ -306,10 +305,10 @@ export class Executor {
   #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
     const open = new Map(tasks.map((task) => [task, new StopController()]));
     const { surplus } = this.#options;
-    const endCount = surplus?.endCount ?? 0;
+    const { endCount } = surplus;
     const withWait = (error: RingloadError): RingloadError => {
       const { code, message, details } = error;
-      if (code !== 'cache_full' || !surplus) return error;
+      if (code !== 'cache_full') return error;
       const roomWait = surplus.makeRoom(batch.jobId, endCount);
       // A sparing load would not evict what its rivals have loaded.
       const roomRivals =
@@ -355,7 +354,7 @@ export class Executor {
   /** Errors of this peer's cache name the peer, because reports show them without it. */
   #named(error: RingloadError): RingloadError {
     const { code, message, details } = error;
-    const address = this.#options.address?.() ?? '';
+    const address = this.#options.address();
     if ((code !== 'cache_full' && code !== 'cache_io') || address === '') return error;
     return new RingloadError(code, `peer ${address}: ${message}`, { details, cause: error });
   }

@@ -25,11 +25,10 @@ export interface IntakeLimits extends BatchAck {
 
 export interface IntakeOptions {
   readonly limits: IntakeLimits;
-  /** Absent: nothing grows. */
-  readonly control?: { demand(): Demand };
-  readonly bandwidth?: { holds(group: string): boolean; settingOf(group: string): string };
-  /** Number of fills that readers of this peer wait for. Absent: there are no readers. */
-  readonly demands?: { readonly value: number };
+  readonly control: { demand(): Demand };
+  readonly bandwidth: { holds(group: string): boolean; settingOf(group: string): string };
+  /** Number of fills that readers of this peer wait for. */
+  readonly demands: { readonly value: number };
 }
 
 export interface Room {
@@ -44,13 +43,6 @@ const COMMIT_SECONDS = { small: 0.15, large: 0.3 };
 const HELD_BACK_SHARE = 1 / 4;
 /** No window has more tasks. */
 const WINDOW_MAX_COUNT = 8192;
-const NO_DEMAND: Demand = {
-  requestCount: 0,
-  requestRate: 0,
-  byteRate: 0,
-  isLate: false,
-  bottleneck: undefined,
-};
 
 export class Intake {
   /** What no job and no priority may exceed. */
@@ -71,7 +63,7 @@ export class Intake {
   get room(): Room {
     const demand = this.#demand;
     const { count, bytes } = this.#roomFor(demand);
-    const isHeldBack = demand.isLate || (this.#options.demands?.value ?? 0) > 0;
+    const isHeldBack = demand.isLate || this.#options.demands.value > 0;
     if (!isHeldBack) return { count, bytes };
     // The controllers decide about the requests themselves.
     const fewer = Math.max(count * HELD_BACK_SHARE, demand.requestCount * PER_REQUEST.large);
@@ -98,18 +90,17 @@ export class Intake {
     isHeld: boolean,
   ): Pick<RunningUpdate, 'window' | 'bottleneck' | 'setting'> {
     const { control, bandwidth } = this.#options;
-    if (!control) return {};
     const found = control.demand().bottleneck;
     const isBound = isHeld && found !== 'disk' && found !== 'processor';
     const window = this.windowFor(options);
     const by = (setting: string) => ({ window, bottleneck: 'setting', setting }) as const;
-    if (bandwidth?.holds(jobId)) return by(bandwidth.settingOf(jobId));
+    if (bandwidth.holds(jobId)) return by(bandwidth.settingOf(jobId));
     if (found === 'setting') return by('ufs.connectionMaxCount');
     return isBound ? by('load.concurrency') : { window, ...(found && { bottleneck: found }) };
   }
 
   get #demand(): Demand {
-    return this.#options.control?.demand() ?? NO_DEMAND;
+    return this.#options.control.demand();
   }
 
   #roomFor({ requestCount, requestRate, byteRate }: Demand): Room {

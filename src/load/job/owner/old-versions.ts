@@ -10,12 +10,12 @@ import type { Task } from '../protocol.ts';
 
 export interface OldVersionsOptions {
   readonly catalog: FileCatalog;
-  /** The record of a file at another peer. Absent: only this catalogue counts. */
-  readonly recordAt?: (peer: PeerId, path: string) => Promise<FileRecord | undefined>;
-  /** Whether readers get a loaded file without a question to the store. Default false. */
-  readonly mayTrustCaches?: (path: string) => boolean;
-  /** Drops replaced versions. Absent: they stay until they are evicted. */
-  readonly deadVersions?: {
+  /** The record of a file at another peer. */
+  readonly recordAt: (peer: PeerId, path: string) => Promise<FileRecord | undefined>;
+  /** Whether readers get a loaded file without a question to the store. */
+  readonly mayTrustCaches: (path: string) => boolean;
+  /** Drops replaced versions. */
+  readonly deadVersions: {
     /** Resolves when the other peers know what this catalogue has replaced. */
     reported(): Promise<void>;
     /** Resolves when the peers know that parts of any third version are dead. Never rejects. */
@@ -41,15 +41,15 @@ export class OldVersions {
     const source = task.fetcher ?? task.sources[0];
     const known =
       (await catalog.get(record.path)) ??
-      (source && (await recordAt?.(source, record.path).catch(() => undefined)));
+      (source && (await recordAt(source, record.path).catch(() => undefined)));
     if (known && isSameContent(known, record)) return false;
-    await deadVersions?.loading(record, known);
+    await deadVersions.loading(record, known);
     return known !== undefined && !isCorrupt(known);
   }
 
   /** Whether readers get an older version than the damaged one, so that it needs no mark. */
   async hides({ path, version }: FileRecord): Promise<boolean> {
-    if (this.#options.mayTrustCaches?.(path) !== true) return false;
+    if (!this.#options.mayTrustCaches(path)) return false;
     const known = await this.#options.catalog.get(path);
     return known !== undefined && !isCorrupt(known) && known.version !== version;
   }

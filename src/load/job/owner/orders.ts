@@ -13,7 +13,7 @@ import { TaskSignals } from '../task-signals.ts';
 export interface OrdersOptions {
   readonly clock: Clock;
   /** Called for every batch that comes from a deposed leader or for an ended run. */
-  readonly onRefused?: () => void;
+  readonly onRefused: () => void;
   /** Highest Raft term that this peer knows. */
   readonly currentTerm: () => Term;
   /** The run of the job in the replicated state. Undefined when this peer does not know the job. */
@@ -112,7 +112,7 @@ export class Orders {
       term < Math.max(this.#options.currentTerm(), known?.pass.term ?? 0) ||
       (known !== undefined && known.pass.run > run);
     if (!isStale && !this.isOver(jobId, run)) return;
-    this.#options.onRefused?.();
+    this.#options.onRefused();
     const message = `tasks of job ${jobId} refused: run ${String(run)} or term ${String(term)} has ended`;
     throw new RingloadError('stale_term', message);
   }

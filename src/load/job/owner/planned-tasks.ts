@@ -23,11 +23,10 @@ export interface PlannedTasksOptions {
     usage(): Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
   };
   readonly catalog: Pick<FileCatalog, 'get' | 'getAll'>;
-  /** Absent: the plan does not tell what the load replaces. */
-  readonly placement?: () => Pick<Owners, 'ownersOf' | 'selected'>;
-  readonly isPinned?: (path: string) => boolean;
-  /** Whether snapshots keep the old versions of the file. Default: none does. */
-  readonly hasSnapshots?: (path: string) => boolean;
+  readonly placement: () => Pick<Owners, 'ownersOf' | 'selected'>;
+  readonly isPinned: (path: string) => boolean;
+  /** Whether snapshots keep the old versions of the file. */
+  readonly hasSnapshots: (path: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -137,8 +136,7 @@ export class PlannedTasks {
 
   async #countReplaced({ replaced }: OpenPlan, batch: TaskBatch): Promise<void> {
     const { catalog, isPinned, hasSnapshots } = this.#options;
-    const placement = this.#options.placement?.();
-    if (!placement) return;
+    const placement = this.#options.placement();
     const firsts = batch.tasks.filter(({ index, copy }) => index === 0 && !copy);
     const wanted = firsts.map((task) => recordOf(batch, task));
     const known = await catalog.getAll(wanted.map(({ path }) => path));
@@ -146,8 +144,8 @@ export class PlannedTasks {
       const old = known[at];
       if (!old || isCorrupt(old) || isSameContent(old, record)) continue;
       const { path, segmented } = old;
-      if (hasSnapshots?.(path)) continue;
-      const pinnedShare = Number(isPinned?.(path) === true);
+      if (hasSnapshots(path)) continue;
+      const pinnedShare = Number(isPinned(path));
       for (let index = 0; index * old.segmentSizeBytes < old.sizeBytes; index += 1) {
         const length = segmentLengthOf(old, index);
         for (const owner of ownersOfCopies(placement, { path, index, segmented }, old)) {

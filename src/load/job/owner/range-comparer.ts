@@ -64,7 +64,7 @@ export class RangeComparer {
   async compare(request: Comparison): Promise<RangeReply[]> {
     const { cache, snapshotRecords } = this.#options;
     const { space, noted = [] } = request;
-    if (space) await snapshotRecords?.notes.add(noted.map((file) => ({ ...file, space })));
+    if (space) await snapshotRecords.notes.add(noted.map((file) => ({ ...file, space })));
     if (request.isFirst) await cache.confirmFiles();
     const segments = await cache.hashed();
     const quiet = new Set<Span>(request.holds ? request.ranges : []);
@@ -155,7 +155,7 @@ export class RangeComparer {
 
   /** After a start, a snapshot finds its segments by records. So it needs a note where a peer has none. */
   async #unnotedIn(range: ItemizedRange, { space }: Comparison): Promise<string[]> {
-    const notes = this.#options.snapshotRecords?.notes;
+    const notes = this.#options.snapshotRecords.notes;
     const lacking = new Set(range.notes);
     if (lacking.size > 0 && notes && space)
       for await (const page of notes.claim(space, range.root, range))

@@ -36,12 +36,12 @@ export interface PerformerOptions extends TaskRecordsOptions, Pick<WorkOptions, 
   readonly loader: SegmentLoader;
   /** Computes a checksum of the bytes, in hex digits. */
   readonly sumOf: (algorithm: CombinableSum, chunks: AsyncIterable<Uint8Array>) => Promise<string>;
-  readonly scan?: ScanSegment;
+  readonly scan: ScanSegment;
   /**
    * Resolves when this peer has deleted what frees up to `afterFree` cover at the path. Undefined:
    * it has.
    */
-  readonly whenFreed?: (
+  readonly whenFreed: (
     path: string,
     afterFree: number,
     signal: StopSignal,
@@ -91,7 +91,7 @@ export class TaskPerformer {
   /** @returns a promise if something has to happen before the task */
   #prepare({ afterFree = 0 }: TaskBatch, work: Work): Promise<unknown> | undefined {
     const { task, record, key, signal, isRefetched } = work;
-    const freed = this.#options.whenFreed?.(record.path, afterFree, signal);
+    const freed = this.#options.whenFreed(record.path, afterFree, signal);
     const isDoubted = task.record && lacksValidator(record.version);
     const ready = isDoubted ? this.records.checkReplaced(record, freed) : freed;
     if (!hasSegment(work) || (isRefetched !== true && work.reload !== true)) return ready;
@@ -117,7 +117,7 @@ export class TaskPerformer {
       await this.records.putInSnapshot(started, works);
       // A task that waits for the room of the old version may follow at once, on any peer.
       if (works.some(({ record }) => record.sizeBytes > 0))
-        await this.#options.deadVersions?.reported();
+        await this.#options.deadVersions.reported();
     } catch (thrown) {
       failure = toRingloadError(thrown);
     }
@@ -181,7 +181,7 @@ export class TaskPerformer {
     const { task } = work;
     const isReplacing =
       task.record && (await this.records.old.isReplacedBy(work).catch(() => false));
-    if (++work.loadCount < LOAD_MAX_COUNT && (await this.#options.deadVersions?.makeRoom())) {
+    if (++work.loadCount < LOAD_MAX_COUNT && (await this.#options.deadVersions.makeRoom())) {
       this.#load(started, [{ ...work }]);
       return;
     }
@@ -238,7 +238,7 @@ export class TaskPerformer {
       const { placed, lengthBytes, crc32c } = reader;
       const { scan, sumOf } = this.#options;
       const scanned =
-        placed && (await scan?.({ ...placed.place(), lengthBytes, crc32c, sum: wanted }));
+        placed && (await scan({ ...placed.place(), lengthBytes, crc32c, sum: wanted }));
       return scanned?.sum ?? (await sumOf(wanted, reader.read(0, lengthBytes)));
     } catch {
       // The segment is leased already, so its task must not fail. A damaged segment is missing in

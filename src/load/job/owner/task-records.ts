@@ -18,18 +18,18 @@ import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
 export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
   readonly catalog: FileCatalog;
-  readonly onChanged?: RecordWriter['onChanged'];
-  readonly onNarrowed?: RecordWriter['onNarrowed'];
-  readonly onNew?: RecordWriter['onNew'];
-  /** Decides between passes that overlap. Undefined: the file does not exist. Absent: no pass has a number. */
-  readonly versionAtStore?: (path: string) => Promise<string | undefined>;
+  readonly onChanged: RecordWriter['onChanged'];
+  readonly onNarrowed: RecordWriter['onNarrowed'];
+  readonly onNew: RecordWriter['onNew'];
+  /** Decides between passes that overlap. Undefined: the file does not exist. */
+  readonly versionAtStore: (path: string) => Promise<string | undefined>;
   /**
    * Asks a peer for the attributes that it got for an object from the under store. Used for a
    * segment that was followed. Undefined when the peer has none, or when objects of that store have
    * none.
    */
-  readonly attributesAt?: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
-  readonly attributesAtStore?: (record: FileRecord) => Promise<ObjectAttributes | undefined>;
+  readonly attributesAt: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
+  readonly attributesAtStore: (record: FileRecord) => Promise<ObjectAttributes | undefined>;
 }
 
 const LOOKUPS_AT_ONCE = 16;
@@ -82,7 +82,7 @@ export class TaskRecords {
   ): Promise<void> {
     const { path, version } = work.record;
     while (work.stored && work.stored.version !== version) {
-      if ((await this.#options.versionAtStore?.(path)) !== version)
+      if ((await this.#options.versionAtStore(path)) !== version)
         throw new RingloadError('ufs_changed', `${path} has changed since it was listed`);
       const later = (work.stored.loadNumber ?? 0) + 1;
       [work.stored] = await this.writer.put(
@@ -128,7 +128,7 @@ export class TaskRecords {
   /** Cached bytes never depend on the store, so a record stays as it is if that fails. */
   async #addAttributes(batch: TaskBatch, works: readonly Work[], holder: JobId): Promise<void> {
     await forEachAtOnce(works, LOOKUPS_AT_ONCE, async ({ record }) => {
-      const attributes = await this.#options.attributesAtStore?.(record).catch(() => undefined);
+      const attributes = await this.#options.attributesAtStore(record).catch(() => undefined);
       if (attributes && fitInRecord(attributes)) record.attributes = attributes;
     });
     const described = works.filter(({ stored, record }) => stored && record.attributes);
@@ -144,7 +144,7 @@ export class TaskRecords {
     const done = works.filter(({ refusal }) => !refusal);
     if (isSharedSpace(space)) {
       const noted = done.flatMap(({ record, stored }) => (stored ? [] : { ...record, space }));
-      return this.#options.snapshotRecords?.notes.add(noted);
+      return this.#options.snapshotRecords.notes.add(noted);
     }
     const records = done.map(({ task, record, stored }): FileRecord => {
       if (!task.record) return { ...record, space: partsSpaceOf(space) };
@@ -158,7 +158,7 @@ export class TaskRecords {
   async #attributesFromSource(task: Task, key: SegmentKey): Promise<ObjectAttributes | undefined> {
     const source = task.fetcher ?? task.sources[0];
     if (source === undefined) return undefined;
-    return this.#options.attributesAt?.(source, key).catch(() => undefined);
+    return this.#options.attributesAt(source, key).catch(() => undefined);
   }
 }
 

@@ -97,10 +97,10 @@ export class PlannedRemoval {
   constructor(
     spec: JobSpec,
     listing: CountedListing,
-    options: ListingOptions & { readonly caches?: Caches | undefined },
+    options: ListingOptions & { readonly caches: Caches },
   ) {
     const { caches, logger } = options;
-    if (!caches || spec.keepDeleted) return;
+    if (spec.keepDeleted) return;
     this.#open = async () =>
       new DeletedFiles({
         spec,

@@ -24,11 +24,9 @@ import { PlannedPass } from './planned-pass.ts';
 
 export interface LoadPlannerOptions extends ListingOptions, PlannedCluster {
   readonly owners: PlanTransport;
-  /** Absent: `fit` loads everything. */
-  readonly roomCalls?: RoomCalls;
+  readonly roomCalls: RoomCalls;
   readonly limits: RunLimits;
-  /** Absent: deleted files are not counted. */
-  readonly caches?: Caches | undefined;
+  readonly caches: Caches;
 }
 
 /**
@@ -99,7 +97,7 @@ async function plannedFit(
   withinMs: number,
   { roomCalls: calls, placement, clock }: LoadPlannerOptions,
 ): Promise<Fit | undefined> {
-  if (spec.fit === undefined || !calls) return undefined;
+  if (spec.fit === undefined) return undefined;
   const message = `plan with fit: the listing did not end within ${withinMs} ms; give the plan more time`;
   const timer = clock.setTimer(withinMs, () =>
     listing.stop(new RingloadError('deadline_exceeded', message)),

@@ -27,7 +27,7 @@ export type PlannedTask = 'held' | 'stored';
 export interface PlannedPassOptions {
   readonly spec: JobSpec;
   readonly accepts: FileFilter;
-  readonly fit?: () => Fit | undefined;
+  readonly fit: () => Fit | undefined;
   readonly placement: Placement;
   readonly limits: RunLimits;
   readonly random: Random;

@@ -1,7 +1,5 @@
 /** Opens both sides of the comparison between the ring and a peer's copy of a path. */
 import type { Clock } from '../../../base/clock.ts';
-import type { PeerId } from '../../../base/ids.ts';
-import { touches } from '../../../cluster/state/records/loaded-paths.ts';
 import { KeptNames } from '../../../guests/kept-names.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
@@ -9,6 +7,7 @@ import type { RepairedCatalog } from '../../../versions/checks/repaired-catalog.
 import { CopyResponder } from '../../../versions/copies/copy-responder.ts';
 import { OwnCopy } from '../../../versions/copies/own-copy.ts';
 import type { SweptCatalog } from '../../../versions/swept-catalog.ts';
+import { summedAmong } from '../../../versions/sums/summed-members.ts';
 
 interface Context {
   readonly cluster: ClusterParts;
@@ -32,12 +31,23 @@ export function openCopyParts({ cluster, catalog, repaired, clock }: Context): C
     announcement,
   } = cluster;
   const placement = () => ring.readPlacement();
-  const responder = new CopyResponder({ ...cluster, catalog, clock, compileFilters });
+  const responder = new CopyResponder({
+    self: cluster.self,
+    ring,
+    changes: cluster.changes,
+    state,
+    catalog,
+    clock,
+    compileFilters,
+  });
   catalog.onConfirmed = (unchanged, number) => responder.confirmed(unchanged, number);
   calls.copySums.handle((request) => responder.sums(request));
   calls.copyItems.handle((request) => responder.items(request));
   const ownCopy = new OwnCopy({
-    ...cluster,
+    self: cluster.self,
+    calls,
+    changes: cluster.changes,
+    state,
     clock,
     catalog: {
       onChange: (listener) => catalog.onChange(listener),
@@ -53,17 +63,4 @@ export function openCopyParts({ cluster, catalog, repaired, clock }: Context): C
     guestNames:
       marks && new KeptNames({ catalog, marks, state, ownCopy, labels: announcement.labels ?? [] }),
   };
-}
-
-/** The members whose sums stand for a listing. None: its records have to be looked at by name. */
-export function summedAmong(
-  cluster: ClusterParts,
-  root: string,
-  peers: readonly PeerId[],
-): readonly PeerId[] {
-  const { isDispensable, members } = cluster.ring.readPlacement();
-  // This peer may doubt records that their member has checked already.
-  const isMarked = (peer: PeerId): boolean =>
-    cluster.changes.loadMarks.of(peer).some(({ paths }) => touches(paths, root));
-  return peers.some(isMarked) ? [] : peers.filter((peer) => !isDispensable?.(peer, root, members));
 }

@@ -2,20 +2,18 @@
 import { KnownNames } from '../../../read/engine/listing/known-names.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
-import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import { reachesMajority } from '../cluster/quorum.ts';
+import { reachesMajority } from '../../../peers/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
-import type { PeerId } from '../../../base/ids.ts';
-import { touches } from '../../../cluster/state/records/loaded-paths.ts';
-import { summedAmong } from './copy-parts.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotNames } from '../../../read/snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../../read/snapshots/snapshot-reader.ts';
 import type { RepairParts } from './repair-parts.ts';
+import { NameBasis } from '../../../guests/name-basis.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly readLink: ReadLink;
   readonly repair: Pick<RepairParts, 'proofs'>;
   readonly compat: Translations | undefined;
@@ -24,40 +22,31 @@ interface Context extends Wiring {
 
 /** @param files the reader of files, which needs the names in its turn */
 export function openNames(context: Context, files: () => FileReader): KnownNames {
-  const { local, cluster, compat, order, metrics } = context;
+  const { compat, order } = context;
+  const { local, cluster, metrics } = context.wiring;
   const { ring, changes } = cluster;
   const state = () => cluster.state.current;
-  const reachable = () => {
-    const { members, isReachable } = ring.readPlacement();
-    return members.filter(isReachable);
-  };
-  // A minority may have missed a write that was not ordered, and cannot learn of it. A guest lists all
-  // the same once it says that it is cut off, because its clients have no other peer.
-  const mayHaveMissedWrites = (path: string): boolean =>
-    !(cluster.guests.follower && order.currency.isCutOff) &&
-    (order.missedWrites.arePossible || !reachesMajority(cluster)) &&
-    order.lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
-  const ranges = ringRangesOf(cluster);
+  const basis = new NameBasis({
+    ring,
+    changes,
+    ranges: ringRangesOf({ calls: cluster.calls, state: cluster.state }),
+    guestNames: order.guestNames,
+    currency: order.currency,
+    missedWrites: order.missedWrites,
+    lease: order.lease,
+    reachesMajority: () => reachesMajority(cluster),
+  });
   const names = new KnownNames({
     state,
-    reachable,
-    ranges: (asked) => {
-      const query = { ...asked, peers: summedAmong(cluster, asked.root, asked.peers) };
-      // A guest also lists its own records.
-      const hasCopies = order.guestNames?.selections().some((it) => touches(it.paths, asked.root));
-      return (hasCopies && order.guestNames?.ranges(query)) || ranges(query);
-    },
-    absentAt: async (path, asked) => {
-      const whole = await order.guestNames?.wholeAt(path);
-      const isAbsent = (peer: PeerId) => whole?.unanswered.includes(peer) ?? !asked.includes(peer);
-      return ring.readPlacement().members.filter(isAbsent);
-    },
+    reachable: () => basis.reachable(),
+    ranges: (query) => basis.ranges(query),
+    absentAt: (path, asked) => basis.absentAt(path, asked),
     list: (request, leftOut) => files().listRecords(request, leftOut),
     listAsRead: (request, leftOut) => files().recordsAsRead(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     changes,
     mayLackWrites: ({ proof }, path) =>
-      compat?.isWrittenSince(proof.submittedMs, path) === true || mayHaveMissedWrites(path),
+      compat?.isWrittenSince(proof.submittedMs, path) === true || basis.mayHaveMissedWrites(path),
     askForWrites: () => compat?.learnNotes() ?? Promise.resolve(),
     clock: local.clock,
     onBrowse: () => {
@@ -71,7 +60,8 @@ export function openNames(context: Context, files: () => FileReader): KnownNames
 }
 
 export function openSnapshotParts(context: Context): SnapshotParts {
-  const { local, cluster, readLink, order, repair } = context;
+  const { readLink, order, repair } = context;
+  const { local, cluster } = context.wiring;
   const { clock, catalog } = local;
   const state = () => cluster.state.current;
   const placement = () => cluster.ring.readPlacement();

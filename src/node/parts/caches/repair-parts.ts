@@ -1,18 +1,15 @@
 /** Opens repair on this peer, and responds to the repair requests of other peers. */
 import { hasNoDisk } from '../../../cache/segment-cache.ts';
 import { nameOf, type FileRef } from '../../../cache/file-catalog.ts';
-import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isJobActive } from '../../../cluster/state/records/job-record.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
-import type { JobOrder } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
 import { OwnStart } from '../../../peers/own-start.ts';
 import { namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
-import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
@@ -44,16 +41,14 @@ export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'r
   readonly sums: OwnSums;
   readonly witnesses: Witnesses;
   readonly report: () => RepairReport;
-  readonly jobOrder: JobOrder;
   readonly offered: OfferedRecords;
   /** Number of segments that were copied to this peer since its start. */
   readonly copiedSegmentCount: () => number;
 }
 
 export function openRepairParts(context: Context): RepairParts {
-  const { local, cluster, loaded, closer, logger } = context;
-  const { self, state, ring, calls, consensus, changes } = cluster;
-  const jobOrder = jobOrderOf(() => state.current);
+  const { local, cluster, loaded, closer, logger } = context.wiring;
+  const { self, state, ring, calls, consensus, changes, jobOrder } = cluster;
   const loop = new RepairLoop(local.clock, logger);
   const care = openSnapshotCare(context, loop);
   const { keeper, rescue, risks, proofs, network } = care;
@@ -72,11 +67,39 @@ export function openRepairParts(context: Context): RepairParts {
   };
   const rules = new RulesInForce(() => state.current);
   const versionAtStore = versionsAt(local.stores, local.clock);
-  const witnesses = new Witnesses({ ...local, ...cluster, rules, versionAtStore });
-  const offered = new OfferedRecords({ ...local, ...cluster, witnesses, jobOrder });
+  const witnesses = new Witnesses({
+    catalog: local.catalog,
+    clock: local.clock,
+    self,
+    calls,
+    ring,
+    state,
+    changes,
+    rules,
+    versionAtStore,
+  });
+  const offered = new OfferedRecords({
+    catalog: local.catalog,
+    changes,
+    state,
+    witnesses,
+    jobOrder,
+  });
   local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
   const placement = () => ring.readPlacement();
-  const sums = closer.own('sums', new OwnSums({ ...local, ...cluster }));
+  const sums = closer.own(
+    'sums',
+    new OwnSums({
+      catalog: local.catalog,
+      cache: local.cache,
+      clock: local.clock,
+      snapshotRecords: local.snapshotRecords,
+      changes,
+      state,
+      self,
+      ring,
+    }),
+  );
   calls.sums.handle((request, from) => {
     const respond = () => sums.respond(request);
     return request.snapshots && request.needsSegments && from !== self
@@ -98,7 +121,11 @@ export function openRepairParts(context: Context): RepairParts {
   const repairer = new Repairer({
     ...pages,
     loop,
-    differences: (query) => differencesOf({ ...care.view, shelves: sums.shelves }, query),
+    differences: (query) =>
+      differencesOf(
+        { catalog: local.catalog, ranges: care.counting.ranges, state, shelves: sums.shelves },
+        query,
+      ),
     movingAmong: async (peers) => {
       const { responses } = await calls.repairStatus.askAll(peers, null);
       return peers.filter((peer) => responses.get(peer)?.isMoving);
@@ -125,10 +152,29 @@ export function openRepairParts(context: Context): RepairParts {
     paths.doubt();
   });
   const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
-  const mending = { ...local, ...pages, state, sums, witnesses, loop, compileFilters };
+  const mending = {
+    ...pages,
+    cache: local.cache,
+    clock: local.clock,
+    state,
+    sums,
+    witnesses,
+    loop,
+    compileFilters,
+  };
   const paths = new PathWatch({
-    ...cluster,
-    ...mending,
+    leader: cluster.leader,
+    proposer: cluster.proposer,
+    calls,
+    ring,
+    state,
+    self,
+    loop,
+    logger,
+    placement: pages.placement,
+    clock: local.clock,
+    stores: local.stores,
+    compileFilters,
     ranges: care.counting.ranges,
     network: care.counting.network,
     defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
@@ -173,7 +219,6 @@ export function openRepairParts(context: Context): RepairParts {
     news,
     paths,
     report,
-    jobOrder,
     offered,
     keeper,
     copiedSegmentCount: () => copiedSegmentCount,
@@ -182,25 +227,22 @@ export function openRepairParts(context: Context): RepairParts {
 
 /** Starts repair after changes of the cluster, and tells all members what this one may have lost. */
 function openOwnStart(context: Context, repairer: Repairer, news: LossNews): OwnStart {
-  const { local, cluster, order, closer } = context;
+  const { order } = context;
+  const { local, cluster, closer } = context.wiring;
   const [file, isDamaged] = [local.stopTotals, order.repaired.isDue];
   local.cache.disks.onChange(() => news.tell());
-  const own = { generation: cluster.announcement.generation, repairer, news, file, isDamaged };
-  return closer.own('totals of the stop', new OwnStart({ ...local, ...cluster, ...own }));
-}
-
-export function jobOrderOf(state: () => ClusterState): JobOrder {
-  let seen: ClusterState['jobs'] | undefined;
-  let positionOf: JobOrder | undefined;
-  return (job) => {
-    const { jobs } = state();
-    const number = jobs.get(job)?.numbers?.last;
-    if (number !== undefined) return number;
-    if (jobs !== seen) {
-      seen = jobs;
-      positionOf = EARLIER_RELEASES?.jobPositions(jobs);
-    }
-    const position = positionOf?.(job);
-    return position === undefined ? undefined : -1 / (position + 2);
-  };
+  return closer.own(
+    'totals of the stop',
+    new OwnStart({
+      catalog: local.catalog,
+      cache: local.cache,
+      state: cluster.state,
+      self: cluster.self,
+      generation: cluster.announcement.generation,
+      isDamaged,
+      repairer,
+      news,
+      file,
+    }),
+  );
 }

@@ -2,7 +2,7 @@
 import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
-import { namedPaths } from '../../../retention/usage/named-paths.ts';
+import { namedPaths, namesSamePaths } from '../../../retention/usage/named-paths.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { UsageService } from '../../../admin/services/usage-service.ts';
@@ -31,13 +31,9 @@ export function openReadBook(
   };
   let seen = state.current;
   state.onChange((next) => {
-    const { rules, snapshots, schedules, jobs, loadedPaths } = seen;
+    const before = seen;
     seen = next;
-    // Most changes are checkpoints of known jobs.
-    const hasSameJobs = jobs === next.jobs || [...next.jobs.keys()].every((id) => jobs.has(id));
-    const isSame =
-      rules === next.rules && snapshots === next.snapshots && loadedPaths === next.loadedPaths;
-    if (!isSame || schedules !== next.schedules || !hasSameJobs) update();
+    if (!namesSamePaths(before, next)) update();
   });
   access.onChange(update);
   local.mounted.onChange(update);
@@ -59,12 +55,18 @@ export function openGuestUse(
   };
   const use = follower
     ? new UseReporter({
-        ...parts,
+        calls: parts.calls,
+        book,
+        segments: parts.segments,
+        clock,
         upstream: () => follower.host,
         totals: () => readTotalsOf(metrics),
       })
     : new UseCollector({
-        ...parts,
+        calls: parts.calls,
+        book,
+        segments: parts.segments,
+        clock,
         members: () => presentIds(cluster.state.current.members),
         guestCount: () => host?.list().length ?? 0,
         onAmounts: (amounts) => history.addOfGuest(amounts),
@@ -83,7 +85,8 @@ export function openUsage(
     follow();
   }
   return new UsageService({
-    ...cluster,
+    state: cluster.state,
+    calls: cluster.calls,
     reads,
     cached: () => local.cache.cachedBytes(isSpace),
     rules: () => rules.book,

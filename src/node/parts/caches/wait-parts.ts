@@ -1,65 +1,22 @@
 /** Opens what knows whether readers wait: the book of this peer, its samples, and the service. */
 import { ReaderService, READER_CALLS } from '../../../admin/services/reader-service.ts';
-import { repeat, sleep } from '../../../base/clock.ts';
-import { STEP_MS, WaitBook } from '../../../base/waits/wait-book.ts';
-import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
+import { WaitBook } from '../../../base/waits/wait-book.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import { pathCauses } from '../../../admin/services/path-causes.ts';
 import type { PlanService } from '../../../admin/services/plan-service.ts';
+import { WaitSampler } from '../../../read/engine/sources/wait-sampler.ts';
 
 /** Serving threads report once a second. */
 const LAG_MS = 1250;
-const SAMPLE_MS = 100;
 /** Covers the recent figures, with their lag. */
 const SETBACK_MS = { recent: 8000, total: Infinity };
 
-export function openWaitBook(wiring: Wiring): WaitBook {
-  const { platform, local, closer } = wiring;
-  const { clock } = local;
-  const nowMs = (): number => clock.nowMs();
-  const book = new WaitBook({ nowMs, lagMs: LAG_MS, cpuMs: platform.machine.busiestThreadMeter() });
-  let busyAtMs = -Infinity;
-  let isSampling = false;
-  let isClosed = false;
-  // An idle peer takes one sample in each step.
-  const sampleWhileBusy = async (): Promise<void> => {
-    isSampling = true;
-    for (let sinceMs = nowMs(); ;) {
-      if (sample(wiring, book.meter, sinceMs)) busyAtMs = nowMs();
-      sinceMs = nowMs();
-      if (isClosed || sinceMs - busyAtMs > 2 * STEP_MS) break;
-      await sleep(clock, SAMPLE_MS);
-    }
-    isSampling = false;
-  };
-  const timer = repeat(clock, STEP_MS, () => {
-    book.step();
-    if (!isSampling) void sampleWhileBusy();
-  });
-  closer.add('waits of readers', () => {
-    isClosed = true;
-    timer.cancel();
-  });
+export function openWaitBook({ platform, local: { clock, loader }, closer }: Wiring): WaitBook {
+  const cpuMs = platform.machine.busiestThreadMeter();
+  const book = new WaitBook({ nowMs: () => clock.nowMs(), lagMs: LAG_MS, cpuMs });
+  closer.own('waits of readers', new WaitSampler({ book, loader, disks: platform.disks, clock }));
   return book;
-}
-
-/**
- * Notes what no serving thread sees: the disks, and the peers from which this cache copies for a reader.
- * @returns whether any of them is busy
- */
-function sample(
-  { platform, local: { loader } }: Wiring,
-  meter: WaitMeter,
-  sinceMs: number,
-): boolean {
-  const copies = loader.awaitedCopies();
-  const disks = platform.disks
-    .queues()
-    .filter((disk) => disk.isReading || (copies.length > 0 && !disk.isIdle));
-  for (const { path, endpoint } of copies) meter.begin('peer', path, endpoint, sinceMs).end();
-  for (const { memory } of disks) meter.begin('disk', '', memory.name, sinceMs).end();
-  return copies.length + disks.length > 0;
 }
 
 export function openReaders(

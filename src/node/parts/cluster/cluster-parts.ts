@@ -11,8 +11,12 @@ import type { Platform, Access, OpenLinks } from '../../platform.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { type ClusterBackend, type FormOptions, formCluster } from './form-cluster.ts';
 import { visitCluster } from './visit-cluster.ts';
+import { jobOrderOf } from '../../../versions/job-order.ts';
+import type { JobOrder } from '../../../versions/record-order.ts';
+import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 
 export interface JoinedCluster extends ClusterParts {
+  readonly jobOrder: JobOrder;
   readonly second: SecondCluster;
   readonly oldPeers: OldPeers;
 }
@@ -27,7 +31,9 @@ export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> 
 }
 
 /** @throws address_in_use, peer_refused, data_corrupt */
-export async function openClusterParts(context: Omit<Wiring, 'cluster'>): Promise<JoinedCluster> {
+export async function openClusterParts(
+  context: Omit<Wiring, 'cluster' | 'metrics'>,
+): Promise<JoinedCluster> {
   const { platform, loaded, local, access, closer, logger } = context;
   const { disks, links, state } = platform;
   const { config } = loaded;
@@ -79,9 +85,20 @@ export async function openClusterParts(context: Omit<Wiring, 'cluster'>): Promis
     second.called(home);
   };
   invariant(network !== undefined, 'a cluster is formed over links');
-  const oldPeers = new OldPeers({ ...parts, network, state: () => state.current, logger });
+  const oldPeers = new OldPeers({
+    self: parts.self,
+    membership: parts.membership,
+    leader: parts.leader,
+    network,
+    state: () => state.current,
+    logger,
+  });
   closer.own('refusal of old peers', oldPeers);
-  return { ...parts, second, oldPeers };
+  const jobOrder = jobOrderOf(
+    () => state.current,
+    (jobs) => EARLIER_RELEASES?.jobPositions(jobs),
+  );
+  return { ...parts, jobOrder, second, oldPeers };
 }
 
 function announcementOf(

@@ -17,8 +17,8 @@ import { repeat } from '../../../base/clock.ts';
 export interface EnterOptions {
   /** `host:port` of peers to form a cluster with. When empty, this peer founds one alone. */
   readonly joinAddresses: readonly string[];
-  /** Further `host:port` for names with several addresses. Never rejects. Absent: there are none. */
-  readonly addressesBehind?: (addresses: readonly string[]) => Promise<readonly string[]>;
+  /** Further `host:port` for names with several addresses. Never rejects. */
+  readonly addressesBehind: (addresses: readonly string[]) => Promise<readonly string[]>;
   /** Empty peers that found a cluster together; 0: peers with `joinAddresses` only join one. */
   readonly expect: number;
   readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity'>;
@@ -30,7 +30,7 @@ export interface EnterOptions {
   readonly logger: Logger;
   readonly giveUp: AbortSignal;
   /** Told what a peer without a cluster waits for. */
-  readonly onWait?: (text: string) => void;
+  readonly onWait: (text: string) => void;
 }
 
 export interface Entered {
@@ -73,7 +73,7 @@ export async function enterCluster(
     rememberEntry: async (entry) => {
       await remember(entry.clusterId, entry.raftId);
     },
-    ...(onWait && { onWait }),
+    onWait,
     signal: giveUp,
   });
   homes.onHome = ({ addresses: members }) => {
@@ -81,7 +81,7 @@ export async function enterCluster(
   };
   calls.meet.handle((proposal) => entrance.respond(proposal));
   const lookUp = async (): Promise<void> => {
-    entrance.probe((await options.addressesBehind?.(addresses)) ?? []);
+    entrance.probe(await options.addressesBehind(addresses));
   };
   const lookUps = repeat(local.clock, LOOK_UP_MS, lookUp);
   const { clusterId: id, raftId, members } = await entrance.enter().finally(() => lookUps.cancel());

@@ -11,17 +11,15 @@ import { MemberSearch, AddressBook } from '../../../cluster/membership/member-se
 import type { PeerNetwork } from '../../../cluster/peer-network.ts';
 import { createConsensus } from '../../../raft/create-consensus.ts';
 import type { LogStorage } from '../../../raft/log/log-storage.ts';
-import type { ConsensusStart } from '../../../raft/options.ts';
 import type { Closer } from '../../closer.ts';
 import {
   type Identity,
-  type Membership,
   checkSameCluster,
-  FOUNDER_RAFT_ID,
+  consensusStartOf,
+  settledIdentity,
 } from '../../../cluster/membership/membership.ts';
 import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from '../local-parts.ts';
-import { OPEN_CALLS } from '../../../cluster/membership/member-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
@@ -41,11 +39,16 @@ import { callBinder } from '../../../base/calls/peer-call.ts';
 import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
 import { Rejoin } from '../../../cluster/membership/entering/rejoin.ts';
 import { deleteLiveRecords } from '../../../cache/file-catalog.ts';
-import { GUEST_CALLS, GUEST_JOIN } from '../../../cluster/membership/guests/guest-calls.ts';
+import { GUEST_CALLS } from '../../../cluster/membership/guests/guest-calls.ts';
 import { GuestHost } from '../../../cluster/membership/guests/guest-host.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
 import { openCalls } from './open-calls.ts';
-import type { LinkRules } from '../../platform.ts';
+import {
+  type LinkRules,
+  linkRulesOf,
+  linkLimitsOf,
+  endpointsOf,
+} from '../../../cluster/membership/link-rules.ts';
 
 /** The transport and storage of the cluster: sockets and files in production. */
 export interface ClusterBackend {
@@ -67,10 +70,9 @@ export interface FormOptions extends EnterOptions {
   /** Must be new. */
   readonly state: ReplicatedState;
   readonly closer: Closer;
-  /** Absent: no principal has limits. */
-  readonly access?: Pick<AccessWatch, 'list'>;
-  /** Characters of the cluster state in one message of a snapshot. Default 512 Ki. */
-  readonly snapshotPieceMaxChars?: number;
+  readonly access: Pick<AccessWatch, 'list'>;
+  /** Characters of the cluster state in one message of a snapshot. */
+  readonly snapshotPieceMaxChars: number;
 }
 
 /** @throws peer_refused, data_dir_foreign, data_corrupt */
@@ -80,7 +82,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const { clock, random } = local;
   const self = local.identity.peerId;
   const book = new AddressBook(self);
-  const { network, announcement } = await ground.openLinks(linkRules(local, state, book));
+  const { network, announcement } = await ground.openLinks(linkRulesOf(local, state, book));
   const bindCalls = callBinder(self, network, {
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
@@ -117,16 +119,16 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     state: () => state.current,
     clock,
     logger,
-    ownDelayMs: () => local.stalls?.expectedDelayMs() ?? 0,
-    onDelayExpected: (peer, delayMs) => network.expectDelay?.(peer, delayMs),
-    ...(pieceMaxChars !== undefined && { pieceMaxChars }),
+    ownDelayMs: () => local.stalls.expectedDelayMs(),
+    onDelayExpected: (peer, delayMs) => network.expectDelay(peer, delayMs),
+    pieceMaxChars,
   });
   closer.add('raft link', () => raftLink.close());
   const others = () => book.peers([...state.current.members.values()].filter(isPresent));
   const consensus = await createConsensus({
     ...config.raft,
     id: membership.raftId,
-    start: startOf(membership),
+    start: consensusStartOf(membership),
     storage: await ground.openLog(),
     stateMachine: state,
     transport: raftLink,
@@ -135,7 +137,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     logger,
   });
   closer.add('consensus', () => consensus.stop());
-  if (membership.isEntering) await ground.remember(settled(local.identity, membership));
+  if (membership.isEntering) await ground.remember(settledIdentity(local.identity, membership));
   raftLink.attach(consensus);
   const { raftId } = membership;
   leader = () => {
@@ -151,7 +153,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     book,
     leader,
     lastRaftMessageMs: () => raftLink.lastReceivedMs,
-    limits: linkLimitsOf(config),
+    limits: linkLimitsOf(config.liveness, config.tls),
     clock,
   });
   closer.own('kept links', keeper);
@@ -164,24 +166,20 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     new DuplicateIdWatch(duplicateIdOptions),
   );
 
-  const shared = {
-    network,
-    calls,
-    state: () => state.current,
-    leader,
-    others,
-    book,
-    clock,
-    logger,
-  };
+  const readState = () => state.current;
   const proposer = new Proposer({
-    ...shared,
+    calls,
+    clock,
+    leader,
+    state: readState,
     consensus,
     self,
-    limitsOf: (name) => options.access?.list?.limitsOf(name),
+    limitsOf: (name) => options.access.list?.limitsOf(name),
   });
   admitJoiners({
-    ...shared,
+    calls,
+    state: readState,
+    clock,
     proposer,
     onReturn: (member) => {
       book.noteReturn(member);
@@ -190,10 +188,12 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   });
   // These bring members back together: after a move to other addresses, and after a lost disk.
   const search = new MemberSearch({
-    ...shared,
+    calls,
+    book,
+    clock,
     self: announcement,
     addresses: joinAddresses,
-    ...(options.addressesBehind && { addressesBehind: options.addressesBehind }),
+    addressesBehind: options.addressesBehind,
     isMember: (id) => presentIds(state.current.members).includes(id),
     onRefused: (at) => duplicateId.askAt(at),
     hasLeader: () => leader() !== undefined,
@@ -207,13 +207,13 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     (leader() !== undefined &&
       clock.nowMs() - raftLink.lastReceivedMs < config.liveness.suspectAfterMs);
   const rejoin = new Rejoin({
-    ...shared,
+    calls,
+    others,
+    clock,
+    logger,
     announcement,
     raftId,
-    configured: async () => [
-      ...joinAddresses,
-      ...((await options.addressesBehind?.(joinAddresses)) ?? []),
-    ],
+    configured: async () => [...joinAddresses, ...(await options.addressesBehind(joinAddresses))],
     isBack: () => hearsLeader() && !state.current.members.get(self)?.isDropped,
     onLeader: (named) => {
       book.noteLeader(named);
@@ -225,22 +225,52 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     },
   });
   closer.own('return to the cluster', rejoin);
-  const stopping = new StoppingPeers({ ...shared, consensus, self: announcement });
+  const stopping = new StoppingPeers({
+    calls,
+    network,
+    state: readState,
+    leader,
+    clock,
+    consensus,
+    self: announcement,
+  });
   const links = linkView(network, config.liveness, clock, (peer) => stopping.sinceMs(peer));
   const ring = new RingView(self, () => state.current, links);
   const { clusterId } = membership;
   const { address } = announcement;
-  closer.own('calls to lost peers', new HomeCalls({ ...shared, others: kept, clusterId, address }));
-  closer.own('replacement', new Replacement({ ...shared, self: announcement, members: book.told }));
-  const ofGuests = { ...shared, self, calls: bindCalls(GUEST_CALLS), state, proposer };
+  closer.own(
+    'calls to lost peers',
+    new HomeCalls({ network, calls, clock, others: kept, clusterId, address }),
+  );
+  closer.own(
+    'replacement',
+    new Replacement({
+      state: readState,
+      calls,
+      leader,
+      clock,
+      logger,
+      self: announcement,
+      members: book.told,
+    }),
+  );
+  const guestCalls = bindCalls(GUEST_CALLS);
   const host = new GuestHost({
-    ...ofGuests,
+    self,
+    calls: guestCalls,
+    network,
+    state,
+    proposer,
+    clock,
     consensus,
     hearsLeader,
     random: random(),
   });
   closer.own('guests', host);
-  const roll = closer.own('roll of guests', new GuestRoll(ofGuests));
+  const roll = closer.own(
+    'roll of guests',
+    new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer }),
+  );
   proposer.preparers.push(roll);
   proposer.hasOldGuests = () => roll.hasOldGuests();
   return {
@@ -254,66 +284,14 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     state,
     consensus,
     proposer,
-    recovery: new Recovery({ ...shared, consensus, self }),
+    recovery: new Recovery({ state: readState, network, calls, clock, logger, consensus, self }),
     changes,
     ring,
     leader,
-    endpointOf: endpointsOf({ self, state, network }, config),
+    endpointOf: endpointsOf({ self, state, network }, config.tls),
     duplicateId,
     stopping,
     homes,
-    guests: { calls: ofGuests.calls, roll, host },
-  };
-}
-
-export function linkLimitsOf({ liveness, tls }: FormOptions['config']): typeof liveness {
-  // While TLS is optional, only a link shows whether the data port of a peer takes it.
-  return tls.certFile !== '' && !tls.required ? { ...liveness, meshMaxPeers: Infinity } : liveness;
-}
-
-export function endpointsOf(
-  { self, state, network }: Pick<ClusterParts, 'self' | 'state' | 'network'>,
-  { tls }: FormOptions['config'],
-): ClusterParts['endpointOf'] {
-  return (peer) => {
-    const endpoint = state.current.members.get(peer)?.dataEndpoint;
-    // A peer has no link to itself, but reads from its own data endpoint to hash a file.
-    const usesTls = peer === self ? tls.certFile !== '' : network.linkTo(peer)?.usesTls === true;
-    return usesTls ? endpoint?.replace(/^http:/, 'https:') : endpoint;
-  };
-}
-
-/**
- * Tells consensus how to start. If this peer is already a member, its log must exist: without it,
- * the peer might vote twice.
- */
-function startOf({ raftId, isEntering }: Membership): ConsensusStart {
-  if (!isEntering) return { kind: 'restart' };
-  return raftId === FOUNDER_RAFT_ID ? { kind: 'bootstrap', voters: [raftId] } : { kind: 'join' };
-}
-
-function settled({ peerId, generation }: Identity, { clusterId, raftId }: Membership): Identity {
-  return { peerId, generation, membership: { clusterId, raftId } };
-}
-
-function linkRules(
-  local: FormOptions['local'],
-  state: ReplicatedState,
-  book: AddressBook,
-): LinkRules {
-  return {
-    clusterId: () => local.cluster.id,
-    isMember: (id) => {
-      const member = state.current.members.get(id);
-      if (member) return book.mayLink(member);
-      if (book.leadersBeyond(state.current.members).some((each) => each.id === id)) return true;
-      // The list of the join counts only until the state has this peer: it may name pruned members.
-      if (state.current.members.has(local.identity.peerId)) return false;
-      // Why every peer of the cluster is accepted: a peer that stopped before it knew any member
-      // has no list to check.
-      const isBlank = state.current.members.size === 0 && local.identity.membership !== undefined;
-      return isBlank || book.knows(id);
-    },
-    joinRequestTypes: [...OPEN_CALLS, GUEST_JOIN],
+    guests: { calls: guestCalls, roll, host },
   };
 }

@@ -1,9 +1,8 @@
 /** Connects a guest to its cluster. It gets the same parts as a member, with a follower of the log in place of Raft. */
 import { callBinder } from '../../../base/calls/peer-call.ts';
-import { backoff, sleep, within } from '../../../base/clock.ts';
+import { within } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { raftId, type PeerId } from '../../../base/ids.ts';
-import { jitter, randomInt } from '../../../base/random.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
 import { HomeListener } from '../../../cluster/membership/entering/home-calls.ts';
@@ -20,17 +19,20 @@ import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { AddressBook } from '../../../cluster/membership/member-search.ts';
 import { linkView, RingView } from '../../../cluster/membership/ring-view.ts';
 import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
-import { endpointsOf, linkLimitsOf, type FormOptions } from './form-cluster.ts';
+import type { FormOptions } from './form-cluster.ts';
+import { untilCaughtUp } from '../../../cluster/membership/guests/welcome.ts';
 import { refusalOf } from '../../../cluster/refusal.ts';
 import { openCalls } from './open-calls.ts';
 import { nameOf } from '../../../cache/file-catalog.ts';
 import { StateSaver, type SavedState, type StateFile } from '../../../guests/saved-state.ts';
 import { recordsBelow } from '../../../read/snapshots/spaces.ts';
 import { GuestMarks } from '../../../versions/loads/guest-marks.ts';
-
-const RETRY_MIN_MS = 250;
-const RETRY_MAX_MS = 4000;
-const POLL_MS = 5;
+import {
+  addressesToJoin,
+  askForWelcome,
+  untilWelcome,
+} from '../../../cluster/membership/guests/welcome.ts';
+import { linkLimitsOf, endpointsOf } from '../../../cluster/membership/link-rules.ts';
 
 interface VisitOptions extends FormOptions {
   readonly version: string;
@@ -101,23 +103,30 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
       if (member.raftId === leaderId) return member.id;
     return undefined;
   };
-  const shared = { self, network, calls, consensus: follower, leader, clock };
   const keeper = new LinkKeeper({
-    ...shared,
+    self,
+    network,
+    consensus: follower,
+    leader,
+    clock,
     state,
     book,
     lastRaftMessageMs: () => follower.ledMs,
-    limits: linkLimitsOf(config),
+    limits: linkLimitsOf(config.liveness, config.tls),
   });
   closer.own('kept links', keeper).start();
   const readState = () => state.current;
   const proposer = new Proposer({
-    ...shared,
+    consensus: follower,
+    calls,
+    clock,
+    leader,
+    self,
     state: readState,
-    limitsOf: (name) => options.access?.list?.limitsOf(name),
+    limitsOf: (name) => options.access.list?.limitsOf(name),
   });
   const ring = new RingView(self, readState, linkView(network, config.liveness, clock), zone);
-  const roll = new GuestRoll({ ...shared, calls: guestCalls, state, proposer });
+  const roll = new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer });
   closer.own('roll of guests', roll);
   const storedMarks = saved && new GuestMarks(state, changes, saved.progress);
   follower.start();
@@ -126,7 +135,11 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
   const marks = storedMarks ?? new GuestMarks(state, changes);
   keepSaved(options, { clusterId, follower, marks });
   return {
-    ...shared,
+    self,
+    network,
+    calls,
+    consensus: follower,
+    leader,
     membership: { clusterId, raftId: raftId(0) },
     announcement,
     bindCalls,
@@ -138,9 +151,17 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     },
     changes,
     ring,
-    endpointOf: endpointsOf({ self, state, network }, config),
+    endpointOf: endpointsOf({ self, state, network }, config.tls),
     duplicateId: { found: never(), left: never() },
-    stopping: new StoppingPeers({ ...shared, state: readState, self: announcement }),
+    stopping: new StoppingPeers({
+      calls,
+      network,
+      consensus: follower,
+      leader,
+      clock,
+      state: readState,
+      self: announcement,
+    }),
     homes: new HomeListener(calls),
     guests: { calls: guestCalls, roll, follower, marks, newRing: newRing.found },
   };
@@ -165,8 +186,8 @@ async function findCluster(
       })
     : await untilWelcome(options, calls);
   if (welcome.clusterId === saved?.clusterId) return { ...welcome, saved };
-  if (snapshotRecords) snapshotRecords.isDead = () => true;
-  await snapshotRecords?.sweep('', () => Promise.resolve());
+  snapshotRecords.isDead = () => true;
+  await snapshotRecords.sweep('', () => Promise.resolve());
   for await (const page of recordsBelow((request) => catalog.scan(request), ''))
     await catalog.deleteAll(page.map(nameOf));
   return welcome;
@@ -192,69 +213,6 @@ function keepSaved(
   state.onChange(save);
   follower.onStatusChange(save);
   save();
-}
-
-async function untilWelcome(options: FormOptions, calls: GuestCalls): Promise<Welcome> {
-  const { local, giveUp, onWait, logger } = options;
-  const random = local.random();
-  for (let count = 1, said = ''; ; count++) {
-    try {
-      return await askForWelcome(options, calls);
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (isLastingRefusal(error)) throw error;
-      const reason = `no address of peer.join leads to a member that takes this guest: ${error.message}`;
-      if (reason !== said) logger.info('waiting for a cluster', { reason });
-      onWait?.((said = reason));
-    }
-    await sleep(local.clock, jitter(random, backoff(count, RETRY_MIN_MS, RETRY_MAX_MS)), giveUp);
-  }
-}
-
-async function addressesToJoin({ joinAddresses, addressesBehind }: FormOptions): Promise<string[]> {
-  return [...joinAddresses, ...((await addressesBehind?.(joinAddresses)) ?? [])];
-}
-
-/** Asks the addresses in turn, from any of them on. @throws the last error, or a lasting refusal */
-async function askForWelcome(options: FormOptions, calls: GuestCalls): Promise<Welcome> {
-  const { local, giveUp } = options;
-  const all = await addressesToJoin(options);
-  const start = randomInt(local.random(), all.length);
-  const errors: RingloadError[] = [];
-  for (const address of [...all.slice(start), ...all.slice(0, start)]) {
-    giveUp.throwIfAborted();
-    try {
-      return await calls.join.askAt(address, null);
-    } catch (thrown) {
-      errors.push(explainedRefusal(toRingloadError(thrown), address));
-    }
-  }
-  throw errors.find(isLastingRefusal) ?? errors.at(-1) ?? new Error('peer.join is empty');
-}
-
-export function explainedRefusal(error: RingloadError, address: string): RingloadError {
-  if (refusalOf(error) === 'own_id')
-    return new RingloadError('peer_unreachable', `${address} is this guest`);
-  if (error.code === 'method_not_allowed')
-    return new RingloadError('peer_unreachable', `the peer at ${address} is still starting`);
-  if (error.code !== 'forbidden') return error;
-  const message = `join as a guest: the peer at ${address} is a guest itself, or runs a version without guests; name members of version 0.4.0 or newer in peer.join`;
-  return new RingloadError('conflict', message);
-}
-
-async function untilCaughtUp(
-  { local, giveUp, onWait }: FormOptions,
-  follower: LogFollower,
-  maxMs: number,
-): Promise<void> {
-  let failure: Error | undefined;
-  void follower.failed.then((error) => (failure = error));
-  onWait?.('this guest is getting the cluster state from a member');
-  const untilMs = local.clock.nowMs() + maxMs;
-  while (!follower.hasCaughtUp && local.clock.nowMs() < untilMs) {
-    if (failure) throw failure;
-    await sleep(local.clock, POLL_MS, giveUp);
-  }
 }
 
 function never<T>(): Promise<T> {

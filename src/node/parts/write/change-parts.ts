@@ -3,20 +3,17 @@
  * writes and snapshots.
  */
 import { linkResolver } from '../../../read/rights/link-rights.ts';
-import { withTimeout } from '../../../base/clock.ts';
-import { toRingloadError } from '../../../base/errors.ts';
 import { isGuestId } from '../../../base/ids.ts';
 import { ChangeGroups } from '../../../write/changes/change-groups.ts';
 import { ChangeQueue } from '../../../write/changes/change-queue.ts';
 import type { ChangeFiles } from '../../../write/changes/io/change-files.ts';
 import { LeaderLine } from '../../../versions/leases/leader-line.ts';
 import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
-import { ReadLease, type ReadLeaseOptions } from '../../../versions/leases/read-lease.ts';
+import { ReadLease } from '../../../versions/leases/read-lease.ts';
 import { FlaggedRecords } from '../../../versions/checks/flagged-records.ts';
 import { RecordChecker } from '../../../versions/checks/record-checker.ts';
 import { RepairedCatalog } from '../../../versions/checks/repaired-catalog.ts';
 import { type CopyParts, openCopyParts } from '../caches/copy-parts.ts';
-import { jobOrderOf } from '../caches/repair-parts.ts';
 import { RecordSweep } from '../../../versions/record-sweep.ts';
 import { SnapshotWrites } from '../../../write/changes/snapshot-writes.ts';
 import { openSteps, type StepParts } from '../../../write/changes/steps.ts';
@@ -26,21 +23,19 @@ import { WriteOrder } from '../../../write/changes/write-order.ts';
 import { Currency, CUT_OFF } from '../../../versions/leases/currency.ts';
 import { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { hasLinks } from '../../../stores/table.ts';
-import type { UnderStores } from '../../../stores/under-store.ts';
-import { votersOf } from '../cluster/quorum.ts';
+import { votersOf } from '../../../peers/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../versions/leases/guest-leases.ts';
 import { knowsStart } from '../../../cluster/state/records/member.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
-import { firstOnRing } from '../../../base/model/stand-ins.ts';
 import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import { hasEnded } from '../../../cluster/membership/ended-starts.ts';
+import { loadedAmong } from '../../../write/changes/loaded-files.ts';
+import { objectIn, writableMountsOf } from '../../../write/changes/written-stores.ts';
 
-const STAT_TIMEOUT_MS = 20_000;
-
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly files: ChangeFiles;
   /** Undefined: all peers and all stored data are of this version. */
   readonly compat: Translations | undefined;
@@ -62,33 +57,27 @@ export interface ChangeParts extends CopyParts {
 }
 
 export function openChangeParts(context: Context): ChangeParts {
-  const { local, cluster, files, compat, metrics, closer, logger } = context;
+  const { files, compat } = context;
+  const { local, cluster, metrics, closer, logger } = context.wiring;
   const { stores, clock } = local;
   const { ring, state, changes } = cluster;
   const catalog = new SweptCatalog(local.catalog, changes, files.swept.stored);
-  const objectAtStore = async (path: string) => {
-    try {
-      const stat = (signal: AbortSignal) => stores.storeOf(path).stat(path, signal);
-      return await withTimeout(clock, STAT_TIMEOUT_MS, stat);
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
-      throw thrown;
-    }
-  };
-  const parts = {
-    ...cluster,
-    line: new LeaderLine(cluster),
+  const objectAtStore = (path: string) => objectIn(stores, path, clock);
+  const line = new LeaderLine(cluster);
+  const members = () => ring.readPlacement().members;
+  const writableMounts = () => writableMountsOf(stores);
+  new LeaseGrants({
+    calls: cluster.calls,
+    consensus: cluster.consensus,
+    proposer: cluster.proposer,
+    changes,
     voters: votersOf(cluster),
-    catalog,
-    members: () => ring.readPlacement().members,
-    writableMounts: () => stores.mounts.filter((mount) => takesWrites(stores, mount)),
-    objectAtStore,
+    members,
     clock,
-    logger,
-  };
-  new LeaseGrants({ ...parts, isSlow: (member) => ring.isSlow(member) });
-  const lease = closer.own('lease of reads', openLease(cluster, parts));
-  const currency = openCurrency(context, parts.line, lease);
+    isSlow: (member) => ring.isSlow(member),
+  });
+  const lease = closer.own('lease of reads', openLease(context.wiring, line, writableMounts));
+  const currency = openCurrency(context, line, lease);
   const missedWrites = new MissedWrites({
     lease,
     currency,
@@ -99,28 +88,52 @@ export function openChangeParts(context: Context): ChangeParts {
     },
   });
   const placement = () => ring.readPlacement();
-  const jobOrder = jobOrderOf(() => state.current);
-  const checker = new RecordChecker({ ...parts, stores, placement, jobOrder });
+  const checker = new RecordChecker({
+    self: cluster.self,
+    changes,
+    state,
+    objectAtStore,
+    clock,
+    calls: cluster.calls,
+    jobOrder: cluster.jobOrder,
+    stores,
+    placement,
+  });
   closer.own('checks of records', checker);
-  closer.own('flagged records', new FlaggedRecords({ ...parts, checker }));
-  const sweep = closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
-  const repaired = new RepairedCatalog({ ...cluster, repairs: local.catalog.repairs, sweep });
+  closer.own('flagged records', new FlaggedRecords({ catalog, changes, state, clock, checker }));
+  const sweep = closer.own(
+    'sweep of records',
+    new RecordSweep({ catalog, changes, state, clock, logger, save: files.swept.save }),
+  );
+  const repaired = new RepairedCatalog({
+    self: cluster.self,
+    state,
+    changes,
+    repairs: local.catalog.repairs,
+    sweep,
+  });
   cluster.calls.lostUpTo.handle(() => repaired.lostUpTo);
-  const { queue, writes } = openWrites(context, parts, { lease, currency });
+  const { queue, writes } = openWrites(
+    context,
+    { line, writableMounts, objectAtStore },
+    { lease, currency },
+  );
   const steps = openSteps({
     state: () => state.current,
     calls: cluster.calls,
-    reachable: () => parts.members().filter(ring.readPlacement().isReachable),
+    reachable: () => members().filter(ring.readPlacement().isReachable),
     writes,
     lease,
   });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
+  const { ownCopy, guestNames } = openCopyParts({ cluster, catalog, repaired, clock });
   return {
     catalog,
     checker,
     repaired,
-    ...openCopyParts({ cluster, catalog, repaired, clock }),
+    ownCopy,
+    guestNames,
     lease,
     currency,
     missedWrites,
@@ -135,25 +148,32 @@ export function openChangeParts(context: Context): ChangeParts {
 }
 
 /** A member has its lease from the leader, and shares it with its guests. */
-function openLease({ guests, state }: ClusterParts, parts: ReadLeaseOptions): ReadLease {
-  const { calls, host, follower } = guests;
+function openLease(
+  { local: { clock }, cluster }: Wiring,
+  line: LeaderLine,
+  writableMounts: () => string[],
+): ReadLease {
+  const { state, changes } = cluster;
+  const { calls, host, follower } = cluster.guests;
   const lease = new ReadLease({
-    ...parts,
+    calls: cluster.calls,
+    changes,
+    writableMounts,
+    clock,
     askHost: follower && ((peer) => calls.lease.ask(peer, null)),
-    line: follower
-      ? new LeaderLine({ leader: () => follower.host, consensus: follower })
-      : parts.line,
+    line: follower ? new LeaderLine({ leader: () => follower.host, consensus: follower }) : line,
   });
   const mayHaveGuests = (): boolean => state.current.guests !== undefined;
-  if (host) shareLease({ ...parts, call: calls.lease, host, mayHaveGuests, lease });
+  if (host) shareLease({ changes, clock, call: calls.lease, host, mayHaveGuests, lease });
   return lease;
 }
 
 function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Currency {
-  const { local, cluster, loaded, closer, logger } = context;
+  const { local, cluster, loaded, closer, logger } = context.wiring;
   const { calls, consensus, linkKeeper, guests } = cluster;
   const currency = new Currency({
-    ...local,
+    clock: local.clock,
+    timers: local.timers,
     lease,
     voters: votersOf(cluster),
     appliedIndex: () => consensus.status().appliedIndex,
@@ -175,25 +195,8 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
   return closer.own('questions to the voters', currency);
 }
 
-/** Those of the paths whose first reachable metadata owner has the record of a load. */
-async function loadedAmong(
-  { ring, calls }: Context['cluster'],
-  paths: readonly string[],
-): Promise<string[]> {
-  const placement = ring.readPlacement();
-  const byOwner = groupBy(paths, (path) =>
-    firstOnRing(placement, { path, index: 0, segmented: true }, 1, placement.isReachable),
-  );
-  const records = await Promise.all(
-    [...byOwner].map(([peer, own]) => calls.records.ask(peer, own)),
-  );
-  return records
-    .flat()
-    .flatMap(({ path, loadedBy, isDoubted }) => (loadedBy && !isDoubted ? path : []));
-}
-
 function openWrites(
-  { local, cluster, files, metrics, closer, logger }: Context,
+  { wiring: { local, cluster, metrics, closer, logger }, files }: Context,
   {
     line,
     writableMounts,
@@ -208,21 +211,19 @@ function openWrites(
   const { self, ring, state, changes, calls } = cluster;
   const { generation } = identity;
   let sequence = 0;
-  const parts = {
+  const nextHead = () => ({
+    writer: self,
+    generation,
+    sequence: ++sequence,
+    mounts: writableMounts(),
+  });
+  const queue = new ChangeQueue({ calls, line, currency, clock, logger, nextHead });
+  closer.own('order of changes', queue);
+  const unordered = new UnorderedChanges({
     self,
     calls,
     changes,
-    line,
     clock,
-    logger,
-    currency,
-    writableMounts,
-    nextHead: () => ({ writer: self, generation, sequence: ++sequence, mounts: writableMounts() }),
-  };
-  const queue = new ChangeQueue(parts);
-  closer.own('order of changes', queue);
-  const unordered = new UnorderedChanges({
-    ...parts,
     queue,
     journal: files.journal,
     shared: local.shared,
@@ -231,22 +232,22 @@ function openWrites(
       lease.want();
       return lease.leftMs > 0;
     },
-    hasEnded: ({ id, generation: started }) => {
-      if (isGuestId(id)) return cluster.network.linkTo(id)?.connected !== true;
-      const member = state.current.members.get(id);
-      return !!member && (['down', 'left'].includes(member.state) || member.generation > started);
-    },
+    hasEnded: (start) => hasEnded(cluster, start),
   });
   closer.own('unordered changes', unordered);
   const resolve = linkResolver(stores, clock);
   const writes = new WriteOrder({
-    ...parts,
+    self,
+    calls,
+    changes,
+    currency,
+    writableMounts,
     queue,
     state,
     results: { state, clock, objectAtStore, loadedAmong: (paths) => loadedAmong(cluster, paths) },
     isAnnounced: () => knowsStart(state.current, self, generation),
     inReach: new ChangeGroups({
-      ...parts,
+      nextHead,
       send: (take) => {
         const peers = new Set([self, ...ring.readPlacement().members]);
         return calls.changesTell.askAll([...peers], take()).then(() => true);
@@ -264,13 +265,4 @@ function openWrites(
     },
   });
   return { queue, writes };
-}
-
-function takesWrites(stores: UnderStores, mount: string): boolean {
-  try {
-    return stores.storeOf(mount).writer !== undefined;
-  } catch {
-    // This peer cannot use the mount at all.
-    return false;
-  }
 }

@@ -8,7 +8,8 @@ import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly reads: ReadParts;
 }
@@ -17,7 +18,11 @@ export interface HiddenParts extends GuardParts {
   readonly followers: Followers;
 }
 
-export function openHiddenParts({ local, cluster, order, reads }: Context): HiddenParts {
+export function openHiddenParts({
+  wiring: { local, cluster },
+  order,
+  reads,
+}: Context): HiddenParts {
   const { clock, stores, mounted, identity } = local;
   const { files } = reads;
   const followers = new Followers(clock);

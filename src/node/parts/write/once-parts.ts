@@ -15,7 +15,13 @@ export function openOnceParts({ local, cluster, metrics }: Wiring): {
     clock,
     pauses,
     requests: () => cluster.state.current.requests,
-    catchUp: () => catchUp({ ...cluster, clock }),
+    catchUp: () =>
+      catchUp({
+        calls: cluster.calls,
+        leader: cluster.leader,
+        consensus: cluster.consensus,
+        clock,
+      }),
   });
   return { pauses, attempts };
 }

@@ -1,7 +1,6 @@
 /** Opens what takes outdated files and versions out of the caches: for a load, and after loads that this peer has missed. */
 import { errorFields } from '../../../base/errors.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
-import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
 import { COPY_CALLS } from '../../../guests/copy-calls.ts';
 import {
   dropOutdatedBytes,
@@ -23,10 +22,12 @@ import { VersionJudge } from '../../../retention/versions/version-judge.ts';
 import { Restarts } from '../../../retention/versions/restarts.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import { missedLoads } from '../../../repair/missed-loads.ts';
 
 const CHECK_RETRY_MS = 10_000;
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly repair: RepairParts;
   readonly order: ChangeParts;
 }
@@ -35,47 +36,45 @@ export function openRemovals(
   context: Context,
   readers: RemovalLinkOptions['readers'],
 ): RemovalLink {
-  const { local, cluster, repair, order, closer, logger } = context;
+  const { repair, order } = context;
+  const { local, cluster, closer, logger } = context.wiring;
   const { self, state, ring, changes, proposer } = cluster;
   const { clock, stores, identity } = local;
   const caches = new RemovalLink({
-    ...local,
-    ...cluster,
+    catalog: local.catalog,
+    cache: local.cache,
+    calls: cluster.calls,
+    state,
     // A slow member gets a mark, as a silent one does.
     ring: { readPlacement: () => withoutSlow(ring.readPlacement()) },
     readers,
     writes: order.writes,
-    jobOrder: repair.jobOrder,
+    jobOrder: cluster.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });
   const checking: BehindRecordsOptions = {
-    ...cluster,
+    self,
+    changes,
+    calls: cluster.calls,
     catalog: order.catalog,
     offered: repair.offered,
     remove: (records) => caches.remove(records, new Set()),
     stores,
   };
-  const isOpen = ({ number }: LoadMark): boolean =>
-    changes.loadMarks.of(self).some((mark) => mark.number === number);
-  /** The log has the end of the marks up to this one, although this peer may not have applied that. */
-  let ended = -1;
   const debtor = { self, generation: identity.generation, state: () => state.current, clock };
   const bytes = openReloadedBytes(context, debtor);
+  const missed = missedLoads({
+    self,
+    state,
+    changes,
+    proposer,
+    bytes,
+    checker: order.checker,
+    checking,
+  });
   const owed = new OwedChanges(debtor, {
-    all: () => state.current.loadMarks.filter(({ number }) => number > ended),
-    carryOut: async (due) => {
-      const missed = due.flatMap(({ reload: job, paths }) => (job ? { job, paths } : [])).reverse();
-      // The state may still remember an older reload, whose bytes must not count as the newest.
-      const newer = reloadsIn(state.current, Math.max(...due.map(({ number }) => number)));
-      if (missed.length > 0) await dropOutdatedBytes(bytes, [...newer, ...missed], 'later');
-      await order.checker.run(behindRecords(checking, changes.loadMarks));
-      for (const mark of due.toReversed()) {
-        const { job, number } = mark;
-        if (isOpen(mark))
-          await proposer.commit({ kind: 'changes.removed', job, number, peer: self });
-      }
-      ended = due.at(-1)?.number ?? ended;
-    },
+    all: missed.all,
+    carryOut: missed.carryOut,
     onFailure: (thrown) => {
       logger.warn('the files of a missed load are not checked yet', errorFields(thrown));
     },
@@ -88,7 +87,7 @@ export function openRemovals(
 }
 
 function checkAfterRepair(
-  { cluster, order: { checker, repaired }, closer, logger }: Context,
+  { wiring: { cluster, closer, logger }, order: { checker, repaired } }: Context,
   debtor: Debtor,
   checking: BehindRecordsOptions,
 ): void {
@@ -107,7 +106,7 @@ function checkAfterRepair(
 
 /** Copies are compared at the end of a reload, and whenever a disk may have brought old ones back. */
 function openReloadedBytes(
-  { repair, local, cluster, closer, logger }: Context,
+  { wiring: { local, cluster, closer, logger }, repair }: Context,
   debtor: Debtor,
 ): ReloadedBytesOptions {
   const { self, state, ring, calls } = cluster;
@@ -143,18 +142,23 @@ function openReloadedBytes(
 
 /** Connects the dropping of replaced versions with the catalogue, the store and the other peers. */
 export function openDeadVersions(context: Context): DeadVersions {
-  const { local, cluster, repair, closer, logger } = context;
+  const { local, cluster, closer, logger } = context.wiring;
   const { self, calls, state, ring, changes } = cluster;
   const { clock, catalog, cache, stores } = local;
   const placement = () => ring.readPlacement();
   const rules = new RulesInForce(() => state.current);
   const judge = new VersionJudge({
-    ...cluster,
+    self,
+    calls,
+    guests: cluster.guests,
+    ring,
+    state,
+    changes,
     cache,
     catalog,
     rules,
     reads: local.shared.reads,
-    jobOrder: repair.jobOrder,
+    jobOrder: cluster.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });
   const dead = new DeadVersions({
@@ -179,7 +183,15 @@ export function openDeadVersions(context: Context): DeadVersions {
     );
   });
   const start = [self, local.identity.generation] as const;
-  const restarts = new Restarts({ ...cluster, dead, cache, start, file: local.stopNote });
+  const restarts = new Restarts({
+    calls,
+    state,
+    changes,
+    dead,
+    cache,
+    start,
+    file: local.stopNote,
+  });
   closer.own('dead versions', restarts);
   return dead;
 }

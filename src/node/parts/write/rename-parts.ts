@@ -5,17 +5,14 @@ import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../../../write/objects/object-writes.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import { RingloadError } from '../../../base/errors.ts';
-import type { PeerId } from '../../../base/ids.ts';
 import type { Pauses } from '../../../write/once/pauses.ts';
 import { refusingAfterPauses } from '../../../write/objects/arrived-writes.ts';
-import { pollUntil, type Clock } from '../../../base/clock.ts';
-import { HOLD_MS } from '../../../cluster/membership/guests/guest-calls.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
+import { renamerOfHost } from '../../../peers/host-renamer.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly order: Pick<ChangeParts, 'writes'>;
   readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
@@ -30,7 +27,8 @@ export interface RenameParts {
 }
 
 export function openRenameParts(context: Context): RenameParts {
-  const { local, cluster, order, reads, pauses } = context;
+  const { order, reads, pauses } = context;
+  const { local, cluster } = context.wiring;
   return {
     renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock) : openRenamer(context),
     notices: refusingAfterPauses(pauses, (paths, kind) =>
@@ -41,23 +39,26 @@ export function openRenameParts(context: Context): RenameParts {
 
 function openRenamer(context: Context): Renamer {
   const {
-    local,
-    cluster,
     order,
     reads: { files },
     pauses,
     kept,
     guard,
-    closer,
-    logger,
   } = context;
+  const { local, cluster, closer, logger } = context.wiring;
   const { clock, stores, identity } = local;
   const { state, self, proposer, calls } = cluster;
   const renamer = new Renamer({
     runner: { peer: self, generation: identity.generation },
     commit: (command, arrivedMs = Infinity) =>
       proposer.commit(command, undefined, () => pauses.requireNoneSince(arrivedMs)),
-    catchUp: () => catchUp({ ...cluster, clock }),
+    catchUp: () =>
+      catchUp({
+        calls: cluster.calls,
+        leader: cluster.leader,
+        consensus: cluster.consensus,
+        clock,
+      }),
     state,
     stores,
     writes: order.writes,
@@ -73,22 +74,4 @@ function openRenamer(context: Context): Renamer {
   calls.renameReady.handle((mayWait) => renamer.ready(mayWait));
   calls.rename.handle(({ rename, principal, reads }) => renamer.rename(rename, principal, reads));
   return closer.own('renames', renamer);
-}
-
-/** The runner of a rename has to be a member, since the others take over when the cluster finds it down. */
-function renamerOfHost(
-  { calls, guests: { follower } }: ClusterParts,
-  clock: Clock,
-): RenameParts['renamer'] {
-  const host = async (): Promise<PeerId> => {
-    await pollUntil(clock, HOLD_MS, () => follower?.host !== undefined);
-    if (follower?.host === undefined)
-      throw new RingloadError('no_leader', 'this guest has no upstream member');
-    return follower.host;
-  };
-  return {
-    ready: async (mayWait) => calls.renameReady.ask(await host(), mayWait ?? true),
-    rename: async (rename, principal, reads) =>
-      calls.rename.ask(await host(), { rename, principal, reads }),
-  };
 }

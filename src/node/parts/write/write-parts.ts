@@ -1,8 +1,6 @@
 /** Opens the writes of clients, and their renames. */
 import { mayOpenS3, isLoopback } from '../../../admin/config/trust.ts';
-import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { isInBucket } from '../../../contract/buckets.ts';
 import type { WriteService } from '../../../http/rest/services.ts';
 import { Authenticator } from '../../../http/s3/authenticator.ts';
 import { guardedWrites } from '../../../write/hidden/guarded-writes.ts';
@@ -18,8 +16,10 @@ import { openOnceParts } from './once-parts.ts';
 import { type RenameParts, openRenameParts } from './rename-parts.ts';
 import type { Attempts } from '../../../write/once/attempt.ts';
 import { meteredWrites } from '../metered-sources.ts';
+import { restWrites } from '../../../http/rest/access/rest-writes.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly reads: ReadParts;
 }
@@ -36,13 +36,22 @@ export interface WritingParts extends RenameParts {
 }
 
 export function openWriteParts(context: Context): WritingParts {
-  const { platform, local, access, loaded, reads } = context;
+  const { reads } = context;
+  const { platform, local, access, loaded } = context.wiring;
   const { stores, clock } = local;
+  const { config, secrets } = loaded;
   const { files } = reads;
-  const { pauses, attempts } = openOnceParts(context);
-  const kept = openKeptWrites(context);
+  const { pauses, attempts } = openOnceParts(context.wiring);
+  const kept = openKeptWrites(context.wiring);
   const hidden = openHiddenParts(context);
-  const { renamer, notices } = openRenameParts({ ...context, pauses, kept, guard: hidden.guard });
+  const { renamer, notices } = openRenameParts({
+    wiring: context.wiring,
+    order: context.order,
+    reads,
+    pauses,
+    kept,
+    guard: hidden.guard,
+  });
   const atStores = local.movers.openWrites({
     stores,
     notices,
@@ -50,10 +59,7 @@ export function openWriteParts(context: Context): WritingParts {
     files,
     endpointsOf: (peers, bytes) => nearestFirst(context, peers, bytes),
   });
-  const connectionCount = Math.min(
-    loaded.config.ufs.connectionMaxCount,
-    platform.stores.socketMaxCount,
-  );
+  const connectionCount = Math.min(config.ufs.connectionMaxCount, platform.stores.socketMaxCount);
   const writes = meteredWrites(
     withShares(guardedWrites(atStores, hidden), connectionCount, clock),
     reads.waitBook.meter,
@@ -63,34 +69,24 @@ export function openWriteParts(context: Context): WritingParts {
     wallMs: () => clock.wallMs(),
   });
   access.onChange(() => authenticator.replace(s3Clients(loaded, access.list)));
-  const write = restWrites(context, authenticator, writes);
+  const write = restWrites({
+    writes,
+    stores,
+    access,
+    authenticator,
+    isS3Public: mayOpenS3(config, secrets) && !isLoopback(config.s3.host),
+  });
   return { renamer, notices, attempts, hidden, writes, write, authenticator };
-}
-
-/** Without tokens, a client may write at the REST port only if it could at the S3 port without signing. */
-function restWrites(
-  { local, access, loaded: { config, secrets } }: Context,
-  authenticator: Authenticator,
-  writes: Writes,
-): WriteService {
-  const isPublic = mayOpenS3(config, secrets) && !isLoopback(config.s3.host);
-  return (paths, isOverLoopback) => {
-    const reachesS3 = isPublic || isOverLoopback;
-    if (!access.list && !(reachesS3 && authenticator.allowsUnsignedWrites)) {
-      const message =
-        'this client may not write at the S3 port without a key pair, so it needs a token here: give the peers an access.file';
-      throw new RingloadError('forbidden', message);
-    }
-    const outside = paths.find((path) => !isInBucket(local.stores, path));
-    if (outside === undefined) return writes;
-    const message = `${outside.slice(0, 200)} is not in a store that is a bucket of the S3 port`;
-    throw new RingloadError('path_not_mounted', message);
-  };
 }
 
 /** The data endpoints of these peers. @param bytes will be read from the first one */
 function nearestFirst(
-  { cluster: { ring, self, endpointOf }, metrics }: Context,
+  {
+    wiring: {
+      cluster: { ring, self, endpointOf },
+      metrics,
+    },
+  }: Context,
   peers: readonly PeerId[],
   bytes: number,
 ): string[] {

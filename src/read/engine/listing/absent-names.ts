@@ -101,8 +101,7 @@ export class AbsentNames {
   #applies(name: string): boolean {
     const { stores, loaded, mayRemember, maxAgeMs } = this.#options;
     const mount = mountOf(name, stores.mounts);
-    if (!loaded || maxAgeMs === 0 || mount === undefined || mount === name || isOwnFile(name))
-      return false;
+    if (maxAgeMs === 0 || mount === undefined || mount === name || isOwnFile(name)) return false;
     const isInside = (root: string): boolean => isWithin(root, prefixOf(name));
     return (
       stores.storeOf(mount).listsByKey === true &&

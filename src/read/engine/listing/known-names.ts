@@ -55,8 +55,8 @@ export interface KnownNamesOptions {
   >;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
   readonly list: (request: LevelScan, leftOut?: LeftOut) => Promise<FilePage>;
-  /** The same for a page that a client is shown. Default: `list`. */
-  readonly listAsRead?: KnownNamesOptions['list'];
+  /** The same for a page that a client is shown. */
+  readonly listAsRead: KnownNamesOptions['list'];
   /** Sums of the records that `list` gives. */
   readonly ranges: (
     query: NameQuery & { readonly peers: readonly PeerId[] },
@@ -73,7 +73,7 @@ export interface KnownNamesOptions {
   readonly mayTell: (path: string) => boolean;
   readonly clock: Clock;
   /** A page was made from the caches. */
-  readonly onBrowse?: () => void;
+  readonly onBrowse: () => void;
 }
 
 /** How long a count holds. Only damage to a catalogue takes records without a change of the state. */
@@ -137,7 +137,7 @@ export class KnownNames {
       const isSure = ![...unsure, ...this.#unsurePaths(later)].some(isOpen);
       return isSure && !isOpenMark ? level : undefined;
     });
-    if (page) this.#options.onBrowse?.();
+    if (page) this.#options.onBrowse();
     return page && { ...page, isCached: true };
   }
 
@@ -192,7 +192,7 @@ export class KnownNames {
     level?: Level,
   ): Promise<ListPage> {
     const isShown = (file: UfsObject): boolean => isWithinLimit(file, { linksWithin });
-    const { list, listAsRead = list } = this.#options;
+    const { list, listAsRead } = this.#options;
     const { files, next } = await keptPage(
       (from) =>
         (level ? listAsRead : list)(

@@ -24,14 +24,13 @@ const BROWSE_MAX_COUNT = 16;
 
 export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
   /** A client gets a page with this caveat. */
-  readonly onMixed?: () => void;
-  readonly onUnsure?: () => void;
+  readonly onMixed: () => void;
+  readonly onUnsure: () => void;
   /** A copy or rename of this path takes another state than the loaded one. */
-  readonly onMixedSource?: (path: string) => void;
-  /** Absent: a listing fails while its store is away. */
-  readonly names?: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
+  readonly onMixedSource: (path: string) => void;
+  readonly names: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
   /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
-  readonly inThread?: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
+  readonly inThread: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
 }
 
 interface ListerOptions
@@ -76,7 +75,7 @@ export class Lister {
     const mount = given ?? mountOf(directory, stores.mounts) ?? directory;
     const store = stores.storeOf(mount);
     const ask = async (): Promise<NameLevel | string> =>
-      inThread?.(mount, request) ?? browseStore(store, request);
+      inThread(mount, request) ?? browseStore(store, request);
     if (isLoadedOnly) return this.#limit.run(() => this.#served.loadedOnly(request), by);
     if (needsStore) return this.#limit.run(ask, by);
     return this.#limit.run(async () => {
@@ -84,7 +83,7 @@ export class Lister {
         mount,
         async () =>
           this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
-        async () => names?.browse(request),
+        async () => names.browse(request),
       );
       const isFinal =
         typeof page !== 'string' &&
@@ -96,10 +95,10 @@ export class Lister {
   }
 
   #noted({ mixture, ...level }: ServedLevel, listing: Scope & BrowseRequest): NameLevel {
-    if (level.isUnsure) this.#options.onUnsure?.();
+    if (level.isUnsure) this.#options.onUnsure();
     if (!mixture) return level;
     this.mixed.note(listing, mixture);
-    this.#options.onMixed?.();
+    this.#options.onMixed();
     return level;
   }
 
@@ -131,7 +130,7 @@ export class Lister {
     return reach.ask(path, stat, async () => {
       const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
       // A load by a partial listing has not seen that a file is missing.
-      if (wasSeen || listsPartly || (await names?.lacks(path)) !== true) return undefined;
+      if (wasSeen || listsPartly || !(await names.lacks(path))) return undefined;
       // One failed request to a server is no reason to deny a file.
       if (!isDirectory && !(await reach.isAway(path))) return undefined;
       throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);

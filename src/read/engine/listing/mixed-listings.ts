@@ -46,7 +46,7 @@ interface Search extends Changes {
 }
 
 interface MixedListingsOptions {
-  readonly loaded?: () => LoadedState;
+  readonly loaded: () => LoadedState;
   /** Lists again, and gives `mixture` of the page. @throws ufs_* */
   readonly mixtureOf: (listing: Listing) => Promise<Mixture | undefined>;
   readonly clock: Clock;
@@ -74,7 +74,7 @@ export class MixedListings {
   note(listing: Listing, mixture: Mixture): void {
     const { loaded } = this.#options;
     const file = fileOf(mixture);
-    const path = (loaded && loadedPathOf(loaded(), file)) ?? directoryIn(file);
+    const path = loadedPathOf(loaded(), file) ?? directoryIn(file);
     const noted: Noted = this.#paths.get(path) ?? { listings: new BoundedMap(LISTING_MAX_COUNT) };
     noted.listings.set(listing.prefix, listing);
     noted.seen = joined(mixture, noted.seen);

@@ -61,9 +61,8 @@ function judgeListing(facts: ListingFacts): ListingVerdict {
 }
 
 export interface RewritesOptions {
-  readonly loaded?: () => ClusterState;
-  /** Absent: no catalogue is damaged. */
-  readonly absent?: Pick<AbsentRecords, 'damagedSince'>;
+  readonly loaded: () => ClusterState;
+  readonly absent: Pick<AbsentRecords, 'damagedSince'>;
   /** A listing of the store is used again for so long, times the number of its pages. */
   readonly maxAgeMs: number;
   readonly clock: Clock;
@@ -110,8 +109,8 @@ export class Rewrites {
   /** Other listings of the loaded path may show the other state: the store's, or the loaded one. */
   async #amongOthers(scope: Scope, changes: Changes, own: ListingVerdict): Promise<ListingVerdict> {
     if (changes.isPartial) return { ...own, isMixed: true };
-    const state = this.#options.loaded?.();
-    const path = state && loadedPathOf(state, changes.replaced ?? changes.dropped ?? '');
+    const state = this.#options.loaded();
+    const path = loadedPathOf(state, changes.replaced ?? changes.dropped ?? '');
     if (path === undefined) return own;
     const tree = { ...scope, prefix: `${path}/`, delimiter: '' };
     const hasAllFiles = scope.delimiter === '' || !Number.isNaN(changes.recordCount);
@@ -125,11 +124,11 @@ export class Rewrites {
   }
 
   async #verdictOf(scope: Scope, changes: Changes): Promise<ListingVerdict> {
-    const state = this.#options.loaded?.();
+    const state = this.#options.loaded();
     const directory = directoryIn(scope.prefix);
     const parent = directoryIn(directory);
     // A dropped directory has its files exactly if the directory above shows it.
-    if (changes.isEmpty && scope.prefix.endsWith('/') && state && provedLoadOf(state, parent)) {
+    if (changes.isEmpty && scope.prefix.endsWith('/') && provedLoadOf(state, parent)) {
       const above = { ...scope, prefix: `${parent}/`, delimiter: '/' };
       const verdict = await this.#verdictOf(above, await this.#listed(above));
       if (verdict.showsDropped) return verdict;
@@ -162,21 +161,21 @@ export class Rewrites {
 
   #loadOf({ prefix }: Scope): ProvedRecord | undefined {
     const { loaded } = this.#options;
-    return loaded && provedLoadOf(loaded(), directoryIn(prefix));
+    return provedLoadOf(loaded(), directoryIn(prefix));
   }
 
   async #mayHaveLost(scope: Scope, changes: Changes): Promise<boolean> {
     const { loaded, absent } = this.#options;
     const isOfRing = !changes.isAtGuest && changes.replaced !== undefined;
-    const damagedCount = isOfRing && absent ? await absent.damagedSince(changes.seenBy) : 0;
+    const damagedCount = isOfRing ? await absent.damagedSince(changes.seenBy) : 0;
     const silentCount = changes.silentCount + damagedCount;
-    return !!loaded && showsLoss(loaded(), scope, { ...changes, silentCount });
+    return showsLoss(loaded(), scope, { ...changes, silentCount });
   }
 
   /** A listing that is too long is not tried again until the next load. Whatever rests on it is mixed. */
   #listed(scope: Scope): Promise<Changes> {
     const { loaded, maxAgeMs } = this.#options;
-    const loads = loaded ? recordsAround(loaded(), directoryIn(scope.prefix)) : [];
+    const loads = recordsAround(loaded(), directoryIn(scope.prefix));
     const key = JSON.stringify([scope, loads.at(-1)?.number]);
     const known = this.#listings.peek(key);
     const keptMs = known?.isPartial ? Infinity : maxAgeMs * (known?.pageCount ?? 0);

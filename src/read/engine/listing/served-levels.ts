@@ -42,8 +42,7 @@ const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_f
 
 export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchOptions, 'guest'> {
   readonly list: ListRecords;
-  /** Absent: all members are reachable. */
-  readonly absent?: Pick<AbsentRecords, 'of' | 'damagedSince'>;
+  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   /** Both as `FileFinder` has them. */
   readonly find: (path: string) => Promise<FoundFile>;
   readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;
@@ -71,8 +70,8 @@ export class ServedLevels {
 
   /** The state lacks the paths that earlier releases have loaded, so the members are asked once for those. */
   async mayHaveLoaded(directory: string): Promise<boolean> {
-    const state = this.#options.loaded?.();
-    if (!state || isTouchedByLoad(state, directory)) return true;
+    const state = this.#options.loaded();
+    if (isTouchedByLoad(state, directory)) return true;
     const silent = new Set<PeerId>();
     for (const root of pathsUpwards(directory).reverse()) {
       let hadRecords = this.#hadRecords.use(root);
@@ -92,15 +91,14 @@ export class ServedLevels {
 
   /** Whether {@link of} may change a page without objects. */
   mayHaveDropped(directory: string): boolean {
-    const state = this.#options.loaded?.();
+    const state = this.#options.loaded();
     return state !== undefined && provedLoadOf(state, directory) !== undefined;
   }
 
   async of(page: NameLevel, request: Scope & BrowseRequest): Promise<ServedLevel> {
     const { loaded, guest } = this.#options;
     let found = await this.#changes.recordsOf(page, request);
-    const isLoading =
-      guest && loaded && activeJobsAround(loaded(), directoryIn(request.prefix)).length > 0;
+    const isLoading = guest && activeJobsAround(loaded(), directoryIn(request.prefix)).length > 0;
     if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
       found = await this.#changes.recordsOf(page, request, { asksRing: true });
     const level = await this.#asRead(page, found);
@@ -166,7 +164,7 @@ export class ServedLevels {
   /** Leaves in `records` those with which the objects are read. */
   async #asRead(page: NameLevel, { records, disputed, silent }: PageRecords): Promise<NameLevel> {
     const { loaded, guest, absent, decisionOf } = this.#options;
-    const others = await absent?.of(
+    const others = await absent.of(
       page.objects.filter(({ path }) => !records.has(path) && !isOwnFile(path)),
       (peer) => silent.has(peer),
     );
@@ -185,7 +183,7 @@ export class ServedLevels {
       if (doubted && hasSameBytes(doubted, object) && doubted.mtimeMs !== object.mtimeMs)
         return true;
       const away = others?.get(path)?.away ?? 'unknown';
-      return away !== 'unknown' || (loaded && atLoadedCommit(loaded(), path));
+      return away !== 'unknown' || atLoadedCommit(loaded(), path);
     });
     const read = await this.#findAll(differing);
     for (const { path } of differing) {

@@ -30,8 +30,7 @@ const GROUP_MAX_COUNT = 8;
 
 export interface StoreChangesOptions {
   readonly stores: UnderStores;
-  /** Absent: any file may be loaded. */
-  readonly loaded?: () => ClusterState;
+  readonly loaded: () => ClusterState;
   readonly list: ListRecords;
   readonly browse: (mount: string, request: BrowseRequest) => Promise<BrowsePage>;
   /** As `FileFinder` has it. */
@@ -143,8 +142,8 @@ export class StoreChanges {
     { records, silent }: PageRecords,
     lacking?: string,
   ): string | undefined {
-    const state = this.#options.loaded?.();
-    if (!state || lacking !== undefined) return state && loadedPathOf(state, lacking ?? '');
+    const state = this.#options.loaded();
+    if (lacking !== undefined) return loadedPathOf(state, lacking);
     const others = silent.size > 0 ? [] : page.objects.filter(({ path }) => !records.has(path));
     const load = others[0] && provedLoadOf(state, directoryIn(others[0].path));
     if (!load?.proof.leftOut || load.proof.lastFree > 0) return undefined;
@@ -190,14 +189,14 @@ export class StoreChanges {
     const { loaded, decisionOf } = this.#options;
     const { path } = object;
     if (isMarker(object) || isOwnFile(path) || decisionOf(path) === 'snapshot') return false;
-    const leftOut = loaded && provedLoadOf(loaded(), directoryIn(path))?.proof.leftOut;
+    const leftOut = provedLoadOf(loaded(), directoryIn(path))?.proof.leftOut;
     return leftOut?.some((file) => file.path === path) !== true;
   }
 
   /** A pin or `keepDeleted` has kept the file through a load that has listed its directory without it. */
   #wasGoneAtLoad({ path, loadNumber = 0 }: FileRecord): boolean {
     const { loaded } = this.#options;
-    const load = loaded && provedLoadOf(loaded(), path);
+    const load = provedLoadOf(loaded(), path);
     // A run of 0.5.0 that has inherited files has left them their numbers.
     if (!load || !takesAllFiles(load) || load.proof.afterChange !== load.number) return false;
     return loadNumber < load.number;

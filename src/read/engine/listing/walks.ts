@@ -29,7 +29,7 @@ const WALK_AGE_FACTOR = 60;
 
 export interface WalksOptions {
   readonly stores: UnderStores;
-  readonly loaded?: () => LoadedState;
+  readonly loaded: () => LoadedState;
   readonly browse: (mount: string, request: BrowseRequest) => Promise<BrowsePage>;
   /** Whether a remembered answer may be given for all paths with this prefix. */
   readonly mayRemember: (prefix: string) => boolean;
@@ -115,7 +115,7 @@ export class Walks {
 
   #walkAt(mount: string, prefix: string): Walk | undefined {
     const { stores, loaded, mayRemember, maxAgeMs, clock } = this.#options;
-    if (!loaded || maxAgeMs === 0 || stores.storeOf(mount).listsByKey !== true) return undefined;
+    if (maxAgeMs === 0 || stores.storeOf(mount).listsByKey !== true) return undefined;
     const load = loadedPathsOf(loaded()).findLast(({ paths }) =>
       paths.some((root) => isWithin(root, prefix)),
     );

@@ -21,7 +21,7 @@ import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions, type SearchResult } from './record-search.ts';
-import { StoreReach } from '../../../stores/reach.ts';
+import type { StoreReach } from '../../../stores/reach.ts';
 import { silentHolder, type LostVersions } from './lost-versions.ts';
 import {
   decide,
@@ -51,38 +51,33 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly segmentSizeBytes: number;
   readonly statTimeoutMs: number;
   readonly clock: Clock;
-  /** Absent: the finder judges the stores by itself. */
-  readonly reach?: StoreReach;
+  readonly reach: StoreReach;
   /**
    * The freshness rule of a path. Undefined: a loaded file never changes, and the metadata of other
    * files is trusted for `metadataMaxAgeMs`.
    */
-  readonly freshnessOf?: (path: string) => Freshness | undefined;
+  readonly freshnessOf: (path: string) => Freshness | undefined;
   /**
    * How long the metadata of files that were never loaded is trusted, and that a file does not
    * exist. Default: 0.
    */
   readonly metadataMaxAgeMs?: number;
-  /** Absent: `immutable` says nothing of files that were never loaded. */
-  readonly kept?: KeptVersions;
+  readonly kept: KeptVersions;
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
-  readonly onLookup?: (path: string) => void;
-  readonly waits?: WaitMeter;
-  /** Absent: nothing is known of loads. */
-  readonly loaded?: () => ClusterState;
-  /** Absent: all homes are reachable. */
-  readonly absent?: Pick<AbsentRecords, 'of' | 'damagedSince'>;
+  readonly onLookup: (path: string) => void;
+  readonly waits: WaitMeter;
+  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
+  readonly loaded: () => ClusterState;
   readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
   /** A file or a page was served with the decision `mark`. */
-  readonly onUnsure?: () => void;
+  readonly onUnsure: () => void;
   /** Where a store with commits has the loaded version of a file. */
-  readonly atLoadedCommit?: (path: string) => string | undefined;
+  readonly atLoadedCommit: (path: string) => string | undefined;
   /** The part that a load with `fit` has chosen, for a file whose record a change has taken since. */
-  readonly partOf?: (path: string) => number | undefined;
+  readonly partOf: (path: string) => number | undefined;
   /** Is told to forget files that are not to be served with their records any more. */
-  readonly shared?: SharedRecords;
-  /** Absent: this peer knows of all changes. */
-  readonly missedWrites?: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
+  readonly shared: SharedRecords;
+  readonly missedWrites: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
 
 export interface MarkedFile extends FoundFile {
@@ -112,14 +107,14 @@ export abstract class FileFinder {
   constructor(options: FileFinderOptions) {
     this.#options = options;
     const { stores, clock, statTimeoutMs } = options;
-    this.reach = options.reach ?? new StoreReach(options);
+    this.reach = options.reach;
     this.#heads = new HeadCache(clock, (path) =>
       this.lookUp(
         path,
         () =>
           withTimeout(clock, statTimeoutMs, (signal) => {
             const asked = stores.storeOf(path).stat(path, signal);
-            return options.waits?.checking(path, asked) ?? asked;
+            return options.waits.checking(path, asked);
           }),
         this.#heads.seenVersionOf(path) !== undefined,
       ),
@@ -143,7 +138,7 @@ export abstract class FileFinder {
     // First: a path outside the mounts is refused, even if it is cached.
     this.#options.stores.storeOf(path);
     // Before the search, so that every later change raises the mark.
-    const mark = this.#options.shared?.marks.now(hashOfText(path));
+    const mark = this.#options.shared.marks.now(hashOfText(path));
     const ofPath = this.#factsOf(path);
     const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
     const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
@@ -158,15 +153,15 @@ export abstract class FileFinder {
   #factsOf(path: string): FileFacts {
     const { freshnessOf, missedWrites } = this.#options;
     return {
-      freshness: freshnessOf?.(path),
-      mayLackWrites: missedWrites?.isCurrent(path) === false,
+      freshness: freshnessOf(path),
+      mayLackWrites: !missedWrites.isCurrent(path),
     };
   }
 
   #recordFactOf(path: string, record: FileRecord | undefined): FileFacts['record'] {
     const { changes } = this.#options;
     const fact = record && recordFactOf(record, changes);
-    return fact ?? (changes?.isChanging(path) ? 'changing' : undefined);
+    return fact ?? (changes.isChanging(path) ? 'changing' : undefined);
   }
 
   async #carryOut(lookup: Lookup): Promise<MarkedFile> {
@@ -181,13 +176,13 @@ export abstract class FileFinder {
     if (decision === 'revalidate' && typeof facts.freshness === 'object')
       return confirm(facts.freshness.revalidateAfterMs);
     if (decision === 'try to confirm') {
-      const found = await missedWrites?.fromStore(path, () => confirm());
+      const found = await missedWrites.fromStore(path, () => confirm());
       return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
     }
     if (decision === 'confirm') return this.#besideAbsent(lookup, confirm(metadataMaxAgeMs));
     if (lookup.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
       throw directoryError(path);
-    const atCommit = atLoadedCommit?.(path);
+    const atCommit = atLoadedCommit(path);
     const loaded = atCommit === undefined ? undefined : await this.#asAt(atCommit, path);
     return loaded ?? this.#besideAbsent(lookup, this.#lookUp(lookup, decision === 'remember'));
   }
@@ -197,7 +192,7 @@ export abstract class FileFinder {
     const kept = isRemembered && (await this.#keptVersion({ path }, mark, by));
     if (kept) return kept;
     const object = await this.#objectAt(path, by, isRemembered ? undefined : onLookup);
-    return this.store.fileOf(object, partOf?.(path));
+    return this.store.fileOf(object, partOf(path));
   }
 
   /** Of a file without a record. */
@@ -221,11 +216,11 @@ export abstract class FileFinder {
     const { absent, lost, onUnsure } = this.#options;
     const stored = await asked.catch(asAbsence);
     const isMissing = stored instanceof RingloadError;
-    const other = (await absent?.of([isMissing ? { path } : stored], wasSilent))?.get(path);
+    const other = (await absent.of([isMissing ? { path } : stored], wasSilent)).get(path);
     const decision = decide({ ...facts, away: other?.away });
     if (decision === 'refuse') throw silentHolder(path, other?.holder);
     if (decision === 'switch') await lost.giveUpRecord(path);
-    if (decision === 'unsure') onUnsure?.();
+    if (decision === 'unsure') onUnsure();
     if (isMissing) throw decision === 'unsure' ? asUnsure(stored) : stored;
     if (!other) return stored;
     const { mark: _, ...file } = stored;
@@ -234,18 +229,18 @@ export abstract class FileFinder {
 
   /** A change makes the threads forget its own path only, and no link that leads there. */
   #withMark(found: FoundFile, mark: Mark | undefined): MarkedFile {
-    return mark && !this.#options.missedWrites?.followsWrites(found) ? { ...found, mark } : found;
+    return mark && !this.#options.missedWrites.followsWrites(found) ? { ...found, mark } : found;
   }
 
   /** For a peer that has found no record of a loaded file. Undefined: it has to ask the store itself. */
   async keptVersionFor(request: VersionRequest): Promise<FileRecord | undefined> {
     const { path } = request;
     const { freshnessOf, placement, shared, absent } = this.#options;
-    const isRemembered = decide({ freshness: freshnessOf?.(path) }) === 'remember';
+    const isRemembered = decide({ freshness: freshnessOf(path) }) === 'remember';
     if (!isRemembered || this.#firstHomeOf(path) !== placement().self) return undefined;
-    const mark = shared?.marks.now(hashOfText(path));
+    const mark = shared.marks.now(hashOfText(path));
     const record = await this.#keptHere(request);
-    if (record && !(await absent?.of([record]))?.has(path))
+    if (record && !(await absent.of([record])).has(path))
       this.onKept(this.#asReadThrough(record, mark));
     return record;
   }
@@ -313,7 +308,7 @@ export abstract class FileFinder {
 
   /** Whether the rules for a path let cached files be served without asking the store. */
   mayTrustCaches(path: string): boolean {
-    return decide({ record: 'holds', freshness: this.#options.freshnessOf?.(path) }) === 'serve';
+    return decide({ record: 'holds', freshness: this.#options.freshnessOf(path) }) === 'serve';
   }
 
   /**
@@ -324,7 +319,7 @@ export abstract class FileFinder {
     const { missedWrites, stores } = this.#options;
     const { path } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
-    if (record.space !== undefined || missedWrites?.followsWrites(record)) return false;
+    if (record.space !== undefined || missedWrites.followsWrites(record)) return false;
     // The threads look at the lease themselves.
     const decision = this.decisionOf(path, record, { mayLackWrites: false });
     return decision === 'serve' && this.#records.isOwn(record);
@@ -334,13 +329,13 @@ export abstract class FileFinder {
   async readThroughBelow(request: ScanRequest): Promise<FileRecord[]> {
     const { root, after = '' } = request;
     const recent = this.#heads.below(root).filter(({ path }) => comparePaths(path, after) > 0);
-    const kept = (await this.#options.kept?.records.scan(request)) ?? [];
+    const kept = await this.#options.kept.records.scan(request);
     return [...kept, ...recent.map((object) => this.store.fileOf(object))];
   }
 
   /** The file was written or deleted: the remembered version is no longer valid. */
   forget(path: string, removed?: string): void {
-    this.#options.shared?.forget(path);
+    this.#options.shared.forget(path);
     this.#heads.forget(path, removed);
   }
 
@@ -363,7 +358,7 @@ export abstract class FileFinder {
     }
     if (home === undefined || !placement.isReachable(home)) return undefined;
     // Also "not found" may be older than a write that this peer knows.
-    const record = await this.#options.kept?.askHome(home, request).catch(() => undefined);
+    const record = await this.#options.kept.askHome(home, request).catch(() => undefined);
     return record && isInForce(record, this.#options.changes)
       ? this.#asReadThrough(record)
       : undefined;
@@ -372,7 +367,7 @@ export abstract class FileFinder {
   async #keptHere(request: VersionRequest, by?: LookupBy): Promise<FileRecord | undefined> {
     const { kept, catalog } = this.#options;
     const { path } = request;
-    if (!kept || (await catalog.get(path))) return undefined;
+    if (await catalog.get(path)) return undefined;
     return kept.records.find(request, async () => {
       if (request.lost !== undefined) this.forget(path);
       const { source: _, ...record } = this.store.fileOf(await this.#objectAt(path, by));
@@ -412,18 +407,18 @@ export abstract class FileFinder {
   /** What readers get in place of the store's object. @throws as `lookUp` */
   shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
     const { freshnessOf, loaded, changes, absent } = this.#options;
-    const state = loaded?.();
+    const state = loaded();
     const search = async (): Promise<SearchResult> => {
-      if (!(state && isTouchedByLoad(state, path)) && !(await this.mayBeLoaded(path))) return {};
+      if (!isTouchedByLoad(state, path) && !(await this.mayBeLoaded(path))) return {};
       const { record, ...rest } = await this.#records.find(path);
-      const holds = record && !isCorrupt(record) && changes?.isSuperseded(record) !== true;
+      const holds = record && !isCorrupt(record) && !changes.isSuperseded(record);
       return holds ? { record } : rest;
     };
     const remembered = () =>
       this.#keptVersion({ path }, undefined, 'writer').catch(
         (thrown: unknown) => void asAbsence(thrown),
       );
-    const parts = { freshness: freshnessOf?.(path), state, search, absent, remembered };
+    const parts = { freshness: freshnessOf(path), state, search, absent, remembered };
     return shownVersionOf(parts, path, lookUp);
   }
 

@@ -140,7 +140,7 @@ export async function hasFileBelow(
     .filter((peer) => peer !== self && isReachable(peer))
     .map((peer) => {
       const response = network.listAt(peer, request).catch(() => []);
-      return network.hung?.unlessLate(peer, response) ?? response;
+      return network.hung.unlessLate(peer, response);
     });
   return (await Promise.all(asked)).some(hasOne);
 }

@@ -30,7 +30,7 @@ export async function findOpened(
     return undefined;
   });
   if (current?.version === opened.version) return current;
-  const isBeingFreed = changes?.mayStore?.({ path: livePathOf(path) }) === false;
+  const isBeingFreed = !changes.mayStore({ path: livePathOf(path) });
   if (isBeingFreed) throw ifMissing;
   return {
     ...opened,

@@ -11,16 +11,16 @@ import { recordFactOf, type FileFacts } from '../../../versions/decide.ts';
 
 export interface KnownChanges {
   /** The paths of all writes that are under way. */
-  changingPaths?(): readonly string[];
+  changingPaths(): readonly string[];
   standingOf(record: FileRecord): Standing;
   /** Whether a change that has ended may have come after the load of the file. */
   isSuperseded(record: FileRecord): boolean;
   /** False while this peer has yet to carry out a free of the path. */
-  mayStore?(file: Pick<FileRecord, 'path'>): boolean;
+  mayStore(file: Pick<FileRecord, 'path'>): boolean;
   /** Whether a write of the path is under way. */
   isChanging(path: string): boolean;
   /** Whether a load that this peer has missed puts its own record in doubt. */
-  isBehind?(record: FileRecord): boolean;
+  isBehind(record: FileRecord): boolean;
 }
 
 /** The records that the readers of a guest have from the homes of their files. */
@@ -50,10 +50,9 @@ export interface RecordSearchOptions {
   readonly catalog: Pick<FileCatalog, 'get'>;
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
-  /** The record in force among those of several peers. Absent: the first one. */
-  readonly newestOf?: (records: readonly FileRecord[]) => FileRecord | undefined;
-  /** Absent: there are no changes. */
-  readonly changes?: KnownChanges;
+  /** The record in force among those of several peers. */
+  readonly newestOf: (records: readonly FileRecord[]) => FileRecord | undefined;
+  readonly changes: KnownChanges;
 }
 
 export interface SearchResult {
@@ -99,7 +98,7 @@ export class RecordSearch {
     if (guestNames) return guestNames.isChecked(record);
     const placement = this.#options.placement();
     const { self } = placement;
-    return isHome(placement, record, self) && this.#options.changes?.isBehind?.(record) !== true;
+    return isHome(placement, record, self) && !this.#options.changes.isBehind(record);
   }
 
   #factOf(record: FileRecord): FileFacts['record'] {

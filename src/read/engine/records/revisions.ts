@@ -27,8 +27,8 @@ export interface RevisionsOptions {
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly isFreed: (record: FileRecord) => boolean;
   readonly lastFree: () => number;
-  /** Number of the newest change of files. Absent: 0. */
-  readonly lastChange?: () => number;
+  /** Number of the newest change of files. */
+  readonly lastChange: () => number;
   /** Of files that are read through. */
   readonly segmentSizeBytes: number;
   readonly clock: Clock;
@@ -97,7 +97,7 @@ export class Revisions implements Twins {
   async keep(note: Pick<FileRecord, 'path' | 'version' | 'attributes'>): Promise<boolean> {
     const { files, offer, clock } = this.#options;
     if (!files.mayTrustCaches(note.path)) return true;
-    const afterChange = this.#options.lastChange?.() ?? 0;
+    const afterChange = this.#options.lastChange();
     const record = {
       ...this.unloaded({ ...note, sizeBytes: 0 }),
       mtimeMs: clock.wallMs(),

@@ -21,9 +21,9 @@ export interface ServedRecordsOptions {
   readonly catalog: Pick<FileCatalog, 'scan'>;
   /** As `FileReader` has it. */
   readonly isServed: (record: FileRecord) => boolean;
-  /** The snapshot directory that has the path, and so serves no plain record. Default: none has. */
-  readonly snapshotRootOf?: (path: string) => string | undefined;
-  readonly changes?: Pick<ChangesInForce, 'afterFrees'>;
+  /** The snapshot directory that has the path, and so serves no plain record. */
+  readonly snapshotRootOf: (path: string) => string | undefined;
+  readonly changes: Pick<ChangesInForce, 'afterFrees'>;
   /** Whether the under store of a path keeps attributes of objects. */
   readonly hasAttributes: (path: string) => boolean;
   /** The header lines that most responses with the file have. Undefined: they cannot be sent. */
@@ -88,8 +88,7 @@ export class ServedRecords {
     const { shared, changes } = this.#options;
     const walk = (): void => this.#walk(this.#walks.size < WALK_MAX_COUNT ? root : '');
     shared.forgetBelow(root);
-    if (changes) changes.afterFrees(root, walk);
-    else walk();
+    changes.afterFrees(root, walk);
   }
 
   close(): void {
@@ -144,7 +143,7 @@ export class ServedRecords {
     const last = page[PAGE_COUNT - 1];
     if (!last) return;
     const isSampling = this.#onMany !== undefined && this.#smallCount < MANY_COUNT;
-    const passed = isSampling ? undefined : this.#options.snapshotRootOf?.(last.path);
+    const passed = isSampling ? undefined : this.#options.snapshotRootOf(last.path);
     const isInside = passed !== undefined && passed !== last.path;
     this.#walks.set(root, { after: isInside ? spanBelow(passed).to : nameOf(last) });
   }

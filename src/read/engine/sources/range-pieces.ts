@@ -15,7 +15,7 @@ export interface StitchOptions extends AheadLimits, Pick<ReadHints, 'onSent'> {
   readonly length: number;
   readonly sources: Pick<SegmentSources, 'pieces' | 'prepare'>;
   /** Called with the index of each segment when its turn comes. */
-  readonly onSegment?: (index: number) => void;
+  readonly onSegment: (index: number) => void;
 }
 
 interface BegunSegment {
@@ -56,7 +56,7 @@ export async function* stitch(options: StitchOptions, controller: AbortControlle
   let following: BegunSegment | undefined;
   try {
     while (current) {
-      options.onSegment?.(current.index);
+      options.onSegment(current.index);
       let next = await current.first;
       past?.reached(current.index);
       following = beginNext();

@@ -12,8 +12,7 @@ import type { LevelScan } from '../records/level-scan.ts';
 import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
 export interface ReadNetwork extends SegmentNetwork {
-  /** Absent: every peer is waited for. */
-  readonly hung?: HungMembers;
+  readonly hung: HungMembers;
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
   listAt(peer: PeerId, request: LevelScan): Promise<readonly FileRecord[]>;
@@ -78,7 +77,7 @@ export async function recordAtHomes(
   const late: Promise<FileRecord | undefined>[] = [];
   for (const [position, peer] of reachable.entries()) {
     const response = responses[position] ?? ask(peer);
-    const found = await (network.hung?.unlessLate(peer, response) ?? response);
+    const found = await network.hung.unlessLate(peer, response);
     if (found === LATE) {
       late.push(response);
       continue;

@@ -30,11 +30,11 @@ export interface SourceOptions extends WaysOptions, SourceWatch {
 
 export interface SourceWatch extends Pick<WaysOptions, 'onTrouble'> {
   /** Called for each range, for metrics: where its bytes came from. */
-  readonly onServed?: (from: ServedFrom, bytes: number, slice: SegmentSlice, count: number) => void;
+  readonly onServed: (from: ServedFrom, bytes: number, slice: SegmentSlice, count: number) => void;
   /** Called with the bytes that were given out from another peer, for metrics. */
-  readonly onRelayed?: (peer: PeerId, bytes: number) => void;
+  readonly onRelayed: (peer: PeerId, bytes: number) => void;
   /** Called when no source could provide the segment, for metrics. */
-  readonly onUnreadable?: () => void;
+  readonly onUnreadable: () => void;
 }
 
 export class SegmentSources {
@@ -101,7 +101,7 @@ export class SegmentSources {
 
   /** A serving thread has read `count` ranges of the segment from another peer, at its first try. */
   noteRead(slice: SegmentSlice, count: number): void {
-    this.#options.onServed?.('peer', slice.length, slice, count);
+    this.#options.onServed('peer', slice.length, slice, count);
   }
 
   async *#give(
@@ -112,9 +112,9 @@ export class SegmentSources {
       const report = yield source;
       const isWhole = report.sentBytes === source.length && !report.failure;
       if (source.from !== 'ufs') this.#ways.noteHit(slice.record.path);
-      if (source.peer) this.#options.onRelayed?.(source.peer, report.sentBytes);
+      if (source.peer) this.#options.onRelayed(source.peer, report.sentBytes);
       if (isWhole) {
-        this.#options.onServed?.(source.from, source.length, slice, 1);
+        this.#options.onServed(source.from, source.length, slice, 1);
         hints.onSent?.(source.from, source.length);
       }
       return report;
@@ -148,7 +148,7 @@ export class SegmentSources {
       clock,
       ways,
       signal,
-      onSecond: () => onTrouble?.('hedge'),
+      onSecond: () => onTrouble('hedge'),
       onFailed: (error) => {
         this.#note(error, progress);
         return isFinal(error);
@@ -156,7 +156,7 @@ export class SegmentSources {
       failure: () => failure ?? noSource(progress.slice),
     });
     return opening.first().catch((thrown: unknown) => {
-      if (!signal.aborted) this.#options.onUnreadable?.();
+      if (!signal.aborted) this.#options.onUnreadable();
       throw thrown;
     });
   }
@@ -167,12 +167,12 @@ export class SegmentSources {
     if (code.startsWith('ufs_') && peer === undefined) progress.hasStoreFailed = true;
     if (isDiskFull(error)) progress.hasDiskRefused = true;
     if (isDeclined(error)) progress.isDeclined = true;
-    else if (code !== 'not_found') onTrouble?.('failure');
+    else if (code !== 'not_found') onTrouble('failure');
     if (code === 'deadline_exceeded' && peer !== undefined) {
       progress.stalled.add(peer);
       const sinceMs = this.#options.clock.nowMs() - choice.bodyPatienceMs(peer);
       if (choice.isSilent(peer, sinceMs)) choice.noteSilence(peer);
-      onTrouble?.('stall');
+      onTrouble('stall');
     }
     logger.debug('a source of a segment has failed', { code, reason: message });
   }

@@ -49,7 +49,7 @@ export interface WaysOptions {
   readonly choice: SourceChoice;
   readonly clock: Clock;
   /** Called for second requests, stalled sources and failed ones. */
-  readonly onTrouble?: (trouble: 'hedge' | 'stall' | 'failure') => void;
+  readonly onTrouble: (trouble: 'hedge' | 'stall' | 'failure') => void;
 }
 
 export type ServedFrom = 'local' | 'peer' | 'ufs';
@@ -250,7 +250,7 @@ export class SourceWays {
           (delay) => {
             if (delay === 'stalled') choice.noteSilence(peer);
             if (delay === 'stalled' || choice.isHung(peer)) {
-              onTrouble?.('stall');
+              onTrouble('stall');
               onSilent();
             } else if (delay === 'overdue') onOverdue();
           },

@@ -48,9 +48,9 @@ export interface ClientServerOptions extends PortOptions {
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly requestTimeoutMs: number;
   /** Gives handlers to the calls of each thread's engine. */
-  readonly handleCalls?: (thread: ThreadCalls) => void;
+  readonly handleCalls: (thread: ThreadCalls) => void;
   /** Called with what a thread has served by itself. */
-  readonly onReport?: (report: ThreadReport) => void;
+  readonly onReport: (report: ThreadReport) => void;
 }
 
 /** Largest head of a request. Presigned URLs with long keys need more than most requests. */
@@ -138,7 +138,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     const calls = new MessageCalls((call) => {
       thread().post({ kind: 'call', call });
     });
-    handleCalls?.(calls);
+    handleCalls(calls);
     this.#calls.add(calls);
     return {
       onRequest: (exchange, guest) => {
@@ -159,7 +159,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
   }
 
   #receive(message: FromThread, thread: ServingThread): void {
-    if (message.kind === 'report') this.#options.onReport?.(message.report);
+    if (message.kind === 'report') this.#options.onReport(message.report);
     else if (message.kind === 'accepts') {
       const port = this.#guestPorts.get(message.name);
       const fds = port && this.#accepted.get(port)?.set(thread, message.fd);

@@ -33,8 +33,7 @@ export interface PortOptions extends Pick<
   readonly idleMs?: number;
   /** Called for each connection that the gate refused. */
   readonly onRefused: () => void;
-  /** Absent: `close` cuts open responses at once. */
-  readonly grace?: Grace;
+  readonly grace: Grace;
   readonly logger: Logger;
 }
 

@@ -41,11 +41,11 @@ export interface SegmentServerOptions extends PortOptions {
     signal: AbortSignal,
   ) => Promise<PlacedSegment | undefined>;
   /** Called with the index entries that the thread has read by itself, one for each read. */
-  readonly onReads?: (entries: Uint32Array) => void;
+  readonly onReads: (entries: Uint32Array) => void;
   /** A fill of that segment that can be followed now; absent: there never is one. */
-  readonly follow?: (key: SegmentKey) => Following | undefined;
+  readonly follow: (key: SegmentKey) => Following | undefined;
   /** Called for each fill that a peer has followed to its end. */
-  readonly onFollowed?: (bytes: { readonly ringBytes: number; readonly diskBytes: number }) => void;
+  readonly onFollowed: (bytes: { readonly ringBytes: number; readonly diskBytes: number }) => void;
   /** A fill that stands still for this time is not followed: the follower has other sources. Default 8 s. */
   readonly followStallMs?: number;
 }
@@ -77,8 +77,8 @@ export async function startSegmentServer(options: SegmentServerOptions): Promise
     },
     onMessage: (message) => {
       if (message.kind === 'corrupt') void drop(options, message.key);
-      else if (message.kind === 'read') options.onReads?.(message.entries);
-      else if (message.kind === 'followed') options.onFollowed?.(message);
+      else if (message.kind === 'read') options.onReads(message.entries);
+      else if (message.kind === 'followed') options.onFollowed(message);
     },
   };
   const threads = new PortThreads<PeerThreadOptions>({
@@ -110,7 +110,7 @@ async function respond(
     throw new RingloadError('not_found', 'no such resource');
   admit(headers[0]?.[1] ?? '');
   const wanted = parseSegmentRequest(target);
-  const following = wanted.follows ? options.follow?.(wanted.key) : undefined;
+  const following = wanted.follows ? options.follow(wanted.key) : undefined;
   if (following) return follow(exchange, following, wanted.offset);
   const gone = new AbortController();
   exchange.onOver = () => gone.abort(new RingloadError('cancelled', 'the reader went away'));

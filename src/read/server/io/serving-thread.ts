@@ -28,7 +28,7 @@ interface ServingThreadOptions extends ThreadListeners {
   readonly number: number;
   readonly loads: ThreadLoads;
   readonly onRefused: () => void;
-  readonly grace?: Grace;
+  readonly grace: Grace;
   readonly logger: Logger;
 }
 
@@ -72,7 +72,7 @@ export class ServingThread implements PoolThread {
   /** Lets the thread accept nothing more, and waits for its responses as long as `grace` allows. */
   async drain(): Promise<void> {
     this.post({ kind: 'close' });
-    await this.#options.grace?.wait(this.#closed);
+    await this.#options.grace.wait(this.#closed);
   }
 
   /** A connection that the thread has accepted in the last moment is still served. */
@@ -116,7 +116,7 @@ export class ServingThread implements PoolThread {
         failpoint(message.name);
         break;
       case 'progress':
-        this.#options.grace?.onProgress();
+        this.#options.grace.onProgress();
         break;
       case 'closed':
         this.#isIdle = true;

@@ -16,7 +16,7 @@
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { unlessAborted } from '../../../base/stop-signal.ts';
-import { onMainThread, type UnderStoreDependencies } from '../../dependencies.ts';
+import type { UnderStoreDependencies } from '../../dependencies.ts';
 import type { CopiedRange, PutRequest, WriteField } from '../../store-writer.ts';
 import { inDoubt, isUnable } from '../../write-outcome.ts';
 import { bareEtag } from '../etags.ts';
@@ -86,7 +86,7 @@ export class WriteConditions {
     this.#store = store;
     this.#worth = worth;
     this.#dependencies = dependencies;
-    this.#noteRefused = onMainThread(dependencies, 'refused-conditions', (kind: string) => {
+    this.#noteRefused = dependencies.onMainThread('refused-conditions', (kind: string) => {
       const message = 'the store refuses conditions that hold, so the peer compares versions';
       if (!this.#refusedKinds.has(kind))
         dependencies.logger.warn(message, { path: store.mount.path, kind });

@@ -60,7 +60,7 @@ export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Wri
     // If the thread has failed, the end of the write is unknown.
     return notice.end(...((await reply) ?? [true]));
   });
-  thread.handle(NO_PAUSE, async (arrivedMs) => parts.notices.requireNoPause?.(arrivedMs));
+  thread.handle(NO_PAUSE, async (arrivedMs) => parts.notices.requireNoPause(arrivedMs));
   const run = <Name extends Plain>(
     name: Name,
     given: readonly unknown[],

@@ -31,6 +31,7 @@ async function pair(members: readonly Member[] = []) {
     const consensus = new FakeConsensus();
     const { clock } = world;
     const proposer = new Proposer({
+      limitsOf: () => undefined,
       ...{ consensus, calls, clock, self: id },
       leader: () => leader.id,
       state: () => shared.state,

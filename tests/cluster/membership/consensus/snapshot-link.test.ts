@@ -62,7 +62,16 @@ async function member(peer: TestPeer, id: RaftId, setup: Setup): Promise<Member>
   const { clock, start, logger = silentLogger, machine = new TextMachine() } = setup;
   const { calls } = peer;
   const state = (): ReturnType<typeof stateOf> => stateOf([memberOf('a'), memberOf('b')]);
-  const link = new RaftLink({ self: id, calls, state, clock, logger, pieceMaxChars: 10_000 });
+  const link = new RaftLink({
+    ownDelayMs: () => 0,
+    onDelayExpected: () => undefined,
+    self: id,
+    calls,
+    state,
+    clock,
+    logger,
+    pieceMaxChars: 10_000,
+  });
   const consensus = await createConsensus({
     ...{ id, start, stateMachine: machine, transport: link, clock, logger: silentLogger },
     storage: new MemoryLogStorage(),

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { OPEN } from '../../../../src/http/rest/access/guard.ts';
 import { BATCH_MAX_COUNT } from '../../../../src/contract/batch-request.ts';
 import { framesOf } from '../../../support/frames.ts';
 import { TestServer } from '../fake-services.ts';
+import { EVERYBODY } from '../../../support/stand-ins/ports.ts';
 
 const ask = (server: TestServer, body: unknown): Promise<Response> =>
   fetch(`${server.url}/v1/files/batch`, {
@@ -146,7 +146,7 @@ test('batch: what cannot be a request is refused with the name of the field', as
 
 test('batch: a file that the caller may not read is an error in its place', async (t) => {
   const principal = { name: 'team', role: 'read', paths: ['s3://b/own'] } as const;
-  const callers = { ...OPEN, wantsTokens: true, guardsMetrics: false, find: () => principal };
+  const callers = { ...EVERYBODY, wantsTokens: true, guardsMetrics: false, find: () => principal };
   await using server = await TestServer.start({ callers });
   for (const path of ['s3://b/own/a', 's3://b/a'])
     server.services.files.files.set(path, { bytes: Buffer.from('a') });

@@ -15,6 +15,7 @@ import { tempFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { keyOf } from '../support.ts';
 import { DATA_THREAD } from '../../../support/threads.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../../support/stand-ins/ports.ts';
 
 const KIB = 1024;
 /** More than sockets and buffers between the two take in. */
@@ -77,6 +78,7 @@ async function serve(
     };
   };
   const server = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,

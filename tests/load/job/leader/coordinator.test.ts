@@ -15,6 +15,7 @@ import { World } from '../../../cluster/state/support.ts';
 import { settle } from '../../fill/support.ts';
 import { RUN_LIMITS } from '../support/run-world.ts';
 import { NO_MOVES } from '../support/no-moves.ts';
+import { COORDINATOR_STAND_INS } from '../../../support/stand-ins/load.ts';
 
 const JOB = jobId('a');
 const P1 = peerId('p1');
@@ -36,6 +37,7 @@ function open({ runningMaxCount = 10 } = {}) {
     before: (_command: Command): Command | undefined => undefined,
   };
   const coordinator = new Coordinator({
+    ...COORDINATOR_STAND_INS,
     stores: {
       mounts: [],
       storeOf: () => {

@@ -24,6 +24,7 @@ import {
   settle,
   TestPlane,
 } from '../../fill/support.ts';
+import { executorStandIns, loaderStandIns } from '../../../support/stand-ins/load.ts';
 
 const LEADER = peerId('leader');
 const JOB = jobId('job');
@@ -49,10 +50,12 @@ function open(limits: Partial<ExecutorLimits> = {}, cache = newStore()) {
     letGo: 0,
   };
   const executor = new Executor({
+    ...executorStandIns(),
     hashSegment: () => Promise.reject(new Error('no object here has a hash')),
     cache,
     catalog,
     loader: new SegmentLoader({
+      ...loaderStandIns(),
       cache,
       plane: planeOf(plane),
       hungPeers: newMutes(clock),

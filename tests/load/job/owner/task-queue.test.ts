@@ -16,6 +16,7 @@ function open(concurrency: number, isSet = false) {
     ...{ isLate: false, bottleneck: 'store' },
   };
   const intake = new Intake({
+    demands: { value: 0 },
     limits: {
       ...{ parallelTasks: 8 * concurrency, parallelBytes: concurrency * SEGMENT_BYTES },
       ...{ windowTasks: 512, windowBytes: 256 * MIB },

@@ -33,6 +33,7 @@ import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { endpointOf, openPlanPeer, type PlanPeer } from './plan-peer.ts';
 import { NO_MOVES } from '../support/no-moves.ts';
+import { DRIVER_STAND_INS, EMPTY_CACHES, SILENT_ROOMS } from '../../../support/stand-ins/load.ts';
 
 export type Verdict = Extract<Command, { kind: 'job.finish' }>;
 
@@ -99,6 +100,7 @@ export class PlanCluster {
     this.#running.add(jobId);
     let verdict: Verdict | undefined;
     const driver = new JobDriver({
+      ...DRIVER_STAND_INS,
       start: {
         ref: { jobId, run: 1, term: term(1) },
         spec,
@@ -139,6 +141,8 @@ export class PlanCluster {
       spec,
       withinMs,
       {
+        caches: EMPTY_CACHES,
+        roomCalls: SILENT_ROOMS.calls,
         stores: { storeOf: () => this.under, mounts: ['s3://b'] },
         placement,
         state,

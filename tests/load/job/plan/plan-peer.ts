@@ -21,6 +21,8 @@ import { newMutes } from '../../fill/support.ts';
 import type { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 import type { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
+import { loaderStandIns, executorStandIns } from '../../../support/stand-ins/load.ts';
+import { NO_SCAN } from '../../../support/stand-ins/cache.ts';
 
 export const REGION_BYTES = 64 * 1024;
 
@@ -48,6 +50,7 @@ export function endpointOf(id: PeerId): string {
 export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> {
   const { id, regionCount, clock } = options;
   const cache = await openFileSegmentCache({
+    scan: NO_SCAN,
     directories: [{ path: '/cache', capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock,
@@ -57,12 +60,14 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
   });
   const catalog = new MemoryFileCatalog();
   const loader = new SegmentLoader({
+    ...loaderStandIns(),
     cache,
     plane: planeOf(fillerOf(cache, options)),
     hungPeers: newMutes(clock),
     logger: silentLogger,
   });
   const executor = new Executor({
+    ...executorStandIns(),
     hashSegment: () => Promise.reject(new Error('no object here has a hash')),
     ...options,
     cache,
@@ -81,7 +86,15 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
     endpointOf,
     sumOf,
   });
-  return { id, cache, catalog, executor, tasks: new PlannedTasks({ cache, catalog, clock }) };
+  const tasks = new PlannedTasks({
+    cache,
+    catalog,
+    clock,
+    placement: () => ({ ownersOf: () => [] }),
+    isPinned: () => false,
+    hasSnapshots: () => false,
+  });
+  return { id, cache, catalog, executor, tasks };
 }
 
 /** Power is never cut here, so nothing has to be durable. */

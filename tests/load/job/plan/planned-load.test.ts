@@ -26,8 +26,11 @@ async function openWith(fileCount: number, peerCount = 2): Promise<PlanCluster> 
 test('plan: when its time is over, it covers the files that were listed', async (t) => {
   const cluster = await openWith(900);
   let listCount = 0;
-  cluster.under.onCall = ({ operation }) => {
-    if (operation === 'list' && (listCount += 1) === 4) cluster.clock.advance(10_000);
+  cluster.under.onCall = async ({ operation }) => {
+    if (operation !== 'list' || (listCount += 1) !== 4) return;
+    // The pages before this one are counted meanwhile.
+    await new Promise(setImmediate);
+    cluster.clock.advance(10_000);
   };
   const plan = await cluster.plan(cluster.specOf({}), 10_000);
   const { listedFiles, loadedBytes } = plan.counters;

@@ -427,6 +427,7 @@ export class RunWorld {
     const listed = this.#list(after, limit);
     if (!listed) return;
     const found = await lackingPage(listed, {
+      holdEqual: async () => [],
       spec: this.spec,
       accepts: ({ path }) => this.#accepts(path),
       part: undefined,

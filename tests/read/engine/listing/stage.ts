@@ -24,6 +24,7 @@ import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { decide } from '../../../../src/versions/decide.ts';
 import { noSums } from '../../../support/no-sums.ts';
+import { LISTER_STAND_INS } from '../../../support/stand-ins/read.ts';
 
 export const ROOT = 's3://bucket/set';
 export const FILE = { sizeBytes: 7, version: 'written', mtimeMs: 1 };
@@ -66,6 +67,8 @@ export class ListingStage {
     const stores = { mounts: ['s3://bucket'], storeOf: () => store };
     const list = (request: ScanRequest) => Promise.resolve(this.#scan(request));
     this.known = new KnownNames({
+      listAsRead: list,
+      onBrowse: () => undefined,
       ...{ list, clock, state: () => this.current },
       changes: new ChangesInForce('self' as PeerId, this),
       ranges: noSums,
@@ -76,6 +79,7 @@ export class ListingStage {
       mayTell: () => true,
     });
     this.lister = new Lister({
+      ...LISTER_STAND_INS,
       ...{ stores, clock, list, names: this.known, maxAgeMs: 1000 },
       reach: new StoreReach({ stores, clock }),
       loaded: () => this.current,

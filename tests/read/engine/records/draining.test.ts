@@ -11,6 +11,7 @@ import { recordOf } from '../../../repair/support/world.ts';
 import { idOf } from '../../../node/support/fakes.ts';
 import { drainAwareCatalog } from '../../../../src/read/engine/records/draining.ts';
 import { SetSources } from '../../../support/copy-sources.ts';
+import { loaderStandIns } from '../../../support/stand-ins/load.ts';
 
 const BYTES = new Uint8Array(1000).fill(7);
 const REQUEST: LoadRequest = {
@@ -27,6 +28,7 @@ function loaderWith(holders: readonly string[]) {
   const tried: string[] = [];
   const crc32c = nativeCrc32c(BYTES);
   const loader = new SegmentLoader({
+    ...loaderStandIns(),
     cache,
     hungPeers: newMutes(),
     logger: silentLogger,

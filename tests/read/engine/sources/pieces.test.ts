@@ -9,6 +9,7 @@ import type { OpenSource } from '../../../../src/read/engine/sources/source-ways
 import { readRange } from '../../../support/read-range.ts';
 import { settle } from '../../../load/fill/support.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
+import { UNWATCHED } from '../../../support/stand-ins/read.ts';
 
 const SIZE = 35;
 const BROKEN = new RingloadError('peer_unreachable', 'the peer broke');
@@ -22,6 +23,7 @@ async function nextOf(flow: PieceFlow, sentBytes?: number, failure?: RingloadErr
 async function openFlow(world: ReadWorld, part?: WantedPart): Promise<PieceFlow> {
   const file = await world.reader.find(PATH);
   const ranges = new RangeReader({
+    ...UNWATCHED,
     sources: world.sources,
     openStoreRange: rangesOf({ storeOf: () => world.under }),
     ahead: new ByteRoom(Infinity),

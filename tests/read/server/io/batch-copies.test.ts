@@ -31,6 +31,8 @@ import {
 } from '../../../cache/support/fixtures.ts';
 import { newMutes } from '../../../load/fill/support.ts';
 import { newControl } from '../../../support/request-control.ts';
+import { loaderStandIns } from '../../../support/stand-ins/load.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../../support/stand-ins/ports.ts';
 
 const KIB = 1024;
 const DEADLINE_MS = 60_000;
@@ -120,6 +122,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
   const copier = await openSmallCache(to.path, FOLDER);
   await Promise.all(ALL.map((index) => storeBytes(source, keyAt(index), contentOf(index))));
   const server = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
     thread: cacheThread('data', { cache: source, shared: new SharedRecords() }),
     open: async ({ key }) => (await source.open(key))?.placed,
@@ -134,6 +137,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
     stallTimeoutMs: DEADLINE_MS,
   };
   const threads = new LaneThreads({
+    onReplaced: () => undefined,
     control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 16 },
     socketMaxCount: { readers: 16, loads: 16 },
@@ -157,7 +161,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
     for (const folder of [from, to]) await folder[Symbol.asyncDispose]();
   });
   const parts = { cache: copier, plane, hungPeers: newMutes(), logger: silentLogger };
-  const loader = new SegmentLoader(parts);
+  const loader = new SegmentLoader({ ...loaderStandIns(), ...parts });
   const copy = async (index: number): Promise<string> => {
     const lengthBytes = lengthOf(index);
     const sizes = { lengthBytes, fileSizeBytes: lengthBytes };

@@ -24,6 +24,10 @@ import { waitFor } from '../../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
 import { clientThread, DATA_THREAD, handleReads } from '../../../support/threads.ts';
 import { END_OF_THREAD } from '../../../../src/read/server/io/threads/thread-messages.ts';
+import {
+  SEGMENT_SERVER_STAND_INS,
+  CLIENT_SERVER_STAND_INS,
+} from '../../../support/stand-ins/ports.ts';
 
 /** More than two sockets hold between them; the last block is a part of one. */
 const LENGTH = 256 * BLOCK + 1234;
@@ -71,6 +75,7 @@ async function start(
   });
   const bounds = { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 };
   const peerServer = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,
@@ -94,6 +99,7 @@ async function start(
     sources: [],
   };
   const server = await startClientServer({
+    ...CLIENT_SERVER_STAND_INS,
     thread: clientThread({ sendsRanges: true }),
     host: '127.0.0.1',
     port: 0,

@@ -27,6 +27,9 @@ import { newMutes } from '../../../load/fill/support.ts';
 import { patientWatch } from '../../../support/patient-watch.ts';
 import { DATA_THREAD } from '../../../support/threads.ts';
 import { newControl } from '../../../support/request-control.ts';
+import { loaderStandIns } from '../../../support/stand-ins/load.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../../support/stand-ins/ports.ts';
+import { NO_SCAN } from '../../../support/stand-ins/cache.ts';
 
 const MIB = 1024 * 1024;
 /** The last block is a part of one; more than the memory that follows a fill. */
@@ -105,6 +108,7 @@ async function startPeer(
 ): Promise<Peer> {
   const folder = await tempFolder('follow');
   const cache = await openFileSegmentCache({
+    scan: NO_SCAN,
     directories: [{ path: folder.path, capacityBytes: 64 * MIB }],
     regionSizeBytes: 16 * MIB,
     clock: wallClock,
@@ -115,6 +119,7 @@ async function startPeer(
   const peers = { token, headTimeoutMs: DEADLINE_MS, stallTimeoutMs: DEADLINE_MS };
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const threads = new LaneThreads({
+    onReplaced: () => undefined,
     control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 4 },
     socketMaxCount: { readers: 16, loads: socketCount },
@@ -129,9 +134,16 @@ async function startPeer(
     direct: { allows: () => true },
     onFallback: () => undefined,
   });
-  const loader = new SegmentLoader({ cache, plane, hungPeers: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({
+    ...loaderStandIns(),
+    cache,
+    plane,
+    hungPeers: newMutes(),
+    logger: silentLogger,
+  });
   const followed: Peer['followed'] = [];
   const server = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     thread: DATA_THREAD,
     ...{ host: '127.0.0.1', port: 0, token, logger: silentLogger },
     open: async ({ key }) => (await cache.open(key))?.placed,

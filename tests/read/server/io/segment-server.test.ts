@@ -27,6 +27,7 @@ import { waitFor } from '../../../support/wait-for.ts';
 import { keyOf } from '../../../load/fill/support.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
 import { DATA_THREAD } from '../../../support/threads.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../../support/stand-ins/ports.ts';
 
 const KIB = 1024;
 /** The last block is a part of one. */
@@ -62,6 +63,7 @@ async function start(
     before: () => Promise.resolve(),
   };
   const server = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     thread: DATA_THREAD,
     host: '127.0.0.1',
     port: 0,

@@ -25,7 +25,7 @@ export interface MoverParts {
   readonly kept?: KeptBlocks | undefined;
   readonly run: (order: UnnumberedOrder, signal: StopSignal) => Promise<LaneReport>;
   /** Tells the controller of an endpoint that it has refused a request. */
-  readonly refused?: (endpoint: DirectEndpoint) => void;
+  readonly refused: (endpoint: DirectEndpoint) => void;
   /** Reports a failed write to the cache. Returns the error to throw. */
   readonly writeFailed: (systemCode: string, message: string) => RingloadError;
 }
@@ -96,7 +96,7 @@ export class ExtentMover implements RangeMover {
   }
 
   refused(): void {
-    if (this.#endpoint) this.#parts.refused?.(this.#endpoint);
+    if (this.#endpoint) this.#parts.refused(this.#endpoint);
   }
 
   /** The second checksum in hex digits, if one was requested. */

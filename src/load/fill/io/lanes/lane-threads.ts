@@ -180,7 +180,7 @@ export interface LaneThreadsOptions extends Omit<
   readonly threadCount: number;
   readonly control: RequestControl;
   /** Called with the number of slow connections that were replaced. */
-  readonly onReplaced?: (count: number) => void;
+  readonly onReplaced: (count: number) => void;
   /** Most connections of all threads together, by pool. */
   readonly socketMaxCount: Readonly<Record<LanePool, number>>;
   readonly logger: Logger;
@@ -308,7 +308,7 @@ export class LaneThreads {
       const limit = control.take(name, sample, thread);
       const isCap = lanePool === 'loads' && limit?.isCapped === true;
       if (limit) thread.setLimit(name, this.#partOf(limit, name, lanePool, thread), isCap);
-      if (replacedCount > 0) onReplaced?.(replacedCount);
+      if (replacedCount > 0) onReplaced(replacedCount);
     }
   }
 }

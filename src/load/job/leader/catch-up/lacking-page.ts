@@ -23,8 +23,7 @@ export interface LackingPageOptions {
   /** The last file that the pass has settled. */
   readonly last: string;
   readonly placement: () => Placement;
-  /** Absent: all files go by name. */
-  readonly holdEqual?: (page: ListPage) => Promise<readonly EqualFiles[]>;
+  readonly holdEqual: (page: ListPage) => Promise<readonly EqualFiles[]>;
   /** Undefined if the peer does not respond. Never rejects. */
   readonly ask: (to: PeerId, files: readonly AskedFile[]) => Promise<LackingReply | undefined>;
 }
@@ -56,7 +55,7 @@ export async function lackingPage(
     const indexes = found.get(path) ?? new Set();
     found.set(path, indexes.add(index === METADATA_ONLY_INDEX ? first : index));
   };
-  const equal = await options.holdEqual?.(page);
+  const equal = await options.holdEqual(page);
   const held = new Set(equal?.flatMap(({ files }) => files.map(({ object }) => object)));
   const open = page.objects.filter((object) => options.accepts(object) && !held.has(object));
   for (const pieces of groupsOf(open, options)) await askOwners(pieces, options, add);

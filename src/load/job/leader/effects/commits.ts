@@ -33,7 +33,7 @@ export async function commitVerdict(
   const guests = guestsOfVerdict(context.guests?.tally, isForGuestsAlone);
   const { kept, counters } = effect.checkpoint;
   const mayBeMissed = !kept && (counters['loadedFiles'] ?? 0) > 0;
-  const unreached = (mayBeMissed ? context.options.caches?.unreachable() : undefined) ?? [];
+  const unreached = mayBeMissed ? context.options.caches.unreachable() : [];
   const checkpoint = {
     ...effect.checkpoint,
     ...(unreached.length > 0 && { unreached }),

@@ -40,15 +40,14 @@ export interface DriverOptions {
   readonly start: RunStart;
   /** Number of the newest change of files before this driver asks the store anything. Default 0. */
   readonly afterChange?: number;
-  /** Commits the number of a pass that begins. Absent or undefined: the pass has no number. */
-  readonly takeNumber?: () => Promise<PassNumber> | undefined;
+  /** Commits the number of a pass that begins. Undefined: the pass has no number. */
+  readonly takeNumber: () => Promise<PassNumber> | undefined;
   /** Resolves when every current peer knows that these members have missed the pass. */
-  readonly markMissed?: (paths: readonly string[], missed: readonly PeerId[]) => Promise<void>;
+  readonly markMissed: (paths: readonly string[], missed: readonly PeerId[]) => Promise<void>;
   readonly stores: UnderStores;
   readonly owners: OwnerTransport & {
     readonly move: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
-    /** Absent: no run freezes. */
-    readonly freeze?: (to: PeerId, request: FreezeRequest) => Promise<unknown>;
+    readonly freeze: (to: PeerId, request: FreezeRequest) => Promise<unknown>;
     readonly lacking: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
   };
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
@@ -57,8 +56,8 @@ export interface DriverOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** What former loads have left in the caches. Absent: the store has to respond. */
-  readonly cached?: CachedObjects;
+  /** What former loads have left in the caches. */
+  readonly cached: CachedObjects;
   /** Absent: every file gets tasks. */
   readonly compare?: DifferencesOptions['compare'] | undefined;
   readonly keepsCopies?: true | undefined;
@@ -66,21 +65,20 @@ export interface DriverOptions {
   readonly isFirstLoad?: boolean;
   /** What the first pass need not list, once it has its number. */
   readonly checked?: () => KeptPages | undefined;
-  /** Where files that the store has deleted are removed. Absent: they stay. */
-  readonly caches?: Caches;
-  /** Whether a current snapshot has the file. Absent: none has. */
-  readonly isPublished?: ((path: string) => Promise<boolean>) | undefined;
-  /** Absent: only the sum of all caches limits a load, and `fit` loads everything. */
-  readonly rooms?: Rooms | undefined;
+  /** Where files that the store has deleted are removed. */
+  readonly caches: Caches;
+  /** Whether a current snapshot has the file. */
+  readonly isPublished: (path: string) => Promise<boolean>;
+  readonly rooms: Rooms;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
-  readonly claim?: () => ((listedBytes: number) => Command) | undefined;
-  /** Takes note of the selected guests. Absent or undefined: the cluster has never had a guest. */
-  readonly guests?: (spec: RunStart['spec']) => AwaitGuests | undefined;
+  readonly claim: () => ((listedBytes: number) => Command) | undefined;
+  /** Takes note of the selected guests. Undefined: the cluster has never had a guest. */
+  readonly guests: (spec: RunStart['spec']) => AwaitGuests | undefined;
   readonly contend?: (rivals: RoomRivals) => Promise<void>;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
-  readonly onDisplaced?: () => void;
+  readonly onDisplaced: () => void;
   /** Called when the driver stops without a verdict: it was deposed, or its own state is broken. */
-  readonly onGiveUp?: (error: RingloadError) => void;
+  readonly onGiveUp: (error: RingloadError) => void;
 }
 
 export interface EffectContext {

@@ -6,7 +6,6 @@ import type { EffectContext } from './effect-context.ts';
 /** Chooses the part. The owners then make room for it among the rest of its files. */
 export async function fitPart(context: EffectContext): Promise<void> {
   const { rooms, start, clock } = context.options;
-  if (!rooms) return;
   const { spec } = start;
   const { calls } = rooms;
   const insist = <T>(ask: () => Promise<T>): Promise<T> =>

@@ -31,7 +31,7 @@ export async function freeze(
           recordDigest: digest = String(new DigestSum()),
         } = held;
         if (segmentCount + recordCount > 0)
-          await owners.freeze?.(to as PeerId, { ...order, sum: { recordCount, digest } });
+          await owners.freeze(to as PeerId, { ...order, sum: { recordCount, digest } });
       }),
     );
   } catch (thrown) {

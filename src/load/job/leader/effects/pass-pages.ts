@@ -34,7 +34,7 @@ export class PassPages {
       const error = await this.#checkOf(after)?.take(page.objects, placement());
       this.isListing = false;
       if (error) throw fromWireError(error);
-      const claim = options.claim?.();
+      const claim = options.claim();
       if (claim) await this.#claim(claim, page.objects);
       dispatch({ kind: 'page', page, skipped: compared && (await compared.skip(page, after)) });
     } catch (thrown) {
@@ -87,7 +87,7 @@ export class PassPages {
 
   #checkOf(after: string | undefined): RoomCheck | undefined {
     const { rooms, start, stores } = this.#context.options;
-    if (!rooms || (after !== undefined && this.#roomCheck)) return this.#roomCheck;
+    if (after !== undefined && this.#roomCheck) return this.#roomCheck;
     const paths = async () => directoriesOf(await this.#context.lister.roots(), stores);
     return (this.#roomCheck = new RoomCheck(start.spec, rooms, paths));
   }

@@ -25,7 +25,7 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
       onUnproved: async (path) => {
         // With failed files no snapshot is made anyway.
         const publishes = start.spec.snapshot && context.run.counters.failedFiles === 0;
-        if (publishes && (await isPublished?.(path))) throw unprovedError(start.spec, path);
+        if (publishes && (await isPublished(path))) throw unprovedError(start.spec, path);
       },
       attempts: context.attempts,
       signals: context.signals,
@@ -36,7 +36,7 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
     const hasFetched = start.spec.reload && !start.spec.metadataOnly;
     const unchecked = hasFetched ? await caches.dropOutdated({ job: start.ref.jobId, paths }) : [];
     const missed = [...new Set([...kept.unreached, ...unchecked])];
-    if (missed.length > 0) await context.options.markMissed?.(paths, missed).catch(context.giveUp);
+    if (missed.length > 0) await context.options.markMissed(paths, missed).catch(context.giveUp);
     context.dispatch({ kind: 'removal-ended', kept: start.spec.keepDeleted ? undefined : kept });
   } catch (thrown) {
     listFailed(context, thrown);
@@ -46,7 +46,7 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
 /** Guests miss every pass. Resolves when those with leases know that this one has ended. */
 export async function markForGuests({ options, lister, giveUp }: EffectContext): Promise<void> {
   try {
-    await options.markMissed?.(directoriesOf(await lister.roots(), options.stores), []);
+    await options.markMissed(directoriesOf(await lister.roots(), options.stores), []);
   } catch (thrown) {
     giveUp(thrown);
     throw thrown;

@@ -35,10 +35,9 @@ export interface SchedulerOptions extends RunCheckOptions {
   readonly pack: Pack;
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
-  /** Absent: no principal has limits. */
-  readonly limitsOf?: LimitsOf;
+  readonly limitsOf: LimitsOf;
   /** Called when the job of a run is committed. */
-  readonly onJob?: (spec: JobSpec) => void;
+  readonly onJob: (spec: JobSpec) => void;
 }
 
 type Schedule = ScheduleRecord<JobSpec>;
@@ -141,7 +140,7 @@ export class Scheduler {
     if (isPaused) return true;
     const { state, limitsOf } = this.#options;
     const { owner } = spec;
-    const maxJobs = owner === undefined ? undefined : limitsOf?.(owner)?.maxJobs;
+    const maxJobs = owner === undefined ? undefined : limitsOf(owner)?.maxJobs;
     if (maxJobs !== undefined && activeJobsOf(state(), owner ?? '').length >= maxJobs) return true;
     const job = newestJobOf(state(), spec);
     return this.#checks.has(id) || (job !== undefined && isActiveState(job.state));
@@ -163,7 +162,7 @@ export class Scheduler {
       signals.throwIfAborted();
       if ('start' in outcome) check.jobId = outcome.start.jobId;
       await commit({ kind: 'schedule.run', id, revision, outcome, atMs: clock.wallMs() });
-      if ('start' in outcome) onJob?.(spec);
+      if ('start' in outcome) onJob(spec);
     } catch (thrown) {
       // The run is still due, here or under the next leader.
       logger.debug('run of a schedule not committed', { path: spec.path, ...errorFields(thrown) });

@@ -36,7 +36,7 @@ import type { Call } from '../../../../base/calls/peer-call.ts';
 
 export interface RoundParts extends HeldParts {
   readonly cache: HeldParts['cache'] & { endLease(key: SegmentKey, job: JobId): unknown };
-  readonly notes?: Pick<SegmentNotes, 'find'> | undefined;
+  readonly notes: Pick<SegmentNotes, 'find'>;
   readonly calls: { readonly taskOffer: Call<MoveOffer, OfferReply> };
   readonly state: ReplicatedState;
   readonly logger: Logger;
@@ -206,7 +206,7 @@ export class MoveRound {
     const own = await recordsIn(second);
     const noted = second
       ? await recordsIn(partsSpaceOf(second))
-      : await this.#parts.notes?.find(plain.map(({ key }) => key));
+      : await this.#parts.notes.find(plain.map(({ key }) => key));
     return plain.map((segment, at): OfferedSegment => {
       const record = [own[at], noted?.[at]].find((each) => each?.version === segment.key.version);
       return record ? { ...segment, record: { ...record, space } } : segment;

@@ -21,6 +21,7 @@ import { TestHub } from '../../../../support/test-hub.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 import { Gate, newMutes, settle } from '../../support.ts';
 import { newControl } from '../../../../support/request-control.ts';
+import { loaderStandIns } from '../../../../support/stand-ins/load.ts';
 
 const KIB = 1024;
 const SIZES = [100, 64 * KIB, 200_001, 4096, 64 * KIB - 1, 1, 70_000, 3000];
@@ -68,6 +69,7 @@ async function startLoader(
   const folder = await temporaryFolder();
   const cache = await openSmallCache(folder.path, { regionSizeBytes, regionCount: 32 });
   const threads = new LaneThreads({
+    onReplaced: () => undefined,
     control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 2 },
     socketMaxCount: { readers: 16, loads: 16 },
@@ -96,7 +98,13 @@ async function startLoader(
     await cache.close();
     await folder[Symbol.asyncDispose]();
   });
-  const loader = new SegmentLoader({ cache, plane, hungPeers: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({
+    ...loaderStandIns(),
+    cache,
+    plane,
+    hungPeers: newMutes(),
+    logger: silentLogger,
+  });
   const metered = { bytes: 0 };
   const reads = objects.map(({ path, version, sizeBytes }): LoadRequest => ({
     key: { path, version, segmentSizeBytes: 256 * KIB, index: 0 },

@@ -55,6 +55,7 @@ async function stageOf(
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const threads = new LaneThreads({
+    onReplaced: () => undefined,
     control: newControl(),
     threadCount,
     directIo: 'off',
@@ -177,6 +178,7 @@ test('lane threads: a busy thread gets another one beside it, up to the bound', 
     return take(name, sample, source);
   };
   const threads = new LaneThreads({
+    onReplaced: () => undefined,
     control,
     threadCount: 2,
     directIo: 'off',

@@ -17,6 +17,7 @@ import { PlainConnection } from '../../../../../../src/read/server/io/threads/ht
 import { KEEP_ALIVE_S } from '../../../../../../src/base/http/closing.ts';
 import { seedOf } from '../../../../../support/seed.ts';
 import { clientThread } from '../../../../../support/threads.ts';
+import { CLIENT_SERVER_STAND_INS } from '../../../../../support/stand-ins/ports.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
 function responseTo(method: string, target: string, bodyBytes: number) {
@@ -44,6 +45,7 @@ async function start(
   options: Partial<ClientServerOptions> = {},
 ): Promise<number> {
   const server = await startClientServer({
+    ...CLIENT_SERVER_STAND_INS,
     thread: clientThread(),
     grace: fixedGrace(2000),
     ...{ host: '127.0.0.1', port: 0, what: 'test endpoint', logger: silentLogger },

@@ -20,6 +20,7 @@ import {
   temporaryFolder,
 } from '../../../../../cache/support/fixtures.ts';
 import { waitFor } from '../../../../../support/wait-for.ts';
+import { SEGMENT_SERVER_STAND_INS } from '../../../../../support/stand-ins/ports.ts';
 
 const BLOCK = 64 * 1024;
 /** The last block is a part of one. */
@@ -53,6 +54,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
   records.put(RECORD);
   const stage = { port: 0, cache, records, bytes, askedCount: 0, readCount: 0 };
   const server = await startSegmentServer({
+    ...SEGMENT_SERVER_STAND_INS,
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
     thread: cacheThread('data', { cache, shared: records }),
     open: async ({ key }) => {

@@ -1,11 +1,11 @@
 /** Connects `ringload bench` to the data plane, the cache and the links of this peer. */
-import { BENCH_CALLS } from '../../admin/doctor/bench/bench-calls.ts';
-import { BenchHost } from '../../admin/doctor/bench/bench-host.ts';
-import { BenchService } from '../../admin/doctor/bench/bench-service.ts';
-import { isPresent } from '../../cluster/state/records/member.ts';
-import type { NameSource } from '../../read/engine/door.ts';
-import { NodeBenchCache } from './caches/bench-cache.ts';
-import type { Wiring } from './cluster/cluster-parts.ts';
+import { BENCH_CALLS } from '../../../admin/doctor/bench/bench-calls.ts';
+import { BenchHost } from '../../../admin/doctor/bench/bench-host.ts';
+import { BenchService } from '../../../admin/doctor/bench/bench-service.ts';
+import { isPresent } from '../../../cluster/state/records/member.ts';
+import type { NameSource } from '../../../read/engine/door.ts';
+import { NodeBenchCache } from './bench-cache.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
 
 export function openBench(
   wiring: Wiring,
@@ -16,7 +16,8 @@ export function openBench(
   const { load, peer } = wiring.loaded.config;
   const calls = cluster.bindCalls(BENCH_CALLS);
   const host = new BenchHost({
-    ...local,
+    bandwidth: local.bandwidth,
+    clock: local.clock,
     plane: local.movers.plane,
     calls,
     facts: platform.machine.facts,

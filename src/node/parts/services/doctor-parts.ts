@@ -1,24 +1,25 @@
 /** Gives the service behind `ringload doctor` the checks of this peer. */
-import type { CheckResult } from '../../contract/values.ts';
-import { isDiskAilment } from '../../base/ailments.ts';
-import { wrong } from '../../findings/check.ts';
-import { checkExposure } from '../../admin/doctor/peer-checks.ts';
+import type { CheckResult } from '../../../contract/values.ts';
+import { isDiskAilment } from '../../../base/ailments.ts';
+import { wrong } from '../../../findings/check.ts';
+import { checkExposure } from '../../../admin/doctor/peer-checks.ts';
 import {
   checkGuestListings,
   checkGuestReach,
   checkOwnReach,
-} from '../../admin/doctor/guest-checks.ts';
-import { checkMounts, checkSetbacks } from '../../admin/doctor/mount-checks.ts';
-import { checkListings } from '../../admin/doctor/read-checks.ts';
-import { DoctorService } from '../../admin/doctor/doctor-service.ts';
-import type { ScheduleService } from '../../admin/services/schedule-service.ts';
-import type { Wiring } from './cluster/cluster-parts.ts';
-import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
-import type { ClusterService } from '../../admin/services/cluster-service.ts';
-import type { HealthService } from '../../admin/services/health-service.ts';
-import { troublesOf } from './access-parts.ts';
+} from '../../../admin/doctor/guest-checks.ts';
+import { checkMounts, checkSetbacks } from '../../../admin/doctor/mount-checks.ts';
+import { checkListings } from '../../../admin/doctor/read-checks.ts';
+import { DoctorService } from '../../../admin/doctor/doctor-service.ts';
+import type { ScheduleService } from '../../../admin/services/schedule-service.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
+import type { MixedListings } from '../../../read/engine/listing/mixed-listings.ts';
+import type { ClusterService } from '../../../admin/services/cluster-service.ts';
+import type { HealthService } from '../../../admin/services/health-service.ts';
+import { troublesOf } from '../access-parts.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly wiring: Wiring;
   readonly listings: MixedListings;
   readonly services: {
     readonly cluster: ClusterService;
@@ -28,7 +29,8 @@ interface Context extends Wiring {
 }
 
 export function openDoctor(context: Context): DoctorService {
-  const { platform, loaded, local, cluster, access, listings, services } = context;
+  const { listings, services } = context;
+  const { platform, loaded, local, cluster, access } = context.wiring;
   const { machine, disks, links } = platform;
   const { clock, cache, stores, health, mounted } = local;
   const { peer } = loaded.config;
@@ -40,14 +42,19 @@ export function openDoctor(context: Context): DoctorService {
       .list()
       .filter(isDiskAilment)
       .map(({ text, remedy }) => wrong('disk', text, remedy)),
-    ...troublesOf(context).map((text) =>
+    ...troublesOf(context.wiring).map((text) =>
       wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
   ];
   cluster.calls.guestReach.handle(() => checkOwnReach(cluster, links.probePort));
   cluster.calls.guestListings.handle((isLight) => checkListings(listings, isLight));
   return new DoctorService({
-    ...cluster,
+    state: cluster.state,
+    calls: cluster.calls,
+    network: cluster.network,
+    announcement: cluster.announcement,
+    self: cluster.self,
+    leader: cluster.leader,
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { RingloadError } from '../../src/base/errors.ts';
-import { explainedRefusal } from '../../src/node/parts/cluster/visit-cluster.ts';
+import { RingloadError } from '../../../src/base/errors.ts';
+import { explainedRefusal } from '../../../src/cluster/membership/guests/welcome.ts';
 
 test('guest refusals: a member that takes no guests yet is still starting', (t) => {
   const early = new RingloadError('method_not_allowed', 'no handler takes requests of that type');

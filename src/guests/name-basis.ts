@@ -1,0 +1,69 @@
+/** What the known names of a path rest on: the members in reach, and at a guest also its own copies. */
+import type { PeerId } from '../base/ids.ts';
+import type { ReadPlacement } from '../base/model/placement.ts';
+import type { KnownNamesOptions } from '../read/engine/listing/known-names.ts';
+import { isAtOrBelow } from '../stores/path.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
+import type { Currency } from '../versions/leases/currency.ts';
+import type { MissedWrites } from '../versions/leases/missed-writes.ts';
+import type { ReadLease } from '../versions/leases/read-lease.ts';
+import type { RingRanges } from '../versions/sums/ring-sums.ts';
+import { summedAmong } from '../versions/sums/summed-members.ts';
+import type { KeptNames } from './kept-names.ts';
+import { touches } from '../cluster/state/records/loaded-paths.ts';
+
+export interface NameBasisOptions {
+  readonly ring: { readPlacement(): ReadPlacement };
+  readonly changes: Pick<ChangesInForce, 'loadMarks'>;
+  readonly ranges: RingRanges;
+  /** Undefined on a member. */
+  readonly guestNames: KeptNames | undefined;
+  readonly currency: Pick<Currency, 'isCutOff'>;
+  readonly missedWrites: Pick<MissedWrites, 'arePossible'>;
+  readonly lease: Pick<ReadLease, 'mounts'>;
+  readonly reachesMajority: () => boolean;
+}
+
+type Ranges = KnownNamesOptions['ranges'];
+
+export class NameBasis {
+  readonly #options: NameBasisOptions;
+
+  constructor(options: NameBasisOptions) {
+    this.#options = options;
+  }
+
+  reachable(): PeerId[] {
+    const { members, isReachable } = this.#options.ring.readPlacement();
+    return members.filter(isReachable);
+  }
+
+  ranges(asked: Parameters<Ranges>[0]): ReturnType<Ranges> {
+    const { guestNames, ranges } = this.#options;
+    const query = { ...asked, peers: summedAmong(this.#options, asked.root, asked.peers) };
+    // A guest also lists its own records.
+    const hasCopies = guestNames?.selections().some((it) => touches(it.paths, asked.root));
+    return (hasCopies && guestNames?.ranges(query)) || ranges(query);
+  }
+
+  /** The members whose names a listing would lack at a path, if it asks only these. */
+  async absentAt(path: string, asked: readonly PeerId[]): Promise<PeerId[]> {
+    const { guestNames, ring } = this.#options;
+    const whole = await guestNames?.wholeAt(path);
+    const isAbsent = (peer: PeerId) => whole?.unanswered.includes(peer) ?? !asked.includes(peer);
+    return ring.readPlacement().members.filter(isAbsent);
+  }
+
+  /**
+   * A minority may have missed a write that was not ordered, and cannot learn of it. A guest lists all
+   * the same once it says that it is cut off, because its clients have no other peer.
+   */
+  mayHaveMissedWrites(path: string): boolean {
+    const { guestNames, currency, missedWrites, lease, reachesMajority } = this.#options;
+    return (
+      !(guestNames && currency.isCutOff) &&
+      (missedWrites.arePossible || !reachesMajority()) &&
+      lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount))
+    );
+  }
+}

@@ -1,0 +1,113 @@
+/** Collaborators of loads that do nothing. A test spreads them first, and then gives those that it looks at. */
+import type { PeerId } from '../../../src/base/ids.ts';
+import { SnapshotRecords } from '../../../src/cache/sharing/snapshot-records.ts';
+import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
+import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
+import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
+import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
+import type { SegmentLoaderOptions } from '../../../src/load/fill/segment-loader.ts';
+import type { CoordinatorOptions } from '../../../src/load/job/leader/coordinator.ts';
+import type { Caches } from '../../../src/load/job/leader/deleted-files.ts';
+import type { DriverOptions } from '../../../src/load/job/leader/effects/effect-context.ts';
+import type { PreflightOptions } from '../../../src/load/job/listing/job-preflight.ts';
+import type { ExecutorOptions } from '../../../src/load/job/owner/executor.ts';
+import { Rooms, type RoomsOptions } from '../../../src/load/job/room/rooms.ts';
+import { ManualClock } from '../memory/manual-clock.ts';
+import { MemoryFileCatalog } from '../memory/memory-file-catalog.ts';
+
+const ignore = (): undefined => undefined;
+const nothing = async (): Promise<undefined> => undefined;
+const unexpected = (): Promise<never> => Promise.reject(new Error('this test has no such part'));
+
+/** No limit, and nobody who counts. */
+export function loaderStandIns() {
+  return {
+    bandwidth: new Bandwidth(new ManualClock(), undefined),
+    observe: ignore,
+    demands: new DemandCount(),
+  } satisfies Partial<SegmentLoaderOptions>;
+}
+
+/** An owner that is alone with its catalogue, and whose limits do not grow. */
+export function executorStandIns() {
+  const demand = {
+    requestCount: 0,
+    requestRate: 0,
+    byteRate: 0,
+    isLate: false,
+    bottleneck: undefined,
+  };
+  return {
+    snapshotRecords: new SnapshotRecords(new MemoryFileCatalog(), new ManualClock()),
+    surplus: { endCount: 0, hasLost: () => false, makeRoom: ignore, rivalsOf: ignore },
+    address: () => '',
+    hasLetGo: () => true,
+    isStopping: () => false,
+    countBeyondRing: unexpected,
+    control: { demand: () => demand },
+    bandwidth: { holds: () => false, settingOf: () => '' },
+    demands: { value: 0 },
+    recordAt: nothing,
+    mayTrustCaches: () => false,
+    deadVersions: { reported: nothing, loading: nothing, makeRoom: async () => false },
+    onRefused: ignore,
+    scan: nothing,
+    whenFreed: ignore,
+    onChanged: nothing,
+    onNarrowed: nothing,
+    onNew: nothing,
+    versionAtStore: nothing,
+    attributesAt: nothing,
+    attributesAtStore: nothing,
+  } satisfies Partial<ExecutorOptions>;
+}
+
+/** Former loads have left nothing. */
+export const EMPTY_CACHES: Caches = {
+  files: () => ({ next: async () => ({ done: true, value: undefined }) }),
+  remove: nothing,
+  update: unexpected,
+  dropOutdated: async () => [],
+  unreachable: () => [],
+  adminPins: () => new RuleBook([]),
+};
+
+/** No peer tells its room, so only the sum of all caches limits a load. */
+export const SILENT_ROOMS = new Rooms({
+  calls: Object.fromEntries(
+    ['roomLimit', 'roomParts', 'roomExtra', 'roomTrim'].map((name) => [
+      name,
+      {
+        handle: ignore,
+        ask: unexpected,
+        askAll: async (peers: PeerId[]) => ({ responses: new Map(), failed: peers }),
+      },
+    ]),
+  ),
+  state: () => EMPTY_STATE,
+} as unknown as RoomsOptions);
+
+/** A cluster without guests, principals and snapshots. */
+export const COORDINATOR_STAND_INS = {
+  cached: { areKnown: async () => false, list: unexpected },
+  caches: EMPTY_CACHES,
+  rooms: SILENT_ROOMS,
+  isPublished: async () => false,
+  guests: ignore,
+  limitsOf: ignore,
+  onDisplaced: ignore,
+} satisfies Partial<CoordinatorOptions>;
+
+export const DRIVER_STAND_INS = {
+  ...COORDINATOR_STAND_INS,
+  takeNumber: ignore,
+  markMissed: nothing,
+  claim: ignore,
+  onGiveUp: ignore,
+} satisfies Partial<DriverOptions>;
+
+/** No rule skips a path, and nothing is cached. */
+export const PREFLIGHT_STAND_INS = {
+  isSkipped: () => false,
+  isCached: async () => false,
+} satisfies Partial<PreflightOptions>;

@@ -1,0 +1,92 @@
+/** Collaborators of reads that do nothing. A test spreads them first, and then gives those that it looks at. */
+import type { HungMembers } from '../../../src/base/calls/source-choice.ts';
+import type { Clock } from '../../../src/base/clock.ts';
+import { MIB } from '../../../src/base/units.ts';
+import { WaitMeter } from '../../../src/base/waits/wait-meter.ts';
+import { OpenReads } from '../../../src/cache/index/open-reads.ts';
+import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
+import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
+import type { FileReaderOptions } from '../../../src/read/engine/file-reader.ts';
+import type { RangeWatch } from '../../../src/read/engine/range-reader.ts';
+import type { SourceOptions } from '../../../src/read/engine/sources/segment-sources.ts';
+import type { ThreadFilesOptions } from '../../../src/read/engine/thread-files.ts';
+import { rangesOf } from '../../../src/load/fill/pieces.ts';
+import { StoreReach } from '../../../src/stores/reach.ts';
+import type { UnderStores } from '../../../src/stores/under-store.ts';
+
+const ignore = (): undefined => undefined;
+
+/** Every peer is waited for. */
+export const NO_HUNG_MEMBERS: HungMembers = {
+  isHung: () => false,
+  unlessLate: (_peer, response) => response,
+};
+
+/** Nobody counts. */
+export const UNWATCHED = {
+  onServed: ignore,
+  onRelayed: ignore,
+  onUnreadable: ignore,
+  onTrouble: ignore,
+  onRead: ignore,
+  onPassedThrough: ignore,
+} satisfies Partial<SourceOptions & RangeWatch>;
+
+/** All members respond, and the main thread asks the store. */
+export const LISTER_STAND_INS = {
+  absent: { of: async () => new Map(), damagedSince: async () => 0 },
+  inThread: ignore,
+  onUnsure: ignore,
+  onMixed: ignore,
+  onMixedSource: ignore,
+} satisfies Partial<FileReaderOptions>;
+
+/** A cluster without loads in its state, and without rules, writes and renames. */
+export function readerStandIns(stores: UnderStores, clock: Clock) {
+  return {
+    ...UNWATCHED,
+    ...LISTER_STAND_INS,
+    openStoreRange: rangesOf(stores),
+    reach: new StoreReach({ stores, clock }),
+    renames: { find: (_path, work) => work(), browse: (_request, work) => work() },
+    names: {
+      browse: async () => undefined,
+      lacks: async () => false,
+      ifKnown: async () => undefined,
+    },
+    loaded: () => EMPTY_STATE,
+    changes: {
+      changingPaths: () => [],
+      standingOf: () => 'holds',
+      mayStore: () => true,
+      isChanging: () => false,
+      isBehind: () => false,
+      isSuperseded: () => false,
+    },
+    missedWrites: {
+      isCurrent: () => true,
+      followsWrites: () => false,
+      fromStore: (_path, ask) => ask(),
+    },
+    kept: {
+      records: { find: async () => undefined, scan: async () => [], tidy: async () => undefined },
+      askHome: async () => undefined,
+    },
+    newestOf: ([first]) => first,
+    freshnessOf: ignore,
+    atLoadedCommit: ignore,
+    partOf: ignore,
+    onFound: ignore,
+    onLookup: ignore,
+    waits: new WaitMeter(() => clock.nowMs()),
+    shared: new SharedRecords(MIB),
+  } satisfies Partial<FileReaderOptions>;
+}
+
+export function threadFilesStandIns() {
+  return {
+    pendingRecord: ignore,
+    waits: new WaitMeter(() => 0),
+    reads: new OpenReads(),
+  } satisfies Partial<ThreadFilesOptions>;
+}
