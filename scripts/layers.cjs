@@ -220,9 +220,10 @@ const SERVICES = [
   ],
   ...['repair', 'retention', 'write', 'guests', 'peers', 'admin', 'http'],
 ];
-/** The exceptions: settings, a constant, the memory of the state, and the work of a store thread. */
+/** The exceptions: settings, rights, a constant, the memory of the state, and the work of a store thread. */
 const PLATFORM_PARTS = [
   'admin/config',
+  'read/rights/principal.ts',
   'versions/leases/lease-grants.ts',
   'cluster/membership/consensus/replicated-state.ts',
   'write/objects/object-writes.ts',

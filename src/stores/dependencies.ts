@@ -10,6 +10,7 @@ import type { Random } from '../base/random.ts';
 import { Scope, throwIfCancelled } from './cancel.ts';
 import type { QueueMemory } from '../base/limits/queue-memory.ts';
 import type { RingloadError } from '../base/errors.ts';
+import type { LoadedVersions } from './store-versions.ts';
 
 /** What one peer asks the others about a `file://` mount. */
 export interface InodeQuestion {
@@ -27,19 +28,6 @@ export interface OtherHosts {
   /** The responses that arrive in time. Never rejects. */
   ask(question: InodeQuestion): Promise<readonly string[]>;
   respond(mount: string, response: (question: InodeQuestion) => Promise<string>): void;
-}
-
-/** What the cluster has loaded, for a store that can still give versions which it has replaced. */
-export interface LoadedVersions {
-  isInSnapshot(path: string, version: string): Promise<boolean>;
-  /** Whether a load has put the file on this version, and no rule or change lets it follow the store. */
-  staysOn(path: string, version: string): Promise<boolean>;
-  /** The commits at which a file of the repository `root` may have been loaded, the likeliest first. */
-  commitsOf(file: {
-    readonly path: string;
-    readonly root: string;
-    readonly indexPath: string;
-  }): AsyncIterable<string> | Iterable<string>;
 }
 
 /** What exists in a `file://` store, and is nearest to a name that is written or missed. */

@@ -45,3 +45,16 @@ export function attributesAt(
     return object?.version === version ? (object.attributes ?? []) : undefined;
   };
 }
+
+/** What the cluster has loaded, for a store that can still give versions which it has replaced. */
+export interface LoadedVersions {
+  isInSnapshot(path: string, version: string): Promise<boolean>;
+  /** Whether a load has put the file on this version, and no rule or change lets it follow the store. */
+  staysOn(path: string, version: string): Promise<boolean>;
+  /** The commits at which a file of the repository `root` may have been loaded, the likeliest first. */
+  commitsOf(file: {
+    readonly path: string;
+    readonly root: string;
+    readonly indexPath: string;
+  }): AsyncIterable<string> | Iterable<string>;
+}

@@ -72,7 +72,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   const rooms = new Rooms({
     cache: local.cache,
     stores: local.stores,
-    clock: clock,
+    clock,
     calls,
     state: () => state.current,
     isOfSnapshot: isSpace,

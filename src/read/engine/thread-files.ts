@@ -108,8 +108,7 @@ export class ThreadFiles {
     const deferred: DeferredPlan[] = [];
     const { path, range, isHead } = request;
     const wait = this.#options.waits.begin('read', path);
-    if (wait && !isHead && (!range || (range.kind === 'from' && range.first === 0)))
-      wait.amount = 1;
+    if (!isHead && (!range || (range.kind === 'from' && range.first === 0))) wait.amount = 1;
     return {
       wait,
       plan: this.plan(request, deferred),

@@ -6,9 +6,9 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
-import type { LoadedVersions } from '../../stores/dependencies.ts';
 import type { FileReader } from '../engine/file-reader.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
+import type { LoadedVersions } from '../../stores/store-versions.ts';
 
 export interface CachedVersionsParts {
   readonly state: () => ClusterState;

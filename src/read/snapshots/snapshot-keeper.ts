@@ -79,8 +79,7 @@ export class SnapshotKeeper {
 
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
-    if (options.snapshotRecords)
-      options.snapshotRecords.isDead = (space) => isDeadSpace(options.state.current, space);
+    options.snapshotRecords.isDead = (space) => isDeadSpace(options.state.current, space);
     options.cache.awaitProtection(() => this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();

@@ -125,8 +125,7 @@ export class SnapshotReader extends FileReader {
 
   override async shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
     const { state, names, writes, currency } = this.#parts;
-    const loads = this.#options.loaded?.();
-    if (snapshotSetAt(state(), path) || (loads && isTouchedByLoad(loads, path)))
+    if (snapshotSetAt(state(), path) || isTouchedByLoad(this.#options.loaded(), path))
       await currency.catchUp(snapshotSetAt(state(), path) && this.#knowsSteps);
     const set = snapshotSetAt(state(), path);
     const snapshot = set && currentOf(set);
@@ -294,7 +293,7 @@ export class SnapshotReader extends FileReader {
       ...kept,
       path,
       source: 'catalog',
-      ...(mark && { mark }),
+      mark,
     };
     onFound(found);
     return found;

@@ -92,7 +92,7 @@ function writesOf(
     isMixedSource: (path, version) => files.isMixedSource(path, version),
     notices,
     keeper: {
-      segmentSizeBytes: segmentSizeBytes,
+      segmentSizeBytes,
       hold: (bytes) => {
         const sums = new Checksummer(bytes.length);
         sums.update(bytes);

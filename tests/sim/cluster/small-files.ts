@@ -34,7 +34,9 @@ export class SmallFiles {
 
   /** For one life. After its end it writes no more. */
   accessOf(life: Life) {
-    const whileAlive = async (write: () => unknown): Promise<void> => void (life.isOver || write());
+    const whileAlive = async (write: () => unknown): Promise<void> => {
+      if (!life.isOver) write();
+    };
     return {
       openNote: async <Note>(name: string): Promise<NoteFile<Note>> => ({
         found: this.notes.get(name) as Note | undefined,

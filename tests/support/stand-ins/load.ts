@@ -53,7 +53,7 @@ export function executorStandIns() {
     onRefused: ignore,
     scan: nothing,
     whenFreed: ignore,
-    onChanged: nothing,
+    onChanged: ignore,
     onNarrowed: nothing,
     onNew: nothing,
     versionAtStore: nothing,

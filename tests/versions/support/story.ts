@@ -47,7 +47,9 @@ export class Story {
           : list(request, signal);
       store.checksum = async ({ path }) => story.checksumOf(path);
       // The probe of an idle store, once a minute, is not counted.
-      store.probe = async (signal) => void (await list({ root: MOUNT, limit: 1 }, signal));
+      store.probe = async (signal) => {
+        await list({ root: MOUNT, limit: 1 }, signal);
+      };
       for (const name of ['list', 'stat', 'readRange'] as const) {
         const ask = store[name].bind(store) as (...given: unknown[]) => never;
         store[name] = (...given: unknown[]) => {

@@ -57,7 +57,12 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
     mounted: { inForce: [] },
     clock,
   });
-  const inner = new ObjectWrites({ stores, notices: { begin, requireNoPause: async () => undefined }, clock, ...PAYLOAD_TOOLS });
+  const inner = new ObjectWrites({
+    stores,
+    notices: { begin, requireNoPause: async () => undefined },
+    clock,
+    ...PAYLOAD_TOOLS,
+  });
   const writes = guardedWrites(inner, {
     guard,
     parts,

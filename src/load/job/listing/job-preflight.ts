@@ -97,7 +97,7 @@ export class JobPreflight {
     const { code, message } = nothingAt(spec.path);
     const isCached = await this.#options.isCached(spec.path).catch(() => false);
     const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}`;
-    throw new RingloadError(code, isCached === true ? message + advice : message);
+    throw new RingloadError(code, isCached ? message + advice : message);
   }
 
   /**

@@ -157,7 +157,7 @@ export class RangeComparer {
   async #unnotedIn(range: ItemizedRange, { space }: Comparison): Promise<string[]> {
     const notes = this.#options.snapshotRecords.notes;
     const lacking = new Set(range.notes);
-    if (lacking.size > 0 && notes && space)
+    if (lacking.size > 0 && space)
       for await (const page of notes.claim(space, range.root, range))
         for (const file of page) lacking.delete(recordDigestText(file));
     return [...lacking];

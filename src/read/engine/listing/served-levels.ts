@@ -91,8 +91,7 @@ export class ServedLevels {
 
   /** Whether {@link of} may change a page without objects. */
   mayHaveDropped(directory: string): boolean {
-    const state = this.#options.loaded();
-    return state !== undefined && provedLoadOf(state, directory) !== undefined;
+    return provedLoadOf(this.#options.loaded(), directory) !== undefined;
   }
 
   async of(page: NameLevel, request: Scope & BrowseRequest): Promise<ServedLevel> {
@@ -169,7 +168,7 @@ export class ServedLevels {
       (peer) => silent.has(peer),
     );
     const unsure = new Set<string>();
-    for (const [path, { away }] of others ?? [])
+    for (const [path, { away }] of others)
       if (decisionOf(path, undefined, { away }) === 'unsure') unsure.add(path);
     const differing = page.objects.filter((object) => {
       const { path } = object;
@@ -182,7 +181,7 @@ export class ServedLevels {
       // A read that confirms a doubted record has its time.
       if (doubted && hasSameBytes(doubted, object) && doubted.mtimeMs !== object.mtimeMs)
         return true;
-      const away = others?.get(path)?.away ?? 'unknown';
+      const away = others.get(path)?.away ?? 'unknown';
       return away !== 'unknown' || atLoadedCommit(loaded(), path);
     });
     const read = await this.#findAll(differing);

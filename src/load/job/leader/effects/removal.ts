@@ -1,5 +1,4 @@
 /** After a pass: takes what it has outdated out of the caches, and marks the members that have missed that. */
-import { invariant } from '../../../../base/invariant.ts';
 import { leaseOf } from '../../protocol.ts';
 import { DeletedFiles } from '../deleted-files.ts';
 import { unprovedError } from '../settled-listing.ts';
@@ -8,7 +7,6 @@ import { directoriesOf } from '../../listing/roots.ts';
 
 export async function removeDeleted(context: EffectContext): Promise<void> {
   const { caches, start, stores, isPublished, logger } = context.options;
-  invariant(caches !== undefined, 'a run that removes deleted files has caches');
   try {
     const roots = await context.lister.roots();
     const deleted = new DeletedFiles({

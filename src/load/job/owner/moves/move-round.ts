@@ -208,7 +208,7 @@ export class MoveRound {
       ? await recordsIn(partsSpaceOf(second))
       : await this.#parts.notes.find(plain.map(({ key }) => key));
     return plain.map((segment, at): OfferedSegment => {
-      const record = [own[at], noted?.[at]].find((each) => each?.version === segment.key.version);
+      const record = [own[at], noted[at]].find((each) => each?.version === segment.key.version);
       return record ? { ...segment, record: { ...record, space } } : segment;
     });
   }
