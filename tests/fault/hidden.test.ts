@@ -73,6 +73,13 @@ test('hidden versions: a delete is refused just where the older one may have bee
   t.is(await send(guest, 'GET', 'disk/at-guest/f'), 'old');
   await expectRefused('disk/at-guest/f', /was read/);
 
+  // A client that is told to use its own copy has read it.
+  await loaded('disk/cached');
+  await hide('disk/cached/f');
+  const etag = (await fetch(`${a.s3Url}/disk/cached/f`, { method: 'HEAD' })).headers.get('etag');
+  t.is(await send(a, 'GET', 'disk/cached/f', { 'if-none-match': etag }), '');
+  await expectRefused('disk/cached/f', /was read/);
+
   // A copy of the hidden version permits its delete at any peer, and not that of a later one.
   await hide('disk/read/h');
   for (const name of ['f', 'h'])

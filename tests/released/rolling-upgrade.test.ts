@@ -1,5 +1,5 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
-import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
+import { CLUSTER_FORMAT } from '../../src/cluster/state/cluster-format.ts';
 import { expectBytesFromCache, expectLoaded } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
@@ -53,7 +53,16 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
+  const useNewFormat = () =>
+    first.api.json('POST', '/v1/mounts', {
+      path: 's3://origin/new-format',
+      endpoint: stage.origin.endpoint,
+      credentials: 'anonymous',
+      protectHidden: false,
+    });
+
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
+  await t.throwsAsync(useNewFormat, { message: /answered 409/ }, 'the release lacks the option');
   await writeEverywhere();
 
   const guest = await stage.cluster.addGuest('--label', 'pool=a');
@@ -65,7 +74,6 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     [guest, DEFAULT_PROGRAM],
     [guest, released],
     [third, DEFAULT_PROGRAM],
-    // Only the guest keeps the cluster in the format of the release.
     [second, released],
     [second, DEFAULT_PROGRAM],
     [guest, DEFAULT_PROGRAM],
@@ -91,20 +99,11 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
-  // The last load has begun the format of this version, if it has one of its own.
-  const releasedFormat: number = PREVIOUS_RELEASE.format;
-  if (CLUSTER_FORMAT > releasedFormat) {
-    await second.stop(60_000);
-    second.program = released;
-    await second.start();
-    const { code } = await stage.cluster.waitFor(
-      () => second.exit,
-      'the release to refuse the data',
-    );
-    t.not(code, 0);
-    t.regex(second.logs(), new RegExp(`the cluster uses format ${CLUSTER_FORMAT}|newer version`));
-  } else {
-    await replace(t, second, released);
-    await expectBytesFromCache(t, stage, cached.keys, peers);
-  }
+  await useNewFormat();
+  await second.stop(60_000);
+  second.program = released;
+  await second.start();
+  const { code } = await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data');
+  t.not(code, 0);
+  t.regex(second.logs(), new RegExp(`the cluster uses format ${CLUSTER_FORMAT}|newer version`));
 });

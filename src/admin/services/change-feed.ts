@@ -8,7 +8,7 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Append } from '../../base/net/append.ts';
 import { formatFreshness } from '../../base/model/path-rule.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isActiveState, rootsOf } from '../../cluster/state/records/job-record.ts';
+import { pathsBetween } from '../../cluster/state/switched-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileChanges } from '../../contract/values.ts';
@@ -149,32 +149,6 @@ export class ChangeFeed {
   #wakeAll(): void {
     for (const { wake } of this.#followers) wake();
   }
-}
-
-/** Undefined among them: a load of an index file, whose paths the state does not have. */
-function pathsBetween(before: ClusterState, after: ClusterState): (string | undefined)[] {
-  const paths: (string | undefined)[] = [];
-  for (const [id, job] of before.jobs === after.jobs ? [] : after.jobs) {
-    const old = before.jobs.get(id);
-    if (isActiveState(job.state) || (old && !isActiveState(old.state))) continue;
-    for (const root of job.spec.index === undefined ? rootsOf(job.spec) : [undefined]) {
-      paths.push(root);
-    }
-  }
-  // A free counts when it is agreed, and again when the last peer has carried it out.
-  for (const free of before.frees === after.frees ? [] : after.frees) {
-    const isFinished = free.waitsFor.length === 0 && !before.frees.includes(free);
-    if (isFinished || free.number > before.lastFree) paths.push(free.path);
-  }
-  for (const [root, set] of before.snapshots === after.snapshots ? [] : before.snapshots) {
-    const next = after.snapshots.get(root);
-    if (next?.current !== set.current || next.snapshots.length < set.snapshots.length)
-      paths.push(root);
-  }
-  for (const [path, mount] of before.mounts === after.mounts ? [] : after.mounts) {
-    if (before.mounts.get(path) !== mount) paths.push(path);
-  }
-  return paths;
 }
 
 function ringOf({ members, placement }: ClusterState): NonNullable<FileChanges['ring']> {

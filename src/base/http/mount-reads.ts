@@ -12,16 +12,26 @@ export interface MountReads {
   readonly mount: string;
   /** So long ago a reader has last had the file open. Absent: the mount has not opened it for reading. */
   readonly agoMs?: number | undefined;
-  /** The version that it has opened, if it may still show that without asking a peer. */
-  readonly version?: string | undefined;
+  /** Present while the mount may still show that version without asking a peer. */
+  readonly opened?: OpenedFile | undefined;
+}
+
+/** The last open of a file for reading. */
+export interface OpenedFile {
+  readonly version: string;
+  readonly agoMs: number;
 }
 
 const MOUNT_ID = /^[!-~]{1,64}$/;
+const FORM = 'mount=ID[&agoMs=NUMBER][&version=TEXT&openedAgoMs=NUMBER]';
 
-export function mountReadsField({ mount, agoMs, version }: MountReads): Record<string, string> {
+export function mountReadsField({ mount, agoMs, opened }: MountReads): Record<string, string> {
   const pairs = new URLSearchParams({ mount });
   if (agoMs !== undefined) pairs.set('agoMs', String(Math.floor(agoMs)));
-  if (version !== undefined) pairs.set('version', version);
+  if (opened) {
+    pairs.set('version', opened.version);
+    pairs.set('openedAgoMs', String(Math.floor(opened.agoMs)));
+  }
   return { [MOUNT_READS_HEADER]: pairs.toString() };
 }
 
@@ -34,11 +44,15 @@ export function isHiddenRefusal(thrown: unknown): boolean {
 export function mountReadsIn(text: string): MountReads | undefined {
   if (text === '') return undefined;
   const pairs = new URLSearchParams(text);
-  const [mount, agoMs] = [pairs.get('mount') ?? '', pairs.get('agoMs')];
-  if (!MOUNT_ID.test(mount) || !/^\d{1,15}$/.test(agoMs ?? '0')) {
-    const form = 'mount=ID[&agoMs=NUMBER][&version=TEXT]';
-    throw invalidArgument(`${MOUNT_READS_HEADER} must be ${form}, not ${text.slice(0, 80)}`);
-  }
-  const version = pairs.get('version') ?? undefined;
-  return { mount, agoMs: agoMs === null ? undefined : Number(agoMs), version };
+  const malformed = () =>
+    invalidArgument(`${MOUNT_READS_HEADER} must be ${FORM}, not ${text.slice(0, 80)}`);
+  const numberOf = (name: string): number | undefined => {
+    const value = pairs.get(name);
+    if (value !== null && !/^\d{1,15}$/.test(value)) throw malformed();
+    return value === null ? undefined : Number(value);
+  };
+  const [mount, version] = [pairs.get('mount') ?? '', pairs.get('version')];
+  if (!MOUNT_ID.test(mount)) throw malformed();
+  const opened = version === null ? undefined : { version, agoMs: numberOf('openedAgoMs') ?? 0 };
+  return { mount, agoMs: numberOf('agoMs'), opened };
 }

@@ -35,6 +35,8 @@ export interface TalliedReads {
   /** Reads of one segment, or of a part of it. All are 0 if bytes were only lent. */
   readonly counts: Record<ReadResult, number>;
   readonly bytes: Record<ReadResult, number>;
+  /** A client was told that its own copy of a file is still good. */
+  isConfirmed?: true;
 }
 
 export class UsagePaths {
@@ -120,6 +122,11 @@ export class ReadTally {
     const reads = this.#readsOf(principal, file);
     reads.counts[result] += 1;
     reads.bytes[result] += bytes;
+  }
+
+  /** The response is "304 Not Modified". */
+  confirm(principal: string, file: string): void {
+    this.#readsOf(principal, file).isConfirmed = true;
   }
 
   /** A mount has got the place of bytes of the file. It reads them by itself, and tells of that later. */

@@ -14,7 +14,8 @@ const DIRECTORY_MAX_COUNT = 4096;
 const { O_WRONLY, O_TRUNC } = constants;
 
 interface ReadFile {
-  version: string | undefined;
+  /** Of the last open that has found a stored version. */
+  found: { readonly version: string; readonly atMs: number } | undefined;
   openCount: number;
   /** Of the last open or close. */
   atMs: number;
@@ -52,9 +53,9 @@ export class ReadFiles {
   /** An open has found this version. Undefined: it has found a file that is being written. */
   found(path: string, flags: number, version?: string): ReadFile | undefined {
     if (!reads(flags)) return undefined;
-    const file = this.#files.get(path) ?? { version, openCount: 0, atMs: 0 };
-    file.version = version ?? file.version;
+    const file = this.#files.get(path) ?? { found: undefined, openCount: 0, atMs: 0 };
     file.atMs = performance.now();
+    if (version !== undefined) file.found = { version, atMs: file.atMs };
     this.#files.set(path, file);
     return file;
   }
@@ -98,7 +99,9 @@ export class ReadFiles {
     if (atMs === -Infinity) return { mount };
     const nowMs = performance.now();
     const isShown = file !== undefined && nowMs - lastMsOf(file) < settings.refreshMs;
-    return { mount, agoMs: Math.max(0, nowMs - atMs), version: isShown ? file.version : undefined };
+    const found = isShown ? file.found : undefined;
+    const opened = found && { version: found.version, agoMs: nowMs - found.atMs };
+    return { mount, agoMs: Math.max(0, nowMs - atMs), opened };
   }
 }
 

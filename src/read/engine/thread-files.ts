@@ -178,6 +178,7 @@ export class ThreadFiles {
       isUnsure = found.isUnsure === true;
       const response = marked(await door.respondFound(found, main), isUnsure);
       const { range } = response;
+      if (response.status === 304) this.tally.confirm(request.principal.name, path);
       if (!range || range.length === 0) return plannedHead(response);
       const sources = this.#sources[skipsCaches ? 'none' : 'local'];
       const body = new FileBody({ record: found }, range, request, sources);
@@ -200,6 +201,7 @@ export class ThreadFiles {
     const response = responseOf(file, request);
     const head = plannedHead(response);
     const { range } = response;
+    if (response.status === 304) this.tally.confirm(request.principal.name, record.path);
     if (!range || range.length === 0) return head;
     if (this.#options.ranges.lostByteIn(record, range) !== undefined)
       return { ...head, body: new FileBody(file, range, request, this.#sources.all) };

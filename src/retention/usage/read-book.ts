@@ -132,7 +132,7 @@ export class ReadBook {
     for (const reads of report) {
       const { principal, path, listNumber, counts, bytes } = reads;
       const isRead = counts.hit + counts.peer + counts.miss > 0;
-      const atMs = isRead ? this.#clock.nowMs() : ONLY_LENT;
+      const atMs = isRead || reads.isConfirmed ? this.#clock.nowMs() : ONLY_LENT;
       this.#last.note(path, listNumber === this.paths.number, atMs);
       if (!isRead) continue;
       this.#enter({

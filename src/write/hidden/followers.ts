@@ -1,6 +1,7 @@
 /** The FUSE mounts that follow the changes at this peer, and those that did. They serve what the kernel keeps. */
 import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 
 const GONE_MAX_COUNT = 1024;
@@ -35,7 +36,7 @@ export class Followers {
   /** The last time at which a mount other than that one had the file. -Infinity: none has. */
   lastMsOf(file: string, except: string | undefined): number {
     const has = ({ root, mount }: Follower): boolean =>
-      (except === undefined || mount !== except) && isAtOrBelow(root, file);
+      (except === undefined || mount !== except) && isAtOrBelow(livePathOf(root), file);
     if ([...this.#present].some(has)) return this.#clock.nowMs();
     return [...this.#gone].findLast(([follower]) => has(follower))?.[1] ?? this.#forgottenMs;
   }

@@ -1,5 +1,6 @@
 /** The words with which a change of a hidden version is refused. */
 import type { RingloadError } from '../../base/errors.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 import { refusal } from '../objects/refusals.ts';
 import type { Act } from './rule.ts';
 
@@ -35,7 +36,10 @@ export function hiddenRefusal(
 ): RingloadError {
   const [what, otherWay] = TEXTS[act];
   const why = cause === undefined ? '' : ` ${CAUSES[cause]}`;
-  const load = root === undefined ? `load ${path}` : `load ${root} --snapshot`;
-  const remedy = `Run \`ringload ${load}\`, and repeat the whole command.`;
+  const load =
+    root === undefined
+      ? `Run \`ringload load ${shellWord(path)}\`, or load its whole directory.`
+      : `Run \`ringload load ${shellWord(root)} --snapshot\`, or ask whoever publishes that directory.`;
+  const remedy = `${load} Then repeat the whole command.`;
   return refusal('hidden', `${path} ${what}${why} ${remedy}${otherWay}`);
 }

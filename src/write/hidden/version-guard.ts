@@ -6,12 +6,8 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import type { MountReads } from '../../base/http/mount-reads.ts';
-import {
-  AS_STORED,
-  type LookUp,
-  type ShownVersion,
-} from '../../read/engine/records/shown-version.ts';
+import type { MountReads, OpenedFile } from '../../base/http/mount-reads.ts';
+import type { LookUp, ShownVersion } from '../../read/engine/records/shown-version.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 import { mountOf } from '../../stores/path.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
@@ -21,11 +17,13 @@ import type { Over } from '../objects/writes.ts';
 import type { HandedOut, HandOuts } from './hand-outs.ts';
 import { hiddenRefusal, type Cause } from './refusals.ts';
 import { isRefused, type Act, type ChangeFacts } from './rule.ts';
+import type { Switches } from './switches.ts';
 
 export interface VersionGuardOptions {
   readonly files: { shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> };
   readonly handOuts: Pick<HandOuts, 'ask'>;
   readonly changes: Pick<ChangesInForce, 'isChanging' | 'isUnordered' | 'numberOf'>;
+  readonly switches: Pick<Switches, 'lastMsOf'>;
   readonly order: Pick<WriteOrder, 'untilNumberedAt'>;
   readonly stores: UnderStores;
   readonly mounted: { readonly inForce: readonly MountConfig[] };
@@ -66,7 +64,7 @@ export class VersionGuard {
   async admitReplace(path: string, reads: MountReads | undefined): Promise<Over> {
     if (reads?.agoMs === undefined || !this.#isProtected(path)) return undefined;
     const view = await this.#viewAt(path, reads);
-    const wasOpened = reads.version === undefined || reads.version !== view.stored?.version;
+    const wasOpened = !reads.opened || reads.opened.version !== view.stored?.version;
     const asked = await this.#withPeers(path, view);
     if (this.#refuses({ act: 'replace', wasOpened }, path, asked))
       throw hiddenRefusal('replace', { path, root: view.root });
@@ -110,11 +108,23 @@ export class VersionGuard {
       await order.untilNumberedAt(path);
       view = await files.shownVersionOf(path, lookUp);
     }
-    if (view !== AS_STORED || reads?.version === undefined || this.#isWritten(path)) return view;
-    // A mount goes on showing even a file that is not loaded, unless it hears of a write.
-    const stored = await lookUp();
+    return view.shown === 'stored' && reads?.opened
+      ? this.#atMount(path, view, reads.opened)
+      : view;
+  }
+
+  /**
+   * A mount shows a file that is not loaded for a while, and a loaded one until it hears of the next load. So a
+   * version can be hidden there alone. After a write through a peer, the last host to store the file wins.
+   */
+  async #atMount(path: string, view: ShownVersion, opened: OpenedFile): Promise<ShownVersion> {
+    const { switches, clock } = this.#options;
+    const isSinceSwitch = clock.nowMs() - opened.agoMs >= switches.lastMsOf(path);
+    if (!isSinceSwitch || this.#isWritten(path)) return view;
+    const stored = view.stored === undefined ? await this.#stat(path) : view.stored;
     if (this.#isWritten(path)) return view;
-    return { shown: stored && stored.version !== reads.version ? 'older' : 'stored', stored };
+    const isNewer = !!stored && stored.version !== opened.version && stored.sizeBytes > 0;
+    return { ...view, stored, shown: isNewer ? 'older' : 'stored' };
   }
 
   /** Whether the file may have been written through a peer. */

@@ -4,11 +4,13 @@
  */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { forEachAtOnce } from '../../../src/base/limits/work-limit.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { IS_CAMPAIGN } from '../../support/depth.ts';
 import { type DirectStore, directWeed } from '../../support/direct-store.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { cluster, disk, further, peer, weed, withFuse } from './cluster.ts';
 
 /** What readers get of the file `f`, which is `old` when it is loaded. */
@@ -170,6 +172,45 @@ async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
 withFuse('hidden versions: the table of all changes, on S3', (t) =>
   expectTable(t, { ...directWeed(weed), path: 's3://demo', bucket: 'demo' }),
 );
+
+withFuse('hidden versions: what mounts serve from the page cache counts as read', async (t) => {
+  const directory = join(disk.path, "it's unseen");
+  const root = `file://${directory}`;
+  const file = join(directory, 'f');
+  const publish = async () =>
+    cluster.waitForState(await cluster.submit({ path: root, snapshot: true }), 'SUCCEEDED');
+  await mkdir(directory);
+  await writeFile(file, 'old');
+  await writeFile(join(directory, 'g'), 'old');
+  await publish();
+  const remove = async (name: string) =>
+    (
+      await fetch(`${cluster.peers[1]!.s3Url}/disk/it's unseen/${name}`, { method: 'DELETE' })
+    ).text();
+  await using held = await Folder.mount(peer(), root, ['--snapshot', 'current']);
+  await using writer = await Folder.mount(peer(), root, ['--write']);
+  for (const folder of [held, writer]) t.is(await folder.sh('cat "$M/f"'), 'old');
+
+  // The writing mount stands still through a load, and its kernel keeps the older version.
+  const { daemonPid } = await writer.status();
+  await writeFile(file, 'newer');
+  process.kill(daemonPid, 'SIGSTOP');
+  await publish().finally(() => setTimeout(() => process.kill(daemonPid, 'SIGCONT'), 500));
+  await writer.try('sed -i s/$/ed/ "$M/f"');
+  t.regex(await readFile(file, 'utf8'), /^newer(?:ed)?$/);
+
+  // Only the mount of the snapshot is left, and each attempt hides a version after all reported reads.
+  await writer[Symbol.asyncDispose]();
+  const isForMount = async () => {
+    await writeFile(join(directory, 'g'), 'newer');
+    const response = await remove('g');
+    t.regex(response, /ringload load (?:'|&apos;|&#39;)file:/, 'the remedy is a line for a shell');
+    return response.includes('A FUSE mount may have served');
+  };
+  await waitFor(isForMount, { what: 'the refusal for the mount' });
+  await delay(100);
+  await waitFor(isForMount, { what: 'the same refusal again' });
+});
 
 further('hidden versions: the table of all changes, on a file system', (t) => {
   const fileOf = (key: string): string => join(disk.path, key);

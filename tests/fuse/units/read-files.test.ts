@@ -27,10 +27,10 @@ test('read files: an open file is being read, and its version is named while the
   const [long, short] = [open(), open(false, 0)];
   const node = { id: 7, path: 's3://b/f', version: 'a&b=ü' };
   for (const { files } of [long, short]) files.opened(node, O_RDONLY);
-  t.deepEqual(short.told(node.path), { mount: 'm', agoMs: 0, version: node.version });
+  t.like(short.told(node.path), { mount: 'm', agoMs: 0, opened: { version: node.version } });
   for (const { files } of [long, short]) files.released(node.id, O_RDONLY);
   t.deepEqual(
-    [long.told(node.path)?.version, short.told(node.path)?.version],
+    [long.told(node.path)?.opened?.version, short.told(node.path)?.opened],
     [node.version, undefined],
   );
 });

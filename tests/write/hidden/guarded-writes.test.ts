@@ -26,7 +26,12 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
   put('oooo');
   const loaded = await under.stat(PATH, signal);
   const [clock, parts] = [new ManualClock(), new CopiedParts()];
-  const scene = { aheadMs: 0, mtimeMs: clock.wallMs(), beforeChange: [] as (() => void)[] };
+  const scene = {
+    aheadMs: 0,
+    switchedMs: 0,
+    mtimeMs: clock.wallMs(),
+    beforeChange: [] as (() => void)[],
+  };
   const store = Object.assign(under, { aheadMs: () => scene.aheadMs });
   const stores = { mounts: ['s3://b'], storeOf: () => store };
   /** The paths that the log has as changed. */
@@ -52,6 +57,7 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
       ask: async ({ version }) => ({ ...handedOut, wasCopied: copies.includes(version) }),
     },
     changes: { isChanging: () => false, isUnordered: () => false, numberOf: () => 0 },
+    switches: { lastMsOf: () => scene.switchedMs },
     order: { untilNumberedAt: async () => undefined },
     stores,
     mounted: { inForce: [] },
@@ -152,3 +158,16 @@ for (const [title, offsets, between, isWhole] of [
     t.deepEqual([await exists(TARGET), await exists()], [isWhole, !isWhole]);
   });
 }
+
+test('hidden versions: a mount that opens the older one after a load may not destroy the loaded one', async (t) => {
+  for (const [agoMs, isRefused] of [
+    [1000, true],
+    [3000, false],
+  ] as const) {
+    const { writes, scene, exists, clock } = await open({});
+    Object.assign(scene, { switchedMs: clock.nowMs() - 2000, mtimeMs: clock.wallMs() - 5000 });
+    const mountReads = { mount: 'm', agoMs, opened: { version: 'before the load', agoMs } };
+    await writes.delete(PATH, { ...BY, mountReads }).catch(() => undefined);
+    t.is(await exists(), isRefused);
+  }
+});

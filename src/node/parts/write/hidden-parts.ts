@@ -3,6 +3,7 @@ import { CopiedParts } from '../../../write/hidden/copied-parts.ts';
 import { Followers } from '../../../write/hidden/followers.ts';
 import type { GuardParts } from '../../../write/hidden/guarded-writes.ts';
 import { HAND_OUT_CALLS, HandOuts } from '../../../write/hidden/hand-outs.ts';
+import { Switches } from '../../../write/hidden/switches.ts';
 import { VersionGuard } from '../../../write/hidden/version-guard.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ReadParts } from '../read-parts.ts';
@@ -44,6 +45,7 @@ export function openHiddenParts({
     files,
     handOuts,
     changes,
+    switches: new Switches(cluster.state, clock),
     order: order.writes,
     stores,
     mounted,

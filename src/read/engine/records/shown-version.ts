@@ -46,7 +46,7 @@ export interface ShownVersionParts {
   readonly remembered: () => Promise<FileRecord | undefined>;
 }
 
-export const AS_STORED: ShownVersion = { shown: 'stored' };
+const AS_STORED: ShownVersion = { shown: 'stored' };
 
 /** Outside snapshots. @throws as `lookUp` */
 export async function shownVersionOf(
