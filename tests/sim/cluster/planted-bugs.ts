@@ -60,6 +60,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'acknowledged before it is stored',
+    firstSeed: 20,
     mode: 'liveness',
     breaks: 'L1',
     plant: replaced(SegmentLoader.prototype, 'loadAll', (original) => {
@@ -102,7 +103,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'orders of an old term are taken',
-    firstSeed: 46,
+    firstSeed: 55,
     favours: 'pause',
     mode: 'safety',
     breaks: 'S4',
@@ -143,7 +144,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'ended runs go on',
-    firstSeed: 37,
+    firstSeed: 68,
     mode: 'safety',
     breaks: 'S6',
     plant: () => {
@@ -198,6 +199,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'no rule is in force at the caches',
+    firstSeed: 24,
     mode: 'safety',
     breaks: 'rules',
     plant: replaced(FileSegmentCache.prototype, 'setRetention', () => async () => {
