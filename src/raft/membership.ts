@@ -248,13 +248,18 @@ class PolicyView {
     }));
   }
 
-  /** Learners that may get a vote now. Those in the zones with the fewest voters come first. */
+  /**
+   * Learners that may get a vote now. Those in the zones with the fewest voters come first. A second voter that
+   * has just died would end the quorum, so a single voter takes the learner that has confirmed the newest entry.
+   */
   #promotableLearners(): RaftId[] {
-    const { learners, commitIndex, matchIndex } = this.#status;
+    const { voters, learners, commitIndex, matchIndex } = this.#status;
+    const lagOf = (id: RaftId): number => commitIndex - (matchIndex.get(id) ?? 0);
+    const riskOf = (id: RaftId): number => (voters.length === 1 ? lagOf(id) : 0);
     return learners
       .filter((id) => this.#mayGetVote(id) && this.#follows(id))
-      .filter((id) => commitIndex - (matchIndex.get(id) ?? 0) <= this.#limits.promoteLagEntries)
-      .sort((a, b) => this.#zoneWeight(a) - this.#zoneWeight(b) || a - b);
+      .filter((id) => lagOf(id) <= this.#limits.promoteLagEntries)
+      .sort((a, b) => riskOf(a) - riskOf(b) || this.#zoneWeight(a) - this.#zoneWeight(b) || a - b);
   }
 
   /**

@@ -430,3 +430,16 @@ test('a new leader counts only on members that have confirmed an entry', (t) => 
   t.deepEqual(planWithout(five, []), { kind: 'demote', id: raftId(5) });
   t.notDeepEqual(planWithout(five, [2, 3]), { kind: 'demote', id: raftId(5) });
 });
+
+test('a single voter gives the second vote to the learner that has confirmed the newest entry', (t) => {
+  const members = everybody(3);
+  const status = statusOf({ voters: ids(1), learners: ids(2, 3), members });
+  // Member 2 has died just before member 3 has joined, and still counts as alive.
+  const matchIndex = new Map(status.matchIndex)
+    .set(raftId(2), logIndex(998))
+    .set(raftId(3), logIndex(1_000));
+  t.deepEqual(planMembership({ ...status, matchIndex }, members, LIMITS), {
+    kind: 'add-voter',
+    id: raftId(3),
+  });
+});
