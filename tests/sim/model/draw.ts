@@ -1,7 +1,7 @@
 /**
  * Draws a run from its seed. Each run first draws the few kinds of steps and options that it favours, and a path
- * around which most steps stay, so that they meet each other often. It has rounds: a load, some steps of any kind,
- * often a fault of hosts, and mostly a rest.
+ * around which most steps stay, so that they meet each other often. A round of it has a load, perhaps steps that
+ * relate to it and steps of any kind, often a fault of hosts, and mostly a rest.
  */
 import { Chance } from '../raft/chance.ts';
 import { LOAD_VALUES, RULE_VALUES } from './declared.ts';
@@ -19,9 +19,16 @@ import {
 } from './manual/steps.ts';
 import type { Load, Person, RuleChange, Run, Step, StepOf } from './manual/steps.ts';
 
-const ROUND_COUNT = 4;
+const ROUND_COUNT = 3;
 const FAULTS = new Set<Step['kind']>(['stall', 'restart', 'crash', 'wipe', 'die', 'join', 'drain']);
-/** Of the kinds and the options, the share that a run favours. */
+/** What people often do next to a load that has the option. */
+const RELATED: Readonly<Record<string, readonly Step['kind'][]>> = {
+  snapshot: ['remove', 'remove', 'rollback', 'hold'],
+  when: ['put', 'put', 'put', 'put'],
+  isDetached: ['load', 'load', 'stop'],
+  every: ['unschedule'],
+};
+/** Of the kinds of steps, the share that a run favours. */
 const FAVOURED_SHARE = 0.3;
 const EXCLUSIVE = [
   ['skipIfExists', 'reload'],
@@ -55,7 +62,7 @@ export function drawRun(seed: number): Run {
   return {
     seed,
     hostCount,
-    isVersioned: chance.hit(0.5),
+    isVersioned: chance.hit(0.6),
     steps: [...steps, ...ENDING],
   };
 }
@@ -75,10 +82,11 @@ class Drawer {
     this.#focus = this.#pick([...DIRECTORIES, ...DIRECTORIES.slice(0, 2)]);
     for (const field of [...Object.keys(LOAD_VALUES), 'isDetached'])
       this.#shares.set(field, chance.hit(0.08) ? 0.4 : 0.01);
-    for (const field of ['snapshot', 'keep', 'replicas', 'exclude', 'isDetached'])
+    for (const field of ['snapshot', 'replicas', 'exclude', 'isDetached'])
       this.#shares.set(field, this.#pick([0.05, 0.4, 0.75]));
-    for (const field of ['when', 'keepSnapshots', 'priority', 'bandwidth'])
-      this.#shares.set(field, this.#pick([0.02, 0.02, 0.02, 0.6]));
+    this.#shares.set('keep', this.#pick([0.1, 0.7, 0.9]));
+    for (const field of ['when', 'keepSnapshots', 'priority'])
+      this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
     this.#kinds = Object.entries(this.#draws()).flatMap(([kind, [weight]]) => {
       const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
       return Array.from({ length: weight * (isFavoured ? 5 : 1) }, () => kind as Step['kind']);
@@ -87,21 +95,37 @@ class Drawer {
 
   round(): Step[] {
     const chance = this.#chance;
-    const any = (most: number) =>
-      Array.from({ length: chance.whole(0, most) }, () => this.#pick(this.#kinds));
-    const faults = this.#kinds.filter((it) => FAULTS.has(it));
-    const sometimes = (share: number, kind: Step['kind']) => (chance.hit(share) ? [kind] : []);
-    const kinds = [
-      ...[
-        ...sometimes(0.08, 'fill'),
-        'load' as const,
-        ...sometimes(0.35, 'rule'),
-        ...any(this.#pick([1, 5, 8])),
-      ],
-      ...[...sometimes(0.6, this.#pick(faults)), ...(chance.hit(0.25) ? any(4) : [])],
-      ...[...sometimes(0.75, 'rest'), ...sometimes(0.4, 'read'), ...sometimes(0.5, 'change')],
+    const some = (most: number, kinds = this.#kinds) =>
+      Array.from({ length: chance.whole(0, most) }, () => this.#step(this.#pick(kinds)));
+    const sometimes = (share: number, kind: Step['kind']) =>
+      chance.hit(share) ? [this.#step(kind)] : [];
+    const isQuiet = chance.hit(0.25);
+    const others = [...sometimes(0.05, 'fill'), ...(chance.hit(0.2) ? [this.#slowLoad()] : [])];
+    const first = this.#step('load') as StepOf<'load'>;
+    const related = Object.entries(RELATED).filter(
+      ([option]) => first.load[option] ?? (option === 'isDetached' && first.isDetached),
+    );
+    return [
+      ...[...others, first, ...sometimes(0.3, 'rule')],
+      ...some(isQuiet ? 0 : 4, [
+        'change',
+        'change',
+        'put',
+        'load',
+        ...related.flatMap(([, kinds]) => kinds),
+      ]),
+      ...some(isQuiet ? 0 : this.#pick([0, 2, 10])),
+      ...sometimes(isQuiet ? 1 : 0.6, this.#pick(this.#kinds.filter((it) => FAULTS.has(it)))),
+      ...some(this.#pick([0, 0, 0, 5])),
+      ...[...sometimes(0.75, 'rest'), ...sometimes(0.5, 'change'), ...sometimes(0.5, 'read')],
     ];
-    return kinds.map((kind) => this.#step(kind));
+  }
+
+  /** It takes a slot of the queue for some seconds. */
+  #slowLoad(): Step {
+    const path = this.#pick(DIRECTORIES.filter((it) => it !== this.#focus));
+    const load = { path, bandwidth: this.#pick(LOAD_VALUES.bandwidth) };
+    return { kind: 'load', path, by: this.#person(path), at: 0, load, isDetached: true };
   }
 
   #step(kind: Step['kind']): Step {
@@ -131,7 +155,7 @@ class Drawer {
     const away = () => ({ at: chance.whole(0, 4), seconds: this.#pick([1, 4, 12]) });
     return {
       load: [
-        14,
+        10,
         () => {
           const load = this.#load();
           const [path] = rootsOf(load);
@@ -192,7 +216,7 @@ class Drawer {
           };
         },
       ],
-      put: [10, () => ({ ...ofFile(), content: this.#content(), inParts: chance.hit(0.2) })],
+      put: [5, () => ({ ...ofFile(), content: this.#content(), inParts: chance.hit(0.2) })],
       delete: [3, () => ({ ...ofFile(), ifMatch: chance.hit(0.3) })],
       copy: [
         2,
@@ -224,7 +248,7 @@ class Drawer {
       restart: [1, away],
       crash: [1, away],
       wipe: [3, away],
-      die: [4, () => ({ at: chance.whole(0, 4), count: this.#pick([1, 2, 2]) })],
+      die: [6, () => ({ at: chance.whole(0, 4), count: this.#pick([1, 2, 2]) })],
       join: [2, () => ({})],
       fill: [2, () => ({ isDetached: chance.hit(0.7) })],
       wait: [2, () => ({ seconds: this.#pick([2, 2, 10, 30]) })],
@@ -264,7 +288,7 @@ class Drawer {
   /** Some loads repeat the last one, with another priority. */
   #load(): Load {
     const last = this.#loads.at(-1);
-    if (last && this.#chance.hit(last.isDetached ? 0.35 : 0.08))
+    if (last && this.#chance.hit(last.isDetached ? 0.5 : 0.05))
       return { ...last.load, priority: this.#pick(LOAD_VALUES.priority) };
     const load: Record<string, unknown> = {};
     for (const field of this.#chance.shuffled(

@@ -103,7 +103,7 @@ export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
     promise === '3 a load has its option priority' && /joined/.test(text),
 
   'a load that joins an active one loses other options': ({ promise, text }) =>
-    /^3 a load has its option (?:alias|bandwidth|batchSize|partialListing|keepSnapshots|when)$/.test(
+    /^3 a load has its option (?:alias|bandwidth|batchSize|partialListing|keepSnapshots|when|segmentSize|segmented|fileFilterRegex|include|exclude|m..Size|modified.*)$/.test(
       promise,
     ) && /joined/.test(text),
 

@@ -1,38 +1,24 @@
-/** What a run has broken, and the report with its shrunk steps. */
+/** The report of a run that has broken a promise: what is broken, and the few commands that lead to it. */
 import { commandsOf } from './commands.ts';
 import type { Broken } from './manual/reports.ts';
 import type { Run } from './manual/steps.ts';
-import { play, type Outcome } from './play.ts';
+import { play, type Options, type Outcome } from './play.ts';
 import { shrink } from './shrink.ts';
 
-export interface Failure {
-  readonly text: string;
-  /** The same failure in another run. */
-  readonly findIn: (outcome: Outcome) => Broken | undefined;
-}
+export const textOf = ({ promise, path, text }: Broken): string =>
+  `promise ${promise}: ${path} ${text}`;
 
-const textOf = ({ promise, path, text }: Broken): string => `broken: ${promise}: ${path} ${text}`;
-
-/** @param sought excused kinds that count as failures */
-export function failureOf({ broken, excused }: Outcome, sought?: RegExp): Failure | undefined {
-  if (broken)
-    return {
-      text: textOf(broken),
-      findIn: (it) => (it.broken?.promise === broken.promise ? it.broken : undefined),
-    };
-  const [kind, known] = [...excused].find(([name]) => sought?.test(name)) ?? [];
-  return known && { text: textOf(known), findIn: (it) => it.excused.get(kind!) };
-}
-
-/** @param log gets the events of the shrunk run */
+/** @param options.log gets the events of the shrunk run */
 export async function reportOf(
   run: Run,
-  { findIn }: Failure,
-  log?: (line: string) => void,
+  { broken, stepCount }: Outcome,
+  { log, sought }: Options = {},
 ): Promise<string> {
-  const small = await shrink(run, async (smaller) => findIn(await play(smaller)) !== undefined);
-  const broken = findIn(await play(small, log))!;
-  return [`seed ${run.seed}, ${small.steps.length} steps: ${textOf(broken)}`, ...commandsOf(small)]
-    .join('\n')
-    .replaceAll('\n', '\n  ');
+  const small = await shrink(
+    { ...run, steps: run.steps.slice(0, stepCount) },
+    async (smaller) => (await play(smaller, { sought })).broken?.kind === broken?.kind,
+  );
+  const last = await play(small, { log, sought });
+  const head = `seed ${run.seed}, ${small.steps.length} steps: ${textOf(last.broken ?? broken!)}`;
+  return [head, ...commandsOf(small)].join('\n').replaceAll('\n', '\n  ');
 }

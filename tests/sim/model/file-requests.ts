@@ -92,11 +92,8 @@ export class FileRequests {
 
   async #write(write: Write, ask: () => Promise<unknown>): Promise<void> {
     const [model, sinceMs] = [this.#model, this.#stage.nowMs()];
-    const source = 'source' in write ? write.source : undefined;
     const changed = filesIn(write.path, ...(write.kind === 'rename' ? [write.source] : []));
-    const mayBeHidden = filesIn(write.path, source ?? write.path).some((it) =>
-      this.#originals.mayBeHidden(it),
-    );
+    const mayBeHidden = write.kind === 'delete' && this.#originals.mayBeHidden(write.path);
     const wanted =
       write.kind === 'put' ? write.content : write.kind === 'delete' ? ABSENT : undefined;
     this.#originals.write = write;

@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { parseSeeds } from '../raft/seed-range.ts';
 import { drawRun } from './draw.ts';
-import { failureOf, reportOf } from './failures.ts';
+import { reportOf, textOf } from './failures.ts';
 import { play } from './play.ts';
 
 const { values } = parseArgs({
@@ -24,13 +24,17 @@ const excusedSeeds = new Map<string, number[]>();
 let failedCount = 0;
 for (let seed = first; seed <= last; seed++) {
   const run = drawRun(seed);
-  const outcome = await play(run, values.shrink ? undefined : log);
-  for (const kind of outcome.excused.keys())
+  const outcome = await play(run, { sought, log: values.shrink ? undefined : log });
+  for (const kind of outcome.excused)
     excusedSeeds.set(kind, [...(excusedSeeds.get(kind) ?? []), seed]);
-  const failure = failureOf(outcome, sought);
-  if (!failure) continue;
+  const { broken } = outcome;
+  if (!broken) continue;
   failedCount++;
-  console.log(values.shrink ? await reportOf(run, failure, log) : `seed ${seed}: ${failure.text}`);
+  console.log(
+    values.shrink
+      ? await reportOf(run, outcome, { sought, log })
+      : `seed ${seed}: ${textOf(broken)}`,
+  );
 }
 for (const [kind, seeds] of excusedSeeds)
   console.log(`excused in ${seeds.length} seeds (${seeds.slice(0, 8).join(', ')}): ${kind}`);

@@ -6,7 +6,7 @@ import { seeds } from '../../support/seed.ts';
 import { commandsOf } from './commands.ts';
 import { LOAD_VALUES, OPERATIONS, RULE_VALUES } from './declared.ts';
 import { drawRun } from './draw.ts';
-import { failureOf, reportOf } from './failures.ts';
+import { reportOf } from './failures.ts';
 import { BUCKET, type Run, type Step } from './manual/steps.ts';
 import { play } from './play.ts';
 import { shrink } from './shrink.ts';
@@ -22,8 +22,8 @@ for (const seed of seeds(sampleOf(80))) {
   test.serial(`model: all promises hold with seed ${seed}`, async (t) => {
     t.timeout(1_800_000);
     const run = drawRun(seed);
-    const failure = failureOf(await play(run));
-    t.is(failure && (await reportOf(run, failure)), undefined);
+    const outcome = await play(run);
+    t.is(outcome.broken && (await reportOf(run, outcome)), undefined);
   });
 }
 
@@ -66,14 +66,14 @@ test.serial('model: each operation is called by its step, and a seed is one run'
   ];
   const [first, second]: [string[], string[]] = [[], []];
   const run = { seed: 1, hostCount: 3, isVersioned: false, steps };
-  const { broken, called } = await play(run, (line) => first.push(line));
+  const { broken, called } = await play(run, { log: (line) => first.push(line) });
   const drawn = Object.entries(OPERATIONS).filter(([, kind]) => typeof kind === 'string');
   t.is(broken, undefined);
   t.deepEqual(
     [...called].filter((name) => !name.startsWith('GET')).sort(),
     drawn.map(([name]) => name).sort(),
   );
-  await play(run, (line) => second.push(line));
+  await play(run, { log: (line) => second.push(line) });
   t.deepEqual(second, first);
 });
 

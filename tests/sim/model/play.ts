@@ -13,22 +13,28 @@ import { Requests } from './requests.ts';
 import { ADMIN, Stage } from './stage.ts';
 
 export interface Outcome {
-  readonly broken: Broken | undefined;
-  /** The first broken promise of each excused kind. */
-  readonly excused: ReadonlyMap<string, Broken>;
+  /** Its kind is the name of its excuse, or else its promise. */
+  readonly broken: (Broken & { readonly kind: string }) | undefined;
+  readonly excused: ReadonlySet<string>;
+  readonly stepCount: number;
   /** The routes that have succeeded. */
   readonly called: ReadonlySet<string>;
-  readonly counts: ReadonlyMap<string, number>;
 }
 
-export async function play(run: Run, log?: (line: string) => void): Promise<Outcome> {
+export interface Options {
+  readonly log?: ((line: string) => void) | undefined;
+  /** The run ends at an excused kind that matches, too. */
+  readonly sought?: RegExp | undefined;
+}
+
+export async function play(run: Run, { log, sought }: Options = {}): Promise<Outcome> {
   const stage = new Stage(run, log);
   const { world } = stage;
   const model = new Model(() => stage.nowMs(), run.isVersioned);
   const played: Step[] = [];
   const excuse = (broken: Broken) => excuseOf(broken, model, played);
-  const excused = new Map<string, Broken>();
-  let [broken, judgedCount, isOver] = [undefined as Broken | undefined, 0, false];
+  const excused = new Set<string>();
+  let [broken, judgedCount, isOver] = [undefined as Outcome['broken'], 0, false];
   await stage.formed();
   void playSteps(stage, model, run, played, (it) => excuse(it) !== undefined)
     .catch((thrown: unknown) =>
@@ -45,13 +51,13 @@ export async function play(run: Run, log?: (line: string) => void): Promise<Outc
     for (const each of model.broken.slice(judgedCount)) {
       const kind = excuse(each);
       world.say(`${kind ? 'excused' : 'BROKEN'} ${JSON.stringify(each)}`);
-      if (kind) excused.set(kind, excused.get(kind) ?? each);
-      else broken ??= each;
+      if (kind) excused.add(kind);
+      if (!kind || sought?.test(kind)) broken ??= { ...each, kind: kind ?? each.promise };
     }
     judgedCount = model.broken.length;
   }
   for (const peer of stage.peers) peer.running?.life.end();
-  return { broken, excused, called: stage.called, counts: world.counts };
+  return { broken, excused, called: stage.called, stepCount: played.length };
 }
 
 /** The lists of jobs and snapshots, as soon as any peer could show them. */
@@ -85,7 +91,7 @@ async function playSteps(
     if (step.kind === 'rest')
       await inspect({ stage, model, happenings, requests, isExcused }, step.followsRemedies);
     else if (!('by' in step)) await happenings.play(step);
-    else if (await requests.send(step)) stage.world.count(`done ${step.kind}`);
+    else await requests.send(step);
     await stage.sleep(20);
   }
 }

@@ -1,6 +1,6 @@
 /** What people ask of the cluster. Each request goes to a peer, and its result to the model. */
 import type { Happenings } from './happenings.ts';
-import { checkFreed, checkLoaded, checkOptions, isOutside } from './manual/effects.ts';
+import { checkFreed, checkLoaded, checkOptions, checkRule, isOutside } from './manual/effects.ts';
 import type { Model, Snapshot } from './manual/model.ts';
 import {
   BUCKET,
@@ -44,7 +44,6 @@ export class Requests {
     } catch (thrown) {
       if (!(thrown instanceof Refusal)) throw thrown;
       this.#stage.world.say(`refused: ${thrown.message}`);
-      this.#stage.world.count(`refused ${request.kind} ${thrown.code}`);
       model.require(
         thrown.code !== 'internal',
         '3 a request has no internal error',
@@ -82,7 +81,10 @@ export class Requests {
       case 'rule':
         return stage
           .ask(request, 'POST /v1/cache/rules', {}, { path, ...request.change })
-          .then(() => rules.change(path, request.by, request.change));
+          .then(({ rule }) => {
+            rules.change(path, request.by, request.change);
+            checkRule(this.#model, path, request.change, rule);
+          });
       case 'apply': {
         const setup = {
           mounts: [

@@ -12,8 +12,12 @@ export async function shrink(run: Run, fails: (run: Run) => Promise<boolean>): P
   };
   for (let before; before !== best;) {
     before = best;
-    for (let size = Math.ceil(best.steps.length / 2); size >= 1; size = Math.floor(size / 2))
-      for (let end = best.steps.length; end > 0; end -= size)
+    // First, because fewer hosts make all other attempts faster.
+    for (const hostCount of [1, 2, 3])
+      if (hostCount < best.hostCount) await attempt({ ...best, hostCount });
+    for (let size = best.steps.length >> 1; size >= 1; size = Math.floor(size / 2))
+      // The last step is the one that fails.
+      for (let end = best.steps.length - 1; end > 0; end -= size)
         await attempt({
           ...best,
           steps: best.steps.toSpliced(Math.max(0, end - size), Math.min(end, size)),
@@ -21,8 +25,6 @@ export async function shrink(run: Run, fails: (run: Run) => Promise<boolean>): P
     for (let at = 0; at < best.steps.length; at++)
       for (let next = 0, simpler; (simpler = simplerOf(best.steps[at]!)[next]);)
         if (!(await attempt({ ...best, steps: best.steps.with(at, simpler) }))) next++;
-    for (const hostCount of [1, 2, 3])
-      if (hostCount < best.hostCount) await attempt({ ...best, hostCount });
   }
   return best;
 }

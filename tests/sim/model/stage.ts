@@ -145,7 +145,9 @@ export class Stage extends SimCluster {
         headers: { ...own, ...headers },
         body,
       });
-      const reply = await Promise.race([sent, life.ended.catch(() => undefined)]);
+      const late = this.sleep(PATIENCE_MS).then(() => 'late' as const);
+      const reply = await Promise.race([sent, late, life.ended.catch(() => undefined)]);
+      if (reply === 'late') throw new Error(`${name} gets no response`);
       if (!reply) continue;
       const { error = reply.status >= 400 ? reply.value : undefined } = reply.value as {
         error?: unknown;

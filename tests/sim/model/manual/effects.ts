@@ -1,8 +1,8 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
 import { only, passes, type Model, type Pass } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
-import { ABSENT, filesIn, INDEXES, isWithin, PEOPLE, rootsOf } from './steps.ts';
-import type { Content, Load, Request } from './steps.ts';
+import { ABSENT, filesIn, INDEXES, isWithin, msOf, PEOPLE, rootsOf } from './steps.ts';
+import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
 
@@ -59,6 +59,31 @@ export function checkOptions(model: Model, load: Load, spec: Spec, hasJoined = f
     const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${hasJoined ? ' in the job that it has joined' : ''}`;
     model.require(isMet, `3 a load has its option ${option}`, rootsOf(load)[0]!, text);
   }
+}
+
+/** @param rule as the response has it */
+export function checkRule(
+  model: Model,
+  path: string,
+  change: RuleChange,
+  rule: object | null,
+): void {
+  const { pinned: _pinned, keep, ttl, quota, ...words } = change;
+  const wanted = {
+    ...words,
+    ttlMs: ttl && msOf(ttl),
+    quotaBytes: quota && 1024 * Number.parseInt(quota, 10),
+  };
+  const shown: Record<string, unknown> = { ...rule };
+  for (const [field, value] of Object.entries(wanted))
+    model.require(
+      value === undefined || value === (shown[field] ?? null),
+      `3 a rule has its field ${field}`,
+      path,
+      JSON.stringify(rule),
+    );
+  const isPinned = !keep || shown['pinned'] === true;
+  model.require(isPinned, '3 a rule has its field keep', path, JSON.stringify(rule));
 }
 
 /** Of a job that has just ended. */

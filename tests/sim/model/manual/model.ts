@@ -231,6 +231,10 @@ export class Model {
     }
   }
 
+  #ownSnapshots({ path, owner }: Spec): Snapshot[] {
+    return this.snapshotsOf(path).filter((it) => it.pass.spec.owner === owner);
+  }
+
   #allHeld(): (readonly [path: string, held: Held, isOfSnapshot?: true])[] {
     const inSnapshots = [...this.snapshots.values()].flatMap(({ files }) => [...files]);
     return [...this.files, ...inSnapshots.map(([path, held]) => [path, held, true] as const)];
@@ -305,6 +309,9 @@ export class Model {
     const isComplete = state === 'SUCCEEDED' && !isRetry && this.bucket.awayUntilMs < sinceMs;
     this.passes.delete(id);
     if (state === 'FAILED') this.failedCount++;
+    const own = this.#ownSnapshots(spec);
+    if (state === 'SUCCEEDED' && spec.snapshot && own.length >= (spec.keepSnapshots ?? 2))
+      for (const it of own) it.mayGo ??= 'unless held';
     for (const file of this.filesIn(...roots)) {
       const listed = this.bucket.since(file.path, sinceMs);
       const isTaken = listed.every((it) => passes(spec, file.path, it));
@@ -349,7 +356,7 @@ export class Model {
         for (const file of this.filesIn(root)) file.risk = 'name';
     }
     for (const [{ root, pass }, countBefore] of made) {
-      const own = this.snapshotsOf(root).filter((it) => it.pass.spec.owner === pass.spec.owner);
+      const own = this.#ownSnapshots(pass.spec);
       const wanted = pass.spec.keepSnapshots ?? 2;
       // A snapshot that the new one repeats is not counted.
       const isRight =
@@ -378,11 +385,9 @@ export class Model {
       return { versions, ...this.#fresh(pass) };
     };
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
-    const own = this.snapshotsOf(root).filter((it) => it.pass.spec.owner === spec.owner);
-    if (own.length >= (spec.keepSnapshots ?? 2)) for (const it of own) it.mayGo ??= 'unless held';
     const snapshot = { id, root, pass, files, holders: new Set<string>(), current: true };
     this.snapshots.set(id, snapshot);
     this.#publishedMs.set(root, this.nowMs());
-    return [snapshot, own.length + 1];
+    return [snapshot, this.#ownSnapshots(spec).length];
   }
 }

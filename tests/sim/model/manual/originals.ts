@@ -28,10 +28,13 @@ export class Originals {
     if (content !== ABSENT && content !== newest.content) this.#passedOver.add(newest);
   }
 
-  /** Whether readers may get another version than the bucket has. */
+  /** Whether readers may get another version than the bucket has, or a lost host may have known one. */
   mayBeHidden(path: string): boolean {
     const model = this.#model;
-    return [...model.mayGet(path, model.nowMs())].some((it) => it !== model.bucket.has(path));
+    return (
+      model.hasLostHost ||
+      [...model.mayGet(path, model.nowMs())].some((it) => it !== model.bucket.has(path))
+    );
   }
 
   /** To be called just before a peer changes the bucket. */

@@ -1,0 +1,72 @@
+/** Checks the model: drawn seeds find each known fault, and each defect that is planted here. */
+import type { ExecutionContext } from 'ava';
+import { PathCare } from '../../../src/retention/kept/path-care.ts';
+import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
+import { VersionGuard } from '../../../src/write/hidden/version-guard.ts';
+import { inCampaign } from '../../support/campaign.ts';
+import { PLANTED_BUGS, replaced } from '../cluster/planted-bugs.ts';
+import { drawRun } from './draw.ts';
+import { EXCUSED } from './excused.ts';
+import { play, type Outcome } from './play.ts';
+
+/** A search ends at the first seed that meets the fault. */
+const SEED_MAX_COUNT = 1000;
+
+interface Defect {
+  /** The promises of which one has to break. */
+  readonly breaks: RegExp;
+  readonly plant: () => () => void;
+}
+
+const ofCluster = (name: string, breaks: RegExp): Record<string, Defect> => ({
+  [name]: { breaks, plant: PLANTED_BUGS.find((bug) => bug.name === name)!.plant! },
+});
+
+const DEFECTS: Readonly<Record<string, Defect>> = {
+  'a snapshot hides later writes': {
+    breaks: /^1 /,
+    plant: replaced(SnapshotWrites.prototype, 'has', () => () => false),
+  },
+  'every delete is admitted': {
+    breaks: /^2 /,
+    plant: replaced(VersionGuard.prototype, 'admitDelete', () => () => Promise.resolve(undefined)),
+  },
+  'every path is whole': {
+    breaks: /^[45] /,
+    plant: replaced(PathCare.prototype, 'count', () => () => Promise.resolve({})),
+  },
+  'nothing is restored': {
+    breaks: /^[45] /,
+    plant: replaced(PathCare.prototype, 'restore', () => () => Promise.resolve(undefined)),
+  },
+  ...ofCluster('nobody lets go of what is freed', /^[34] /),
+  ...ofCluster('a free leaves the records', /^[14] /),
+  ...ofCluster('heads are remembered whatever the rule', /^1 /),
+  ...ofCluster('no rule is in force at the caches', /^5 /),
+};
+
+async function search(t: ExecutionContext, isFound: (outcome: Outcome) => boolean): Promise<void> {
+  let seed = 1;
+  for (; seed <= SEED_MAX_COUNT; seed++) {
+    t.timeout(300_000);
+    if (isFound(await play(drawRun(seed)))) break;
+  }
+  t.log(`seed ${seed}`);
+  t.true(seed <= SEED_MAX_COUNT, 'no seed finds it');
+}
+
+for (const [name, { breaks, plant }] of Object.entries(DEFECTS)) {
+  inCampaign(`model: a seed finds that ${name}`, (t) => {
+    t.teardown(plant());
+    return search(t, ({ broken }) => breaks.test(broken?.promise ?? ''));
+  });
+}
+
+inCampaign('model: each excuse is still needed', async (t) => {
+  const unmet = new Set(Object.keys(EXCUSED));
+  await search(t, ({ excused }) => {
+    for (const kind of excused) unmet.delete(kind);
+    return unmet.size === 0;
+  });
+  t.deepEqual([...unmet], []);
+});
