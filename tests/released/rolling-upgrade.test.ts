@@ -57,7 +57,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     first.api.json('POST', '/v1/mounts', {
       path: 's3://origin/new-format',
       endpoint: stage.origin.endpoint,
-      credentials: 'anonymous',
+      credentials: { kind: 'anonymous' },
       protectHidden: false,
     });
 
