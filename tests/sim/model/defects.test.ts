@@ -40,9 +40,8 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
     plant: replaced(PathCare.prototype, 'restore', () => () => Promise.resolve(undefined)),
   },
   ...ofCluster('nobody lets go of what is freed', /^[34] /),
-  ...ofCluster('a free leaves the records', /^[14] /),
-  ...ofCluster('heads are remembered whatever the rule', /^1 /),
-  ...ofCluster('no rule is in force at the caches', /^5 /),
+  ...ofCluster('a free leaves the records', /^[145] /),
+  ...ofCluster('no rule is in force at the caches', /^[35] /),
 };
 
 async function search(t: ExecutionContext, isFound: (outcome: Outcome) => boolean): Promise<void> {
