@@ -80,7 +80,12 @@ export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
       promise,
     ) &&
     model.snapshotsOf(path).length === 0 &&
-    model.files.get(path)?.pass?.spec.snapshot === true,
+    model.touches.some(
+      (it) =>
+        it.pass?.spec.snapshot &&
+        overlaps(it.path, path) &&
+        it.atMs >= (model.files.get(path)?.pass?.sinceMs ?? Infinity),
+    ),
 
   'a snapshot whose filter left out a file is not restored after a double loss': ({
     promise,
