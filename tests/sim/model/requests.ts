@@ -190,6 +190,7 @@ export class Requests {
     const [stage, model, { path, which }] = [this.#stage, this.#model, request];
     const id = which && this.#named(path, which)?.id;
     const shown = await stage.ask(request, 'POST /v1/snapshots/rollback', {}, { path, id });
+    await stage.sleep(100);
     const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
     const goesOn = schedules.some(
       ({ spec, paused }) => spec.path === path && spec.snapshot && !paused,

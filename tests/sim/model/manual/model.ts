@@ -34,6 +34,8 @@ export interface Held {
   deathCount: number;
   /** The store could not supply it while it was at risk, so it may be lost for good. */
   mayBeLost?: boolean;
+  /** Its directory has become plain again, so it is compared with the store. */
+  isCompared?: boolean;
 }
 
 export interface File extends Held {
@@ -250,7 +252,12 @@ export class Model {
       return stored(sinceMs - 1.05 * msOf(freshness) - 200);
     const loading = this.passesOver(path).flatMap((pass) => this.#outcomes(pass, file));
     const loaded = [...file.versions, ...loading];
-    const asksStore = loaded.includes(ABSENT) || isUnsure || file.risk === 'name' || file.mayBeLost;
+    const asksStore =
+      loaded.includes(ABSENT) ||
+      isUnsure ||
+      file.risk === 'name' ||
+      file.mayBeLost ||
+      file.isCompared;
     const remembered = stored(freshness ? NEVER : sinceMs - REMEMBERED_MS);
     return [...loaded.filter((it) => it !== ABSENT), ...(asksStore ? remembered : [])];
   }
@@ -338,7 +345,13 @@ export class Model {
 
   #fresh(pass: Pass): Omit<Held, 'versions'> {
     const risk = this.unsettledUntilMs >= pass.sinceMs ? 'name' : undefined;
-    return { pass, risk, deathCount: risk ? this.faultCount : 0, mayBeLost: false };
+    return {
+      pass,
+      risk,
+      deathCount: risk ? this.faultCount : 0,
+      mayBeLost: false,
+      isCompared: false,
+    };
   }
 
   #followSnapshots(listed: readonly ListedSnapshot[]): void {
@@ -353,7 +366,8 @@ export class Model {
       this.snapshots.delete(id);
       // Each file of a directory that is plain again is compared with the store.
       if (!listed.some((it) => it.root === root))
-        for (const file of this.filesIn(root)) file.risk = 'name';
+        for (const file of this.filesIn(root))
+          Object.assign(file, { risk: 'name', isCompared: true });
     }
     for (const [{ root, pass }, countBefore] of made) {
       const own = this.#ownSnapshots(pass.spec);

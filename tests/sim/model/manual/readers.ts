@@ -23,6 +23,7 @@ export function beginRead(model: Model, path: string): (got: Got<Content>) => vo
     if (typeof got === 'string') {
       const isCached =
         !file.risk &&
+        !file.isCompared &&
         !file.versions.has(ABSENT) &&
         (model.rules.of(path, 'freshness') ?? 'immutable') === 'immutable';
       const needsStore =
