@@ -144,6 +144,11 @@ const OTHER_PROGRAMS = {
     programs: ['disk-tools'],
     files: ['bench-scenes'],
   },
+  'planted defects and known faults, in the model of a shared cluster': {
+    seconds: 4000,
+    programs: [],
+    files: ['model-defects'],
+  },
 };
 const named = new Set(Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files));
 const others = readdirSync('tests/extended')

@@ -1,13 +1,12 @@
 /** Checks the model: drawn seeds find each known fault, and each defect that is planted here. */
-import type { ExecutionContext } from 'ava';
-import { PathCare } from '../../../src/retention/kept/path-care.ts';
-import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
-import { VersionGuard } from '../../../src/write/hidden/version-guard.ts';
-import { inCampaign } from '../../support/campaign.ts';
-import { PLANTED_BUGS, replaced } from '../cluster/planted-bugs.ts';
-import { drawRun } from './draw.ts';
-import { EXCUSED } from './excused.ts';
-import { play, type Outcome } from './play.ts';
+import test, { type ExecutionContext } from 'ava';
+import { PathCare } from '../../src/retention/kept/path-care.ts';
+import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
+import { VersionGuard } from '../../src/write/hidden/version-guard.ts';
+import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
+import { drawRun } from '../sim/model/draw.ts';
+import { EXCUSED } from '../sim/model/excused.ts';
+import { play, type Outcome } from '../sim/model/play.ts';
 
 /** A search ends at the first seed that meets the fault. */
 const SEED_MAX_COUNT = 1000;
@@ -55,13 +54,13 @@ async function search(t: ExecutionContext, isFound: (outcome: Outcome) => boolea
 }
 
 for (const [name, { breaks, plant }] of Object.entries(DEFECTS)) {
-  inCampaign(`model: a seed finds that ${name}`, (t) => {
+  test.serial(`model: a seed finds that ${name}`, (t) => {
     t.teardown(plant());
     return search(t, ({ broken }) => breaks.test(broken?.promise ?? ''));
   });
 }
 
-inCampaign('model: each excuse is still needed', async (t) => {
+test.serial('model: each excuse is still needed', async (t) => {
   const unmet = new Set(Object.keys(EXCUSED));
   await search(t, ({ excused }) => {
     for (const kind of excused) unmet.delete(kind);
