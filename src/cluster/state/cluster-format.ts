@@ -45,6 +45,8 @@ const RELATED_JOBS_FORMAT = 9;
 const REPEATS_FORMAT = 9;
 /** The first format with the setting `protectHidden`. A peer that does not know it would leave the store out. */
 const HIDDEN_FORMAT = 10;
+/** The first format in which the cluster knows how a data set was published, and loads only what is missing. */
+export const DATA_SETS_FORMAT = 10;
 
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
@@ -112,7 +114,8 @@ export function formatNeededBy(command: Command): number {
  * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
 export function formatsWantedBy({ kind, request }: Command): readonly number[] {
-  if (STARTS_OF_LOADS.includes(kind)) return [SHARED_RECORDS_FORMAT, LOADS_FORMAT];
+  if (STARTS_OF_LOADS.includes(kind))
+    return [DATA_SETS_FORMAT, SHARED_RECORDS_FORMAT, LOADS_FORMAT];
   return request ? [LOADS_FORMAT] : [];
 }
 
