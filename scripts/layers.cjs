@@ -197,6 +197,7 @@ const PACKAGES = {
 /** The assembly of a peer. It gets the host only as a `Platform`, so it takes no value from `HOST`. */
 const ASSEMBLY = [
   'node/open-peer.ts',
+  'node/later-parts-of.ts',
   'node/platform.ts',
   'node/peer-config.ts',
   'node/closer.ts',

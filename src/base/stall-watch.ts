@@ -41,7 +41,7 @@ const LONG_TURN_MS = 60;
 const EXPECTED_MAX_MS = 2500;
 
 export class StallWatch {
-  onSample: (sample: CpuSample) => void = () => undefined;
+  readonly #onSample: (sample: CpuSample) => void;
   readonly #clock: Clock;
   readonly #readTimes: () => ProcessorTimes | undefined;
   readonly #timer: Timer;
@@ -51,7 +51,12 @@ export class StallWatch {
   #slowdown = 0;
 
   /** @param readTimes returns undefined while the system does not tell them */
-  constructor(clock: Clock, readTimes: () => ProcessorTimes | undefined) {
+  constructor(
+    clock: Clock,
+    readTimes: () => ProcessorTimes | undefined,
+    onSample: (sample: CpuSample) => void,
+  ) {
+    this.#onSample = onSample;
     this.#clock = clock;
     this.#readTimes = readTimes;
     this.#dueMs = clock.nowMs() + SAMPLE_MS;
@@ -98,6 +103,6 @@ export class StallWatch {
     const runMs = times.runMs - last.runMs;
     const waitedMs = times.waitMs - last.waitMs;
     const withheldMs = Math.max(waitedMs, lateMs - runMs);
-    this.onSample({ lengthMs: SAMPLE_MS + lateMs, runMs, waitMs: waitedMs, withheldMs });
+    this.#onSample({ lengthMs: SAMPLE_MS + lateMs, runMs, waitMs: waitedMs, withheldMs });
   }
 }

@@ -27,6 +27,8 @@ export interface CopyProgressOptions {
   readonly loader: Pick<SegmentLoader, 'receivedBytesOf' | 'isLoading' | 'waitsForCache'>;
   /** Called at each tick with {@link CopyProgress.stall}. */
   readonly onVerdict: (stall: string | undefined) => void;
+  /** Whether a load waits for this guest. */
+  readonly isAwaited: () => boolean;
   readonly clock: Clock;
 }
 
@@ -47,8 +49,6 @@ interface Attempt extends WatchedUnit {
 export type Failures = (RingloadError | undefined)[];
 
 export class CopyProgress {
-  /** Whether a load waits for this guest. */
-  isAwaited: () => boolean = () => false;
   readonly #options: CopyProgressOptions;
   readonly #attempts = new Set<Attempt>();
   readonly #sources: SourceChoice<string>;
@@ -130,7 +130,7 @@ export class CopyProgress {
   #tick(): void {
     const { loader, onVerdict } = this.#options;
     const isCopying = [...this.#attempts].some(({ isSelected }) => isSelected);
-    const hasWork = isCopying || this.#failure !== undefined || this.isAwaited();
+    const hasWork = isCopying || this.#failure !== undefined || this.#options.isAwaited();
     this.#quietTicks = hasWork ? this.#quietTicks + 1 : 0;
     for (const attempt of this.#attempts) {
       const bytes = attempt.keys.reduce((sum, key) => sum + (loader.receivedBytesOf(key) ?? 0), 0);

@@ -111,7 +111,11 @@ export class SelectionKeeper {
       const reason = isOverdue ? progress.stall : undefined;
       return reason === undefined ? fill.result : { state: 'incomplete', reason };
     });
-    progress.isAwaited = () => [...this.#fills.values()].some(isCopying);
+  }
+
+  /** Whether a load waits for this guest. */
+  get isAwaited(): boolean {
+    return [...this.#fills.values()].some(isCopying);
   }
 
   /** That of the last walk, until the one that runs has got further. */

@@ -2,12 +2,15 @@
  * The one assembly of a peer, member or guest. Production and the simulators call it, each with its platform.
  *
  * The parts are opened in the order of the picture on the architecture page, and each gets only earlier ones.
- * They are closed in reverse, so leadership is handed over while the links are still open.
+ * The few calls that go the other way are in `parts/later-parts.ts`.
+ * The parts are closed in reverse, so leadership is handed over while the links are still open.
  */
 import type { RequestListener } from 'node:http';
 import type { RulesInForce } from '../cluster/state/rule-book.ts';
 import type { LocalSocket } from '../read/server/io/place-offer.ts';
 import type { Translations } from './earlier-releases.ts';
+import { laterPartsOf, type OpenParts } from './later-parts-of.ts';
+import type { LaterParts } from './parts/later-parts.ts';
 import { type RepairParts, openRepairParts } from './parts/caches/repair-parts.ts';
 import { openRetention } from './parts/caches/retention-parts.ts';
 import { type Wiring, openClusterParts } from './parts/cluster/cluster-parts.ts';
@@ -53,14 +56,16 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
     obstacle: 'this peer has not opened all its ports yet',
     s3Endpoint: undefined,
   };
-  const { wiring, order, compat } = await openGround(platform, loaded, ports);
+  let open: OpenParts | undefined = undefined;
+  const later = laterPartsOf(() => open);
+  const { wiring, order, compat } = await openGround(platform, loaded, { ports, later });
   const readLink = openReadLink(wiring);
   const repair = openRepairParts({ wiring, order, readLink });
   const rules = openRetention(wiring);
   const reads = openReadParts({ wiring, order, readLink, repair, rules, compat });
   const jobs = openJobParts({ wiring, order, repair, reads });
   const writing = openWriteParts({ wiring, order, reads });
-  const { services, readiness, repositories } = openServices({
+  const { services, readiness, repositories, schedules } = openServices({
     wiring,
     ports,
     order,
@@ -71,6 +76,7 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
     jobs,
     writing,
   });
+  open = { wiring, order, readLink, repair, rules, reads, jobs, schedules };
   const life = await openLife({ wiring, repair, ports });
   const restRoutes: Peer['restRoutes'] = (socket) =>
     restRoutesOf({ wiring, reads, services, repositories }, socket);
@@ -93,17 +99,26 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
 async function openGround(
   platform: Platform,
   loaded: PeerConfig,
-  ports: PortState,
+  { ports, later }: { readonly ports: PortState; readonly later: LaterParts },
 ): Promise<{ wiring: Wiring; order: ChangeParts; compat: Translations | undefined }> {
   const { disks, closer, metrics } = platform;
-  const local = await openLocalParts(platform, loaded);
+  const local = await openLocalParts(platform, loaded, later);
   const logger = platform.logger.child({ peer: local.identity.peerId });
   const access = disks.watchAccess(logger);
-  const cluster = await openClusterParts({ platform, loaded, local, access, closer, logger });
+  const cluster = await openClusterParts({
+    platform,
+    loaded,
+    local,
+    later,
+    access,
+    closer,
+    logger,
+  });
   const wiringOver = (seen: LocalParts): Wiring => ({
     platform,
     loaded,
     local: seen,
+    later,
     cluster,
     access,
     closer,

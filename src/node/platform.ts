@@ -10,6 +10,7 @@ import type { DiskOptions } from '../admin/doctor/io/disk-checks.ts';
 import type { MountsFile } from '../admin/mounts/cluster-mounts.ts';
 import type { MountPoints } from '../admin/mounts/io/mount-points.ts';
 import type { LiveMounts } from '../admin/mounts/live-mounts.ts';
+import type { MountSigns } from '../admin/mounts/mount-signs.ts';
 import type { MountHealth } from '../admin/mounts/mount-health.ts';
 import type { Metrics } from '../admin/obs/metrics.ts';
 import type { ProvenRevision } from '../admin/services/start-sync.ts';
@@ -153,7 +154,14 @@ export interface Disks {
 export type CachePolicy = Required<
   Pick<
     FileSegmentCacheOptions,
-    'regionSizeBytes' | 'idleMs' | 'awaitsRetention' | 'isReadLate' | 'demands' | 'clock' | 'logger'
+    | 'regionSizeBytes'
+    | 'idleMs'
+    | 'awaitsRetention'
+    | 'isReadLate'
+    | 'demands'
+    | 'users'
+    | 'clock'
+    | 'logger'
   >
 >;
 
@@ -180,7 +188,7 @@ export interface Stores {
   readonly env: (mounts: readonly MountConfig[]) => Environment;
   /** Of all mounts together. */
   readonly socketMaxCount: number;
-  readonly mountPoints: Pick<MountPoints, 'typeAt' | 'signs'>;
+  readonly mountPoints: Pick<MountPoints, 'typeAt'>;
   /** Is called once, before any store is opened. */
   connect(parts: StoreParts): Promise<void>;
   /** @throws config_invalid */
@@ -192,6 +200,8 @@ export interface StoreParts {
   readonly mounted: LiveMounts;
   readonly health: MountHealth;
   readonly cached: Pick<CachedVersions, 'has'>;
+  /** Undefined until the cluster can be asked. */
+  readonly mountSigns: () => MountSigns | undefined;
   readonly bandwidth: Bandwidth;
   readonly demands: DemandCount;
   readonly control: RequestControl;

@@ -6,7 +6,6 @@ import type { PeerNetwork } from '../cluster/peer-network.ts';
 import type { Consensus } from '../raft/consensus.ts';
 import type { DuplicateIdWatch } from '../cluster/membership/duplicate-id-watch.ts';
 import type { HomeListener } from '../cluster/membership/entering/home-calls.ts';
-import type { LinkKeeper } from '../cluster/membership/link-keeper.ts';
 import type { Membership } from '../cluster/membership/membership.ts';
 import type { PeerCalls } from './peer-calls.ts';
 import type { Proposer } from '../cluster/membership/consensus/proposer.ts';
@@ -26,8 +25,6 @@ export interface ClusterParts {
   readonly membership: Membership;
   readonly announcement: Announcement;
   readonly network: PeerNetwork;
-  /** Present on a member. */
-  readonly linkKeeper?: Pick<LinkKeeper, 'onUnled'>;
   readonly calls: PeerCalls;
   /** Binds a further table of calls to the same links. */
   readonly bindCalls: CallBinder;

@@ -24,8 +24,7 @@ import type { ChangesInForce } from './changes-in-force.ts';
 export class SweptCatalog implements FileCatalog {
   /** Called when a doubted record is stored or read, unless a free removes it anyway. */
   onDoubted: (path: string) => void = () => undefined;
-  /** Called when records have got the number of a pass without a write. */
-  onConfirmed: (unchanged: Unchanged, loadNumber: number) => void = () => undefined;
+  readonly #confirmListeners: ((unchanged: Unchanged, loadNumber: number) => void)[] = [];
   swept: number;
   readonly #inner: FileCatalog;
   readonly #changes: ChangesInForce;
@@ -37,6 +36,11 @@ export class SweptCatalog implements FileCatalog {
     this.#inner = inner;
     this.#changes = changes;
     this.swept = swept;
+  }
+
+  /** The listener is called when records have got the number of a pass without a write. */
+  onConfirmed(listener: (unchanged: Unchanged, loadNumber: number) => void): void {
+    this.#confirmListeners.push(listener);
   }
 
   get damageCount(): number | undefined {
@@ -100,7 +104,7 @@ export class SweptCatalog implements FileCatalog {
         ...confirmation,
         choose: () => (unchanged = confirmation.choose()),
       });
-      this.onConfirmed(unchanged, confirmation.loadNumber);
+      for (const listener of this.#confirmListeners) listener(unchanged, confirmation.loadNumber);
     });
   }
 

@@ -5,7 +5,11 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 
 test('stall watch: a stall is known as soon as it has ended, and for five minutes', (t) => {
   const clock = new ManualClock();
-  const watch = new StallWatch(clock, () => undefined);
+  const watch = new StallWatch(
+    clock,
+    () => undefined,
+    () => undefined,
+  );
   clock.advance(2000);
   clock.stall(1400);
   clock.advance(0);
@@ -22,7 +26,11 @@ test('stall watch: a stall is known as soon as it has ended, and for five minute
 test('stall watch: only a long wait for a processor predicts a stall', (t) => {
   const clock = new ManualClock();
   let times = { runMs: 0, waitMs: 0 };
-  const watch = new StallWatch(clock, () => times);
+  const watch = new StallWatch(
+    clock,
+    () => times,
+    () => undefined,
+  );
   const expectedAt = (runMs: number, waitMs: number): number => {
     for (let count = 0; count < 3; count++) {
       times = { runMs: times.runMs + runMs, waitMs: times.waitMs + waitMs };

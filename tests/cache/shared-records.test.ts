@@ -20,9 +20,12 @@ test('shared records: each thread ends a lease by its own look at the clock', (t
   const paths = ['s3://written/a', 's3://read/a', 's3://written/root/a'];
   const own = `s3://written/root/.snapshot/${snapshotIdOf('s3://written/root', 7, 'job')}/a`;
   const found = (view?: string) => paths.filter((path) => reader.findWhole(path, view));
-  records.takesWrites = (path) => path.startsWith('s3://written/');
   for (const path of [...paths, own])
-    records.put(recordOf(path, path.includes('root') ? { snapshot: 'id' } : {}));
+    records.put(
+      recordOf(path, path.includes('root') ? { snapshot: 'id' } : {}),
+      '',
+      path.startsWith('s3://written/'),
+    );
   records.takeLease('path', () => 500);
   records.takeLease('root', () => 0);
   t.deepEqual(found(), paths.slice(0, 2), 'a root has a lease of its own');

@@ -40,8 +40,11 @@ class Peer {
   }
 
   start(): void {
-    this.parts = withSharing(this.inner, { wallMs: () => this.wallMs });
-    this.parts.snapshotRecords.isDead = (space) => this.dead.has(space);
+    this.parts = withSharing(this.inner, {
+      clock: { wallMs: () => this.wallMs },
+      isDead: (space) => this.dead.has(space),
+      onCopiedOut: () => undefined,
+    });
   }
 
   /** A pass that holds these records, up to its verdict. */

@@ -24,7 +24,7 @@ import { wallClock } from '../cache/support/wall-clock.ts';
 import { requires } from '../support/requires.ts';
 import { mountMissing, Volume } from './support/disk-tools.ts';
 import { SEED } from '../support/seed.ts';
-import { NO_SCAN } from '../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../support/stand-ins/cache.ts';
 
 const run = promisify(execFile);
 const CUT_COUNT = Number(process.env['POWER_CUTS'] ?? 20);
@@ -100,6 +100,7 @@ async function examine(
   t.true(usedBytes <= CAPACITY_BYTES * 1.1, `${usedBytes} bytes of cache files`);
   const segmentCache = await openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: [{ path: cache, capacityBytes: CAPACITY_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,

@@ -135,6 +135,7 @@ function readLink(
   };
   const hungPeers = newMutes();
   const link = new ReadLink({
+    onRecord: undefined,
     state: { current: EMPTY_STATE },
     calls: peer.calls,
     network: peer.network,

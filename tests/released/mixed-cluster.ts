@@ -23,6 +23,8 @@ import { pass } from '../node/support/fakes.ts';
 import { simConfig } from '../sim/cluster/sim-config.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 import { systemClock } from '../../src/node/system.ts';
+import { laterPartsOf } from '../../src/node/later-parts-of.ts';
+import { LASTING_SNAPSHOTS } from '../support/stand-ins/cache.ts';
 import { StallWatch } from '../../src/base/stall-watch.ts';
 import { withSharing } from '../../src/cache/sharing/sharing-catalog.ts';
 import { SNAPSHOT_PIECE_MAX_CHARS } from '../../src/cluster/membership/consensus/raft-link.ts';
@@ -171,9 +173,17 @@ export class MixedPeer {
       joinAddresses,
       expect: 0,
       newId: randomUUID,
+      later: laterPartsOf(() => undefined),
       local: {
-        ...withSharing(new MemoryFileCatalog(), clock),
-        stalls: closer.own('stall watch', new StallWatch(clock, () => undefined)),
+        ...withSharing(new MemoryFileCatalog(), { ...LASTING_SNAPSHOTS, clock }),
+        stalls: closer.own(
+          'stall watch',
+          new StallWatch(
+            clock,
+            () => undefined,
+            () => undefined,
+          ),
+        ),
         clock,
         random: () => new SeededRandom(address.charCodeAt(0) + generation),
         identity,

@@ -12,6 +12,7 @@ import {
 } from '../../src/retention/versions/dead-versions.ts';
 import type { Verdict } from '../../src/retention/versions/version-judge.ts';
 import { bytesOf, openSmallCache, storeBytes, temporaryFolder } from '../cache/support/fixtures.ts';
+import { NO_USERS } from '../support/stand-ins/cache.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 
 const SIZE = 64 * 1024;
@@ -21,14 +22,17 @@ const SEGMENT_COUNT = 8;
 /** A cache with a file that nobody changes, and one that is loaded in version after version. */
 async function openWorld(t: ExecutionContext, quotaBytes?: number) {
   const folder = await temporaryFolder();
-  const cache = await openSmallCache(folder.path, { regionCount: 8 });
+  const cache = await openSmallCache(folder.path, {
+    regionCount: 8,
+    users: { ...NO_USERS, beforeEviction: () => dead.beforeEviction() },
+  });
   t.teardown(() => cache.close().then(() => folder[Symbol.asyncDispose]()));
   if (quotaBytes)
     await cache.setRetention(retentionOf(new RuleBook([{ path: 's3://b', quotaBytes }]), 1));
   const clock = new ManualClock();
   const judge = { verdict: (): Verdict | Promise<Verdict> => 'dead' };
   let report: (replaced: ReplacedReport) => void = () => undefined;
-  const dead = new DeadVersions({
+  const dead: DeadVersions = new DeadVersions({
     calls: { versionsReplaced: { handle: (handler: typeof report) => (report = handler) } },
     judge: {
       verdictsOn: async (versions: readonly unknown[]) => {
@@ -40,7 +44,6 @@ async function openWorld(t: ExecutionContext, quotaBytes?: number) {
     placement: () => ({ members: [], isReachable: () => true }),
   } as unknown as DeadVersionsOptions);
   t.teardown(() => void dead.close());
-  cache.beforeEviction = () => dead.beforeEviction();
   const store = async (path: string, version: number): Promise<void> => {
     const file = { path, version: String(version), segmentSizeBytes: SIZE };
     for (let index = 0; index < SEGMENT_COUNT; index++)

@@ -20,7 +20,11 @@ test('guest use: reads count once, also after a lost response and at the end', a
       collect: () => (maxCount: number) => unnamed.splice(0, maxCount),
       count: (read: readonly string[]) => void counted.push(...read),
     };
-    const book = new ReadBook(clock, () => undefined);
+    const book = new ReadBook(
+      clock,
+      () => undefined,
+      () => false,
+    );
     return { id, counted, segments, book, clock, calls: callBinder(id, network)(USE_CALLS) };
   });
   const [guest, upstream, other] = [peers[0]!, peers[1]!, peers[2]!];

@@ -5,7 +5,11 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 
 function open(...named: string[]) {
   const clock = new ManualClock();
-  const book = new ReadBook(clock, () => undefined);
+  const book = new ReadBook(
+    clock,
+    () => undefined,
+    () => false,
+  );
   book.setPaths({ named, mounts: ['s3://b'] });
   const thread = new ReadTally();
   thread.paths = new UsagePaths(book.list);

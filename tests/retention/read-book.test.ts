@@ -51,7 +51,11 @@ test('read tally: a read counts toward its own path and principal, whichever cam
 test('read book: beyond the bounds on paths and labels no read is lost', async (t) => {
   const metrics = new Metrics('1');
   t.teardown(() => metrics.close());
-  const book = new ReadBook(new ManualClock(), (reads) => metrics.principalReads(reads));
+  const book = new ReadBook(
+    new ManualClock(),
+    (reads) => metrics.principalReads(reads),
+    () => false,
+  );
   book.setPaths(LIST);
   for (let at = 0; at < 6000; at++) book.count(`p${at % 150}`, `s3://b/d${at}/f`, 'peer', 2);
   const all = book.all();

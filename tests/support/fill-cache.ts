@@ -9,7 +9,7 @@ import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { openFileSegmentCache } from '../../src/cache/io/open-file-segment-cache.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-cache.ts';
 import { systemClock } from '../../src/node/system.ts';
-import { NO_SCAN } from './stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from './stand-ins/cache.ts';
 
 const RECORDS_AT_ONCE = 4_000;
 const SEGMENT_BYTES = 8 * 1024 * 1024;
@@ -32,6 +32,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
   const catalog = await LevelFileCatalog.open(join(dataDir, 'catalog'), logger);
   const segmentCache = await openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: [cache],
     ...(regionSizeBytes !== undefined && { regionSizeBytes }),
     clock: systemClock,

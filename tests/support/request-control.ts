@@ -4,5 +4,12 @@ import { systemClock } from '../../src/node/system.ts';
 
 /** The controllers of a peer without settings. */
 export function newControl(clock: Clock = systemClock): RequestControl {
-  return new RequestControl({ busyShare: () => 0, clock, startCount: 16, maxCount: 1024 });
+  return new RequestControl({
+    busyShare: () => 0,
+    waitsForCache: () => false,
+    onMore: () => undefined,
+    clock,
+    startCount: 16,
+    maxCount: 1024,
+  });
 }

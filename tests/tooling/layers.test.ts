@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
@@ -228,6 +228,18 @@ test('layers: a folder imports only earlier ones, and every place that is named 
   ].flat();
   t.deepEqual(
     places.filter((place) => !place.includes('*') && !existsSync(`src/${place}`)),
+    [],
+  );
+});
+
+test('layers: the assembly of a peer assigns no function to a part that is already built', (t) => {
+  const assignsFunction = /^.*\w\)?\.\w+ = (?:async )?\(.*\)(?:: .+)? =>.*$/gm;
+  t.truthy('  cache.onDamaged = ({ path }) => news.tell(path);'.match(assignsFunction));
+  const files = readdirSync('src/node/parts', { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts'))
+    .map((name) => join('src/node/parts', name));
+  t.deepEqual(
+    files.flatMap((file) => readFileSync(file, 'utf8').match(assignsFunction) ?? []),
     [],
   );
 });

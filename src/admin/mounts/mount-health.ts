@@ -37,8 +37,7 @@ const AWAY: readonly ErrorCode[] = [
 const SETBACK_MIN_COUNT = 3;
 
 export class MountHealth {
-  /** Called for each call that the store has answered, with whatever result. */
-  onAnswer: ((mount: string) => void) | undefined;
+  readonly #onAnswer: (mount: string) => void;
   readonly #clock: Clock;
   readonly #heard = new Map<string, Heard>();
   /** By mount: the last few, the oldest first. */
@@ -49,7 +48,9 @@ export class MountHealth {
   #stores: UnderStores | undefined;
   #timer: Timer | undefined;
 
-  constructor(clock: Clock) {
+  /** @param onAnswer is called for each call that the store has answered, with whatever result */
+  constructor(clock: Clock, onAnswer: (mount: string) => void) {
+    this.#onAnswer = onAnswer;
     this.#clock = clock;
   }
 
@@ -77,7 +78,7 @@ export class MountHealth {
   note(mount: string, error?: RingloadError): void {
     // Such a call may not have reached the store.
     if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
-    if (!error || !isUnreachable(error)) this.onAnswer?.(mount);
+    if (!error || !isUnreachable(error)) this.#onAnswer(mount);
     if (error?.code === 'ufs_throttled') this.noteSetback(mount, error);
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();

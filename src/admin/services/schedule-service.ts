@@ -11,9 +11,9 @@ import { shortfallOf } from '../../base/model/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
-import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
+import type { JobRecord, RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
-import type { Coordinator } from '../../load/job/leader/coordinator.ts';
+import type { CheckedListing } from '../../load/job/leader/checked-listing.ts';
 import type { ScheduleRequest, ScheduleStatus, Submitted } from '../../contract/values.ts';
 
 export interface ScheduleServiceOptions
@@ -23,7 +23,6 @@ export interface ScheduleServiceOptions
     Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack' | 'limitsOf'>,
     Pick<ClusterParts, 'proposer'> {
   readonly limits: SchedulerOptions['limits'];
-  readonly coordinator: Pick<Coordinator, 'checkedOf'>;
   readonly onChange: (listener: () => void) => void;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
   readonly untilNumbered: (spec: RecordedSpec) => Promise<void>;
@@ -44,9 +43,13 @@ export class ScheduleService {
       prepare: (schedule) => this.#prepare(schedule),
       commit: (command) => options.proposer.commitAsLeader(command),
     });
-    options.coordinator.checkedOf = (job) => this.#scheduler.listingOf(job);
     options.onChange(() => this.#scheduler.follow());
     this.#scheduler.follow();
+  }
+
+  /** The listing of the check that starts this job right now. */
+  listingOf(job: JobRecord): CheckedListing | undefined {
+    return this.#scheduler.listingOf(job);
   }
 
   /**

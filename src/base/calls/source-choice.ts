@@ -96,16 +96,14 @@ export interface SourceChoiceOptions<Peer> {
   readonly isFar?: (peer: Peer) => boolean;
   readonly pauseMs?: number | undefined;
   readonly timers?: ShortTimers | undefined;
-  /** See {@link SourceChoice.probe}. */
-  readonly probe?: Probe<Peer>;
-}
-
-export class SourceChoice<Peer extends string = PeerId> {
   /**
    * Goes on while a peer is silent, so it has to resolve for one that is of no interest any more. Without it, a
    * hung peer for which nobody waits becomes quiet.
    */
-  probe: Probe<Peer> | undefined;
+  readonly probe?: Probe<Peer>;
+}
+
+export class SourceChoice<Peer extends string = PeerId> {
   timers: ShortTimers;
   readonly isFar: (peer: Peer) => boolean;
   readonly #options: SourceChoiceOptions<Peer>;
@@ -118,7 +116,6 @@ export class SourceChoice<Peer extends string = PeerId> {
   constructor(options: SourceChoiceOptions<Peer>) {
     this.#options = options;
     this.#clock = options.clock;
-    this.probe = options.probe;
     this.timers = options.timers ?? DEFAULT_TIMERS;
     this.isFar = options.isFar ?? (() => false);
   }
@@ -349,7 +346,7 @@ export class SourceChoice<Peer extends string = PeerId> {
     this.#endIfIdle(peer);
   }
 
-  #watchedOf(peer: Peer, probe = this.probe): Watched<Peer> {
+  #watchedOf(peer: Peer, probe = this.#options.probe): Watched<Peer> {
     let watched = this.#watched.get(peer);
     if (watched) return watched;
     watched = { waiters: new Set(), probe, silentTicks: 0 };
@@ -374,7 +371,7 @@ export class SourceChoice<Peer extends string = PeerId> {
   #endIfIdle(peer: Peer): void {
     const watched = this.#watched.get(peer);
     // A probe is judged even if its request has ended, so that the next one does not wait anew.
-    if (watched?.waiters.size !== 0 || (watched.silentTicks > 0 && this.probe)) return;
+    if (watched?.waiters.size !== 0 || (watched.silentTicks > 0 && this.#options.probe)) return;
     if (this.isHung(peer)) this.noteSilence(peer);
     watched.timer?.cancel();
     this.#watched.delete(peer);

@@ -75,8 +75,6 @@ export class SharedRecords {
   readonly marks = new ChangeMarks();
   /** Of versions whose records may have been replaced since. */
   readonly reads: OpenReads;
-  /** Whether the mount of a path takes writes. After a change, call `forgetAll`. */
-  takesWrites: (path: string) => boolean = () => false;
   readonly #nowMs: () => number;
   readonly #table: RecordTable;
   readonly #leaseEnds: Float64Array;
@@ -195,13 +193,17 @@ export class SharedRecords {
     this.#table.lock.end();
   }
 
-  /** Replaces the record of the file. Only for the main thread. @param lines of the head of a response */
-  put(record: DescribedFile, lines = ''): void {
+  /**
+   * Replaces the record of the file. Only for the main thread.
+   * @param lines of the head of a response
+   * @param takesWrites whether the file's mount does. When that changes, call `forgetAll`.
+   */
+  put(record: DescribedFile, lines = '', takesWrites = false): void {
     const { path } = record;
     const isOwn = record.snapshot !== undefined && snapshotPlaceOf(path) !== undefined;
     const ofSnapshot = isOwn ? IN_OWN_PATH : record.snapshot === undefined ? 0 : UNDER_ROOT;
     this.#table.put(path, {
-      flags: ofSnapshot || (this.takesWrites(path) ? WRITABLE : 0),
+      flags: ofSnapshot || (takesWrites ? WRITABLE : 0),
       text: path + SEPARATOR + encodeRecord(record) + SEPARATOR + lines,
       firstHash: hashSegmentKey(segmentKeyOf(record, 0)),
     });

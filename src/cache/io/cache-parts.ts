@@ -3,6 +3,8 @@
  * segment. A copy is dropped in memory at once, and on the disk with the next group of records.
  */
 import { RingloadError } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { ExpectedFiles } from '../index/eviction-order.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { type EntryId, type SegmentLocation, NO_ENTRY } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
@@ -34,7 +36,7 @@ export interface CacheParts {
   readonly regions: readonly Region[];
   readonly board: RegionBoard;
   readonly directories: readonly CacheDirectory[];
-  readonly listeners: CacheListeners;
+  readonly users: CacheUsers;
   readonly retention: RetentionView;
   readonly labels: { labelOf(path: string): string };
   readonly reading: IndexReading;
@@ -65,10 +67,14 @@ export interface IndexReading {
   stop(): Promise<void>;
 }
 
-export interface CacheListeners {
+/** What the cache asks and tells the parts that use it. */
+export interface CacheUsers {
+  /** The cached files that a job has yet to ask for. It is called only for an eviction. */
+  readonly expectedBy: (job: JobId) => ExpectedFiles | undefined;
   /** Called with the key of a segment whose copy was dropped because it is damaged. */
-  onDamaged: (key: SegmentKey) => void;
-  beforeEviction?: BeforeEviction;
+  readonly onDamaged: (key: SegmentKey) => void;
+  /** Called before a region or a quota evicts, which wait for it. */
+  readonly beforeEviction: BeforeEviction;
 }
 
 /** The current or former place of one copy of a segment. */
@@ -169,7 +175,7 @@ export function dropDamaged(cache: CacheParts, copy: SegmentCopy, key?: SegmentK
     offset: copy.location.offset,
   });
   recordDrop(cache, copy, indexOffset).catch(() => undefined);
-  if (key) cache.listeners.onDamaged(key);
+  if (key) cache.users.onDamaged(key);
 }
 
 /** Drops a copy that cannot be read, in the same way as a damaged one. */

@@ -11,7 +11,6 @@ import type { JobId } from '../../base/ids.ts';
 import type { ExpectedFiles } from '../index/eviction-order.ts';
 import type { HashKey } from '../index/key-hash.ts';
 import { EVICTABLE, RANK_PINNED, type Retention } from '../index/retention.ts';
-import type { BeforeEviction } from '../regions/reclaimed-parts.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SharedSegmentCache } from '../index/shared-segments.ts';
@@ -70,8 +69,6 @@ interface Wiring {
 export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
   readonly reservations: Reservations;
-  /** The cached files that a job has yet to ask for. It is called only for an eviction. */
-  expectedBy: (job: JobId) => ExpectedFiles | undefined = () => undefined;
   readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
@@ -83,7 +80,7 @@ export class FileSegmentCache implements SegmentCache {
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
     this.#parts = wiring.parts;
-    this.#admissions = new Admissions(wiring, (job) => this.expectedBy(job));
+    this.#admissions = new Admissions(wiring, wiring.parts.users.expectedBy);
     const openedMs = wiring.clock.nowMs();
     // The age of a segment that was found at the start is not known. It counts from the start.
     this.#stamp = () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000);
@@ -100,16 +97,6 @@ export class FileSegmentCache implements SegmentCache {
       disks,
       admissions: this.#admissions,
     });
-  }
-
-  /** Called for each copy that a read or a move found damaged and that is dropped now. */
-  set onDamaged(listener: (key: SegmentKey) => void) {
-    this.#parts.listeners.onDamaged = listener;
-  }
-
-  /** Called before a region or a quota evicts, which wait for it. */
-  set beforeEviction(listener: BeforeEviction) {
-    this.#parts.listeners.beforeEviction = listener;
   }
 
   async confirmFiles(): Promise<void> {

@@ -36,7 +36,7 @@ import { nativeCrc32c } from './checksums/native-crc32c.ts';
 import { RegionFiles, type LastRegion } from './regions/region-files.ts';
 import { CachedBytesCount } from './cached-bytes.ts';
 import { AppliedRetention } from './applied-retention.ts';
-import type { CacheParts } from './cache-parts.ts';
+import type { CacheParts, CacheUsers } from './cache-parts.ts';
 
 /** With less address space, the index reserves less in proportion. */
 const FULL_INDEX_MIN_BYTES = 64 * 2 ** 30;
@@ -80,6 +80,7 @@ export interface FileSegmentCacheOptions {
   readonly recordCacheMaxBytes?: number;
   /** Reads the bytes of checks and moves. If it declines, this thread does. */
   readonly scan: ScanSegment;
+  readonly users: CacheUsers;
   /** Tests replace the disk, the checksum function and the hash of keys. */
   readonly disk?: Disk;
   readonly crc32c?: Crc32c;
@@ -173,7 +174,7 @@ export async function openFileSegmentCache(
     leaseRecords: new LeaseRecords(crc32c),
     readBudget: new ReadBudget(),
     chunks: new ChunkPool(),
-    listeners: { onDamaged: () => undefined },
+    users: options.users,
     retention,
     reading,
     regions,

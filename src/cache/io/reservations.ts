@@ -114,7 +114,7 @@ export class Reservations {
       path,
       paddedBytesOf(lengthBytes),
     );
-    return isFull ? this.#parts.listeners.beforeEviction?.() : undefined;
+    return isFull ? this.#parts.users.beforeEviction() : undefined;
   }
 
   #checkReservable(key: SegmentKey, lengthBytes: number): void {

@@ -73,7 +73,7 @@ export interface ReclaimedParts<Directory extends ReclaimedDirectory> {
   readonly table: ReclaimedTable;
   readonly directories: readonly Directory[];
   readonly counters: { evicted: number };
-  readonly listeners?: { readonly beforeEviction?: BeforeEviction };
+  readonly users?: { readonly beforeEviction: BeforeEviction };
   readonly retention: {
     /** True when every segment is in the group of its path. Nothing is evicted before that. */
     readonly isKnown: boolean;

@@ -192,7 +192,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       if (this.#isInterrupted && !(await this.#resume(steps))) return 'busy';
       const place = this.#allocate(lengthBytes);
       if (place) return place;
-      if (this.needsEviction(lengthBytes)) await this.#parts.listeners?.beforeEviction?.();
+      if (this.needsEviction(lengthBytes)) await this.#parts.users?.beforeEviction();
       const obstacle = await this.#advance(paddedBytesOf(lengthBytes), steps);
       if (obstacle) return obstacle;
     }
@@ -203,12 +203,12 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   async #shrink({ ranks, borrow, giveBack }: ShrinkRequest): Promise<NoPlace | undefined> {
     const directory = this.#directory;
     const { set } = directory;
-    const { retention, reading, listeners } = this.#parts;
+    const { retention, reading, users } = this.#parts;
     for (let round = 0; round <= 1 / GAIN_MIN_SHARE && directory.state === 'ok'; round++) {
       const hasSurplus = set.freeCount > (set.isFilled ? 1 : 0);
       const region = hasSurplus ? set.free.findLast((it) => it.isAllocated) : undefined;
       if (region) return giveBack(region).then(() => undefined);
-      await listeners?.beforeEviction?.();
+      await users?.beforeEviction();
       if (!retention.isKnown || !reading.isDone) return 'busy';
       if (!this.#gainsRegion(ranks())) return set.isDraining ? 'busy' : 'full';
       if (set.freeCount === 0 && !set.isDraining) borrow();

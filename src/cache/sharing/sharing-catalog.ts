@@ -6,7 +6,6 @@
  * name. A scan of the whole catalogue has joint records in place of these spaces (`shared-spaces.ts`). All
  * other spaces, such as those of snapshots from before cluster format 9, are stored as they are.
  */
-import type { Clock } from '../../base/clock.ts';
 import type { JobId } from '../../base/ids.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import {
@@ -22,7 +21,7 @@ import {
   type ScanRequest,
 } from '../file-catalog.ts';
 import { isSharedSpace, parseSharedName } from './shared-spaces.ts';
-import { SnapshotRecords } from './snapshot-records.ts';
+import { SnapshotRecords, type SnapshotRecordsOptions } from './snapshot-records.ts';
 import { isInternal, withoutCounter } from './stored-forms.ts';
 
 /** The internal entries lie between `JOINT_SPACE` and this name. */
@@ -35,9 +34,9 @@ export interface SharingParts {
 
 export function withSharing(
   catalog: FileCatalog,
-  clock: Pick<Clock, 'wallMs'>,
+  options: SnapshotRecordsOptions,
 ): Required<SharingParts> {
-  const snapshotRecords = new SnapshotRecords(catalog, clock);
+  const snapshotRecords = new SnapshotRecords(catalog, options);
   return { catalog: new SharingCatalog(catalog, snapshotRecords), snapshotRecords };
 }
 

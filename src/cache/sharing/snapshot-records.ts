@@ -56,14 +56,20 @@ type Write = (storedAs: (record: FileRecord) => FileRecord) => Promise<void>;
 
 const PAGE_COUNT = 1000;
 
-export class SnapshotRecords {
+export interface SnapshotRecordsOptions {
   /** Whether no snapshot has this space, or ever will. */
-  isDead: IsMeant = () => false;
+  readonly isDead: IsMeant;
   /** Gets joint records of the versions that no plain record stands for any more. */
-  onCopiedOut: (joints: readonly FileRecord[]) => void = () => undefined;
+  readonly onCopiedOut: (joints: readonly FileRecord[]) => void;
+  readonly clock: Pick<Clock, 'wallMs'>;
+}
+
+export class SnapshotRecords {
   readonly notes: SegmentNotes;
   readonly #inner: FileCatalog;
-  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #options: SnapshotRecordsOptions;
+  #isDroppingAll = false;
+  readonly #isDead: IsMeant = (space) => this.#isDroppingAll || this.#options.isDead(space);
   #freezes = new Freezes([]);
   #counter = 0;
   /** Grows with each repair. The freezes count while {@link #checkedEra} equals it. */
@@ -76,9 +82,9 @@ export class SnapshotRecords {
   readonly #passing = new Set<Promise<void>>();
   readonly #ordered = new Set<FreezeOrder>();
 
-  constructor(inner: FileCatalog, clock: Pick<Clock, 'wallMs'>) {
+  constructor(inner: FileCatalog, options: SnapshotRecordsOptions) {
     this.#inner = inner;
-    this.#clock = clock;
+    this.#options = options;
     this.notes = new SegmentNotes(inner, {
       read: (read) => this.read(read),
       queue: (step) => this.#queue(step),
@@ -100,7 +106,7 @@ export class SnapshotRecords {
     for (;;) {
       await this.checked();
       const era = this.#checkedEra;
-      const result = await read(new SnapshotView(this.#inner, this.#freezes, this.isDead));
+      const result = await read(new SnapshotView(this.#inner, this.#freezes, this.#isDead));
       if (era === this.#era) return result;
     }
   }
@@ -135,10 +141,10 @@ export class SnapshotRecords {
     isOver?: () => boolean,
   ): Promise<void> {
     await this.checked();
-    const dead = this.#freezes.all.filter((it) => isUnder(root, it.root) && this.isDead(it.space));
+    const dead = this.#freezes.all.filter((it) => isUnder(root, it.root) && this.#isDead(it.space));
     for await (const page of this.#pages({ root: keptNameOf(root) })) {
       if (isOver?.()) return;
-      const view = new SnapshotView(this.#inner, this.#freezes, this.isDead);
+      const view = new SnapshotView(this.#inner, this.#freezes, this.#isDead);
       const due = page.filter((entry) => withoutDead(view, entry));
       await onDead(due.flatMap((entry) => view.freezes.jointsOf(entry, (it) => !view.isLive(it))));
       if (due.length > 0) await this.#queue(() => this.#dropDead(due.map(nameOf)));
@@ -149,6 +155,12 @@ export class SnapshotRecords {
       await this.#inner.deleteAll(dead.map(noteOf).map(nameOf));
       this.#freezes = new Freezes(this.#freezes.all.filter((freeze) => !dead.includes(freeze)));
     });
+  }
+
+  /** Deletes all that snapshots have left, for a guest that comes to another cluster. */
+  async dropAll(): Promise<void> {
+    this.#isDroppingAll = true;
+    await this.sweep('', () => Promise.resolve()).finally(() => (this.#isDroppingAll = false));
   }
 
   /** A dead freeze counts too: after a start, an old state may take it for a live one. */
@@ -186,7 +198,7 @@ export class SnapshotRecords {
       return { counters, joints, entries: await entriesKeeping(view, leaving, handed) };
     });
     if (entries.length > 0) await this.#inner.putAll(entries);
-    this.onCopiedOut(joints);
+    this.#options.onCopiedOut(joints);
     await write((record) => withCounter(record, counters.get(nameOf(record))));
   }
 
@@ -203,7 +215,7 @@ export class SnapshotRecords {
     if (done) return this.notes.freeze(done, isHeld).then(() => true);
     if (!(await isProved())) return false;
     // The time keeps it above the counters in the records if its own entry is lost.
-    const counter = Math.max(this.#counter + 1, Math.floor(this.#clock.wallMs()));
+    const counter = Math.max(this.#counter + 1, Math.floor(this.#options.clock.wallMs()));
     this.#counter = counter;
     await this.#inner.putAll([counterEntryOf(counter)]);
     for await (const strays of this.#pages({ root, notHeldBy: holder })) {
@@ -249,7 +261,7 @@ export class SnapshotRecords {
     for (const freeze of this.#freezes.all) found.set(freeze.counter, freeze);
     let freezes = new Freezes([...found.values()]);
     if (found.size > 0 && era + (this.#inner.repairs?.uncheckedCount ?? 0) > 0) {
-      freezes = await provedAmong(new SnapshotView(this.#inner, freezes, this.isDead));
+      freezes = await provedAmong(new SnapshotView(this.#inner, freezes, this.#isDead));
       await this.#inner.putAll([counterEntryOf(this.#counter), ...freezes.all.map(noteOf)]);
     }
     [this.#freezes, this.#checkedEra] = [freezes, era];

@@ -97,14 +97,14 @@ export interface LinkKeeperOptions {
   readonly leader: () => PeerId | undefined;
   /** When the last message of Raft arrived. */
   readonly lastRaftMessageMs: () => number;
+  /** Called at least once a second while this peer is a member and hears no leader. */
+  readonly onUnled: () => void;
   readonly limits: { readonly meshMaxPeers: number; readonly suspectAfterMs: number };
   readonly clock: Clock;
 }
 
 /** Gives the network its targets, again whenever members, voters or the leader change. */
 export class LinkKeeper {
-  /** Called at least once a second while this peer is a member and hears no leader. */
-  onUnled: () => void = () => undefined;
   readonly #options: LinkKeeperOptions;
   #timer: Timer | undefined;
   #unsubscribe: readonly (() => void)[] = [];
@@ -165,7 +165,7 @@ export class LinkKeeper {
     };
     const leader = named !== undefined && (named === self || isHeard(named)) ? named : undefined;
     if (leader !== undefined) this.#ledMs = clock.nowMs();
-    else if (state.current.members.has(self)) this.onUnled();
+    else if (state.current.members.has(self)) this.#options.onUnled();
     const unledMs = clock.nowMs() - Math.max(this.#startedMs, this.#ledMs);
     const isOutdated = unledMs > OUTDATED_FACTOR * limits.suspectAfterMs;
     const inputs = [state.current.members, consensus.status().voters.join(), leader, isOutdated];

@@ -22,6 +22,8 @@ export interface StoppingPeersOptions {
   readonly consensus: Pick<Consensus, 'status'>;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
+  /** Whether this peer leads, and the voters need the member no more. */
+  readonly mayEnd: (id: PeerId) => boolean;
   readonly clock: Clock;
 }
 
@@ -30,8 +32,6 @@ const WAIT_MAX_MS = 5000;
 const POLL_MS = 50;
 
 export class StoppingPeers {
-  /** Set while this peer leads: whether the voters need the member no more. */
-  mayEnd: ((id: PeerId) => boolean) | undefined;
   readonly #options: StoppingPeersOptions;
   readonly #notices = new Map<PeerId, { readonly generation: number; readonly atMs: number }>();
 
@@ -39,7 +39,7 @@ export class StoppingPeers {
     this.#options = options;
     options.calls.stopping.handle((process) => {
       this.#note(process);
-      return this.mayEnd?.(process.id) ?? false;
+      return options.mayEnd(process.id);
     });
   }
 

@@ -53,7 +53,7 @@ export interface HttpServices {
   readonly guard: Pick<VersionGuard, 'admitReplace'>;
   readonly followers: Pick<Followers, 'add'>;
   readonly jobs: Calls<JobService>;
-  readonly schedules: Calls<ScheduleService>;
+  readonly schedules: Omit<Calls<ScheduleService>, 'listingOf'>;
   readonly snapshots: Calls<SnapshotService>;
   readonly plans: Calls<PlanService>;
   readonly waits: Calls<JobWaits>;

@@ -32,7 +32,7 @@ const [READ_MAX_MIB, CORES_PER_READ_MIB] = [4, 8];
 export class HostStores implements Stores {
   readonly env: Stores['env'];
   readonly socketMaxCount: number;
-  readonly mountPoints = new MountPoints(systemClock.wallMs());
+  readonly mountPoints = new MountPoints(systemClock.wallMs(), () => this.#parts?.mountSigns());
   /** None of them runs before its first call. */
   readonly threads: StoreThreads;
   readonly #options: HostOptions;

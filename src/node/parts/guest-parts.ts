@@ -1,5 +1,7 @@
 /** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
 import type { PeerId } from '../../base/ids.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { GuestUsage } from '../../cluster/membership/guests/log-follower.ts';
 import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
@@ -42,6 +44,9 @@ export interface GuestParts {
   readonly records: BorrowedRecords;
   readonly copy: NonNullable<OwnCache['copy']>;
   readonly readiness: GuestReadiness;
+  readonly usage: () => GuestUsage;
+  /** Compares the guest's copy of the file with the ring's. Never rejects. */
+  readonly compare: (record: FileRecord) => Promise<void>;
   /** Begins to copy what selects the guest. To be called when the cache knows all its segments. */
   readonly start: () => void;
 }
@@ -71,7 +76,6 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     hung,
     jobOrder: cluster.jobOrder,
   });
-  readLink.onRecord = (record) => ring.compareFiles([record]).catch(() => undefined);
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
   const {
@@ -91,7 +95,10 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     self: cluster.self,
     endpoint,
   });
-  const progress = closer.own('progress of copies', openProgress(context));
+  const progress = closer.own(
+    'progress of copies',
+    openProgress(context, () => keeper.isAwaited),
+  );
   const copies = new GuestCopies({
     hung,
     progress,
@@ -111,7 +118,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     expires,
     zone,
   });
-  const keeper = new SelectionKeeper({
+  const keeper: SelectionKeeper = new SelectionKeeper({
     marks,
     names,
     cache,
@@ -158,7 +165,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     onGrown: () => keeper.grown(),
   });
   cache.disks.onChange(() => keeper.diskChanged());
-  follower.usage = () => {
+  const usage = (): GuestUsage => {
     const { tally, fault } = keeper;
     const ailments = local.ailments.list();
     return {
@@ -175,16 +182,22 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
       isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
       hasAllNames: async (path) => (await names.wholeAt(path)) !== undefined,
     },
+    usage,
+    compare: (record) => ring.compareFiles([record]).catch(() => undefined),
     start: () => keeper.start(),
   };
 }
 
-function openProgress({ wiring: { local, cluster } }: Context): CopyProgress {
+function openProgress(
+  { wiring: { local, cluster } }: Context,
+  isAwaited: () => boolean,
+): CopyProgress {
   const kind = 'guest_stalled';
   const subject = cluster.announcement.address;
   const remedy = 'check its disk, and its way to the data ports of the members; it keeps trying';
   return new CopyProgress({
     loader: local.loader,
+    isAwaited,
     clock: local.clock,
     onVerdict: (text) => local.ailments.report(kind, text ? [{ kind, subject, text, remedy }] : []),
   });

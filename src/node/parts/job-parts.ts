@@ -1,6 +1,7 @@
 /** Opens load jobs on this peer: its part as an owner, and the coordinator for when it is the leader. */
 import type { Command } from '../../cluster/state/commands.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
+import type { Executor } from '../../load/job/owner/executor.ts';
 import { RangeComparer } from '../../load/job/owner/range-comparer.ts';
 import { Rooms } from '../../load/job/room/rooms.ts';
 import { RunTimes } from '../../load/job/leader/progress/run-times.ts';
@@ -29,13 +30,14 @@ interface Context {
 
 export interface JobParts {
   readonly coordinator: Coordinator;
+  readonly executor: Executor;
+  readonly duties: LeaderDuties;
+  readonly slow: SlowMembers;
   readonly times: RunTimes;
   readonly rooms: Rooms;
   readonly caches: RemovalLink;
   readonly owners: OwnerLink;
   readonly deadVersions: DeadVersions;
-  /** Whether every segment lies on its owners. Only the leader knows it. */
-  readonly isPlacementInOrder: () => boolean;
 }
 
 export function openJobParts({ wiring: ungated, order, repair, reads }: Context): JobParts {
@@ -100,6 +102,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     failuresOf: (job) => platform.disks.openFailures(job, logger),
     limits: { ...limits.run, ownDelayMs: () => local.stalls.expectedDelayMs() },
     limitsOf: proposer.limitsOf,
+    checkedOf: ungated.later.schedules.listingOf,
     guests: (spec) => cluster.guests.roll.waitFor(spec),
     runningMaxCount: config.load.maxRunningJobs,
     onDisplaced: () => {
@@ -116,6 +119,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     const isLive = state.current.members.get(self)?.generation === local.identity.generation;
     if (isLive) pinTimes.take(command, state.current);
   });
+  const slow = openSlowMembers(context);
   const duties = new LeaderDuties({
     calls,
     self,
@@ -123,7 +127,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     network: cluster.network,
     stopping: cluster.stopping,
     pinTimes,
-    slow: openSlowMembers(context),
+    slow,
     state: () => state.current,
     commit,
     repairReport: repair.report,
@@ -157,7 +161,9 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     caches,
     owners: link,
     deadVersions,
-    isPlacementInOrder: () => duties.isPlacementInOrder(),
+    executor,
+    duties,
+    slow,
   };
 }
 
@@ -171,7 +177,7 @@ function openSlowMembers({
     return idle && epoch === state().epoch;
   };
   const { peerPatienceMs } = loaded.config.liveness;
-  const slow = new SlowMembers({
+  return new SlowMembers({
     ailments: local.ailments,
     clock: local.clock,
     self: cluster.self,
@@ -183,8 +189,6 @@ function openSlowMembers({
     peerPatienceMs,
     logger,
   });
-  local.stalls.onSample = (sample) => slow.take(sample);
-  return slow;
 }
 
 function countFiles(metrics: Wiring['metrics'], counters: Readonly<Record<string, number>>): void {

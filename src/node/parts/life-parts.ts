@@ -9,7 +9,7 @@ import { shareDemands, BandwidthLeases } from '../../peers/shared-limits.ts';
 import { stopTimesOf } from '../limits.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
-import { expectedByHolder, unprotectEndedJobs } from '../../load/job/owner/job-watches.ts';
+import { unprotectEndedJobs } from '../../load/job/owner/job-watches.ts';
 
 /** What the peer knows of the ports for its clients, which are opened after it. */
 export interface PortState {
@@ -99,7 +99,6 @@ function shareLimits({ local, cluster, loaded, closer }: Wiring): void {
 
 /** Reads the rest of the cache's index, which the start has left for later. */
 function readIndex({ local: { cache }, cluster: { state, announcement, guests } }: Wiring): void {
-  cache.expectedBy = (holder) => expectedByHolder(state.current, holder);
   void cache.readRest().then(() => {
     if (guests.follower) return;
     unprotectEndedJobs(cache, state.current);

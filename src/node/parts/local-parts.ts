@@ -25,6 +25,9 @@ import { dataTokenOf, peerTimeouts } from '../../load/fill/io/data-endpoint.ts';
 import { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
 import { DemandCount } from '../../load/fill/limits/demand-count.ts';
 import { limitStores } from '../../load/fill/limits/limited-stores.ts';
+import { expectedByHolder } from '../../load/job/owner/job-watches.ts';
+import { isDeadSpace } from '../../cluster/state/records/snapshot-record.ts';
+import type { LaterParts } from './later-parts.ts';
 import { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { StopTotals } from '../../peers/own-start.ts';
 import { CachedVersions } from '../../read/snapshots/cached-versions.ts';
@@ -78,8 +81,12 @@ export interface LocalParts extends Required<SharingParts> {
 }
 
 /** @throws data_dir_*, data_corrupt, config_invalid, address_in_use */
-export async function openLocalParts(platform: Platform, loaded: PeerConfig): Promise<LocalParts> {
-  const { clock, disks, machine, records: shared, closer, logger, metrics } = platform;
+export async function openLocalParts(
+  platform: Platform,
+  loaded: PeerConfig,
+  later: LaterParts,
+): Promise<LocalParts> {
+  const { clock, disks, machine, records: shared, state, closer, logger, metrics } = platform;
   const { config } = loaded;
   const ailments = new Ailments(logger);
   metrics.watch({ ailments: () => ailments.list() });
@@ -94,6 +101,11 @@ export async function openLocalParts(platform: Platform, loaded: PeerConfig): Pr
     awaitsRetention: true,
     isReadLate: true,
     demands,
+    users: {
+      expectedBy: (holder) => expectedByHolder(state.current, holder),
+      beforeEviction: later.jobs.beforeEviction,
+      onDamaged: later.repair.onDamaged,
+    },
     clock,
     logger,
   };
@@ -101,6 +113,8 @@ export async function openLocalParts(platform: Platform, loaded: PeerConfig): Pr
   const control = new RequestControl({
     clock,
     busyShare: machine.busyShareMeter(),
+    waitsForCache: later.loader.waitsForCache,
+    onMore: later.jobs.onMoreRequests,
     startCount: REQUEST_START_COUNT,
     maxCount: boundsOf(loaded).connectionMaxCount ?? REQUEST_MAX_COUNT,
   });
@@ -116,6 +130,7 @@ export async function openLocalParts(platform: Platform, loaded: PeerConfig): Pr
     control,
     ailments,
     timers,
+    reads: later.reads,
   });
   const cluster: LocalParts['cluster'] = { id: identity.membership?.clusterId };
   const token = dataTokenOf(loaded.secrets.clusterSecrets, cluster);
@@ -130,7 +145,12 @@ export async function openLocalParts(platform: Platform, loaded: PeerConfig): Pr
   });
   // With a pause of two timeouts, fills spend at most a third of their time waiting.
   const pauseMs = 2 * peerTimeouts(config.liveness.downAfterMs).headTimeoutMs;
-  const hungPeers = new SourceChoice<string>({ clock, timers, pauseMs });
+  const hungPeers = new SourceChoice<string>({
+    clock,
+    timers,
+    pauseMs,
+    probe: later.readLink.probe,
+  });
   const loader = new SegmentLoader({
     cache,
     plane: movers.plane,
@@ -143,14 +163,20 @@ export async function openLocalParts(platform: Platform, loaded: PeerConfig): Pr
       if (from === 'ufs') metrics.count('ufs_bytes_total', {}, receivedBytes);
     },
   });
-  control.waitsForCache = () => loader.waitsForCache;
   const dataEndpoint = await platform.data.serve({ cache, loader, token });
-  const { catalog, snapshotRecords } = withSharing(storedCatalog, clock);
+  const { catalog, snapshotRecords } = withSharing(storedCatalog, {
+    clock,
+    isDead: (space) => isDeadSpace(state.current, space),
+    onCopiedOut: later.repair.onCopiedOut,
+  });
   return {
     clock,
     random: platform.newRandom,
     timers,
-    stalls: closer.own('stall watch', new StallWatch(clock, machine.processorTimes)),
+    stalls: closer.own(
+      'stall watch',
+      new StallWatch(clock, machine.processorTimes, later.jobs.onCpuSample),
+    ),
     ailments,
     identity,
     cluster,
@@ -189,11 +215,13 @@ async function openStores(
     control,
     ailments,
     timers,
-  }: Pick<LocalParts, 'bandwidth' | 'demands' | 'control' | 'ailments' | 'timers'>,
+    reads,
+  }: Pick<LocalParts, 'bandwidth' | 'demands' | 'control' | 'ailments' | 'timers'> &
+    Pick<LaterParts, 'reads'>,
 ): Promise<Pick<LocalParts, 'mounted' | 'health' | 'reach' | 'hosts' | 'cached'>> {
-  const health = new MountHealth(clock);
+  const health = new MountHealth(clock, (mount) => reach.noteAnswer(mount));
   const hosts = new InodeLink();
-  const cached = new CachedVersions();
+  const cached = new CachedVersions(reads.cached);
   const open = async (mount: MountConfig): Promise<UnderStore> => {
     const note = health.restart(mount.path);
     const needs: StoreNeeds = {
@@ -216,11 +244,21 @@ async function openStores(
   const { ufs } = loaded.config;
   const mounted = new LiveMounts({ ufs, socketMaxCount, env: stores.env([]), open, clock, logger });
   closer.own('under stores', mounted);
-  await stores.connect({ mounted, health, cached, bandwidth, demands, control, ailments });
+  const reach = new StoreReach({ stores: mounted, clock, timers });
+  const { mountSigns } = reads;
+  await stores.connect({
+    mounted,
+    health,
+    cached,
+    mountSigns,
+    bandwidth,
+    demands,
+    control,
+    ailments,
+  });
   await mounted.use(await disks.mountsFile.read());
   health.watch(mounted);
   closer.own('watch of under stores', health);
-  const reach = closer.own('probes of stores', new StoreReach({ stores: mounted, clock, timers }));
-  health.onAnswer = (mount) => reach.noteAnswer(mount);
+  closer.own('probes of stores', reach);
   return { mounted, health, reach, hosts, cached };
 }

@@ -3,15 +3,9 @@ import { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { CopySources } from '../../load/fill/peers/copy-sources.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
-export function openReadLink({ local, cluster, closer, metrics }: Wiring): ReadLink {
+export function openReadLink({ local, later, cluster, closer, metrics }: Wiring): ReadLink {
   const { state, ring, calls, endpointOf } = cluster;
-  // A guest has no link to probe. `guests/copy-progress.ts` watches its bytes.
-  closer.own('watch of hung members', local.hungPeers).probe = async (endpoint) => {
-    const member = [...state.current.members.values()].find(
-      (it) => it.state !== 'down' && it.state !== 'left' && endpointOf(it.id) === endpoint,
-    );
-    if (member) await calls.holds.ask(member.id, []);
-  };
+  closer.own('watch of hung members', local.hungPeers);
   const onCrossZone = (bytes: number): void =>
     metrics.count('cross_zone_bytes_total', { kind: 'copy' }, bytes);
   local.loader.connect(new CopySources({ state, ring, endpointOf, onCrossZone }));
@@ -25,5 +19,6 @@ export function openReadLink({ local, cluster, closer, metrics }: Wiring): ReadL
     calls,
     state,
     endpointOf,
+    onRecord: cluster.guests.follower && later.guest.onRecord,
   });
 }

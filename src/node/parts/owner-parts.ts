@@ -120,7 +120,6 @@ export function openExecutor(
       metrics.count('load_batches_refused_total', {});
     },
   });
-  local.control.onMore = () => executor.widen();
   watchMembers(state, () => local.control.membersChanged());
   let hasSeenJob = false;
   state.onChange(() => {

@@ -17,15 +17,14 @@ import { usualLinesOf } from '../../http/s3/objects.ts';
 import type { MainSources, ReadWatch } from '../ports/source-calls.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
-import { SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
+import { type SnapshotParts, SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import type { ReadBook } from '../../retention/usage/read-book.ts';
 import { openKeptVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
-import { openGuestParts } from './guest-parts.ts';
+import { type GuestParts, openGuestParts } from './guest-parts.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { openLostParts } from './lost-parts.ts';
-import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { shown } from '../../cache/sharing/sharing-catalog.ts';
@@ -53,6 +52,7 @@ interface Context {
 export interface ReadParts {
   readonly files: SnapshotReader;
   readonly names: KnownNames;
+  readonly snapshotNames: SnapshotParts['names'];
   /** Holds back what would show half a rename. */
   readonly gate: RenameGate;
   readonly sources: MainSources;
@@ -60,7 +60,7 @@ export interface ReadParts {
   readonly readBook: ReadBook;
   readonly waitBook: WaitBook;
   /** Undefined on a member. */
-  readonly guest: GuestReadiness | undefined;
+  readonly guest: GuestParts | undefined;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
@@ -232,13 +232,13 @@ export function openReadParts(context: Context): ReadParts {
     snapshotRootOf: (path) => snapshotSetAt(cluster.state.current, path)?.root,
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     linesOf: usualLinesOf,
+    takesWrites: (path) => lease.mountOf(path) !== undefined,
   });
   local.storedCatalog.onStored((records) => {
     // Readers tend to follow a load.
     lease.want();
     served.stored(shown(records).map((record) => catalog.judged(record)));
   });
-  local.cached.connect({ state: () => state.current, names: snapshots.names, files, rules });
   changes.keepCurrent(files);
   const currency = new ServedCurrency({
     shared,
@@ -267,12 +267,13 @@ export function openReadParts(context: Context): ReadParts {
   return {
     files,
     names,
+    snapshotNames: snapshots.names,
     gate,
     sources: forThreads,
     served,
     noteReads,
     readBook,
     waitBook,
-    guest: guest?.readiness,
+    guest,
   };
 }

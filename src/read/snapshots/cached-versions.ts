@@ -18,10 +18,14 @@ export interface CachedVersionsParts {
 }
 
 export class CachedVersions implements LoadedVersions {
-  #parts: CachedVersionsParts | undefined;
+  readonly #open: () => CachedVersionsParts | undefined;
 
-  connect(parts: CachedVersionsParts): void {
-    this.#parts = parts;
+  constructor(open: () => CachedVersionsParts | undefined) {
+    this.#open = open;
+  }
+
+  get #parts(): CachedVersionsParts | undefined {
+    return this.#open();
   }
 
   /** Whether the caches have a file at or below the path. */

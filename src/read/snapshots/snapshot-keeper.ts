@@ -79,7 +79,6 @@ export class SnapshotKeeper {
 
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
-    options.snapshotRecords.isDead = (space) => isDeadSpace(options.state.current, space);
     options.cache.awaitProtection(() => this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();

@@ -62,8 +62,7 @@ export interface PeerUsage {
 }
 
 export class ReadBook {
-  /** Whether a rule or a mount sets the freshness of the path. */
-  hasFreshness: (path: string) => boolean = () => false;
+  readonly #hasFreshness: (path: string) => boolean;
   readonly #clock: Clock;
   readonly #onReads: (reads: TalliedReads) => void;
   readonly #listeners: (() => void)[] = [];
@@ -82,8 +81,16 @@ export class ReadBook {
   readonly #last = new LastReads();
   #list: UsagePathList = { named: [], mounts: [] };
 
-  /** @param onReads for metrics */
-  constructor(clock: Clock, onReads: (reads: TalliedReads) => void) {
+  /**
+   * @param onReads for metrics
+   * @param hasFreshness whether a rule or a mount sets the freshness of the path
+   */
+  constructor(
+    clock: Clock,
+    onReads: (reads: TalliedReads) => void,
+    hasFreshness: (path: string) => boolean,
+  ) {
+    this.#hasFreshness = hasFreshness;
     this.#clock = clock;
     this.#onReads = onReads;
   }
@@ -186,7 +193,7 @@ export class ReadBook {
   /** Of the paths that still have no rule of freshness. */
   lookups(): BookedLookups[] {
     return [...this.#lookups].flatMap(([path, count]) =>
-      this.hasFreshness(path) ? [] : { path, count },
+      this.#hasFreshness(path) ? [] : { path, count },
     );
   }
 

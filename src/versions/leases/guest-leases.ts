@@ -21,19 +21,15 @@ export interface GuestLeasesOptions {
   readonly host: {
     unknownUntilMs: number;
     noteLease(guest: PeerId, forMs: number): void;
-    untilHoldersKnow(): Promise<void>;
   };
-  /** Whether the cluster has ever had a guest. */
-  readonly mayHaveGuests: () => boolean;
-  readonly lease: Pick<ReadLease, 'leftMs' | 'want' | 'afterApplied'>;
+  readonly lease: Pick<ReadLease, 'leftMs' | 'want'>;
   readonly changes: ChangesInForce;
   readonly clock: Clock;
 }
 
 export function shareLease(options: GuestLeasesOptions): void {
-  const { call, host, mayHaveGuests, lease, changes, clock } = options;
+  const { call, host, lease, changes, clock } = options;
   host.unknownUntilMs = clock.nowMs() + GRANT_MS;
-  lease.afterApplied = () => (mayHaveGuests() ? host.untilHoldersKnow() : undefined);
   call.handle(async (_, guest) => {
     lease.want();
     await pollUntil(clock, WAIT_MS, () => lease.leftMs > 0);

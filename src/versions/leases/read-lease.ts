@@ -34,6 +34,8 @@ export interface ReadLeaseOptions {
   };
   readonly changes: ChangesInForce;
   readonly line: LeaderLine;
+  /** What the leader has to wait for, too, when this peer has applied a revision. */
+  readonly afterApplied: () => Promise<unknown> | undefined;
   /** The mounts on which this peer takes writes. */
   readonly writableMounts: () => readonly string[];
   readonly clock: Clock;
@@ -44,8 +46,6 @@ export class ReadLease {
   isExpected = false;
   /** Called when {@link mounts} has changed. */
   onMounts: () => void = () => undefined;
-  /** What the leader has to wait for, too, when this peer has applied a revision. */
-  afterApplied: () => Promise<unknown> | undefined = () => undefined;
   readonly #options: ReadLeaseOptions;
   readonly #closed = new AbortController();
   readonly #listeners: (() => void)[] = [];
@@ -59,7 +59,7 @@ export class ReadLease {
     const { calls, changes } = options;
     this.#options = options;
     const onApplied = (isApplied: boolean): boolean | Promise<boolean> =>
-      isApplied && (this.afterApplied()?.then(() => true) ?? true);
+      isApplied && (options.afterApplied()?.then(() => true) ?? true);
     calls.changesApplied.handle((revision) => {
       const applied = this.#applied(revision, LEASE_MS);
       return typeof applied === 'boolean' ? onApplied(applied) : applied.then(onApplied);

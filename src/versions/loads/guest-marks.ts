@@ -69,8 +69,7 @@ export interface FollowedState {
 }
 
 export class GuestMarks {
-  /** Called when {@link progress} has changed. */
-  onProgress: () => void = () => undefined;
+  readonly #progressListeners: (() => void)[] = [];
   onMark: (mark: GuestMark) => void = () => undefined;
   progress: GuestProgress;
   readonly #state: FollowedState;
@@ -106,6 +105,11 @@ export class GuestMarks {
     });
   }
 
+  /** The listener is called when {@link progress} has changed. */
+  onProgress(listener: () => void): void {
+    this.#progressListeners.push(listener);
+  }
+
   over(record: FileRecord): GuestMark[] {
     const { loadMarks } = this.#changes;
     return record.space === undefined
@@ -135,7 +139,7 @@ export class GuestMarks {
 
   update(fields: Partial<GuestProgress>): void {
     this.progress = { ...this.progress, ...fields };
-    this.onProgress();
+    for (const listener of this.#progressListeners) listener();
   }
 
   #add(mark: GuestMark): void {

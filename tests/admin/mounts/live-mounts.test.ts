@@ -97,7 +97,7 @@ test('mount health: every idle store but a directory is probed', async (t) => {
       return Promise.reject(new RingloadError('ufs_unavailable', 'refused'));
     };
   }
-  const health = new MountHealth(clock);
+  const health = new MountHealth(clock, () => undefined);
   health.watch(mounted);
   await pass(clock, 60_000);
   health.close();
@@ -106,7 +106,7 @@ test('mount health: every idle store but a directory is probed', async (t) => {
 });
 
 test('mount health: only errors that concern the whole store count', (t) => {
-  const health = new MountHealth(new ManualClock());
+  const health = new MountHealth(new ManualClock(), () => undefined);
   const reachable = (): boolean | undefined => health.stateOf('s3://b')?.isReachable;
   t.is(reachable(), undefined);
   for (const code of ['ufs_credentials', 'ufs_unavailable'] as const) {
@@ -125,7 +125,7 @@ test('mount health: a refused probe is a fault, unless the kind is sound without
   const { mounted, clock } = await world('az://account/data', 'gs://b', 's3://b', 'https://host');
   const refusal = new RingloadError('ufs_forbidden', 'refused');
   for (const path of mounted.mounts) mounted.storeOf(path).list = () => Promise.reject(refusal);
-  const health = new MountHealth(clock);
+  const health = new MountHealth(clock, () => undefined);
   health.watch(mounted);
   await health.refresh(0, 1000);
   health.note('gs://b', refusal);
@@ -140,7 +140,7 @@ test('mount health: it starts anew with a new store, whatever the old one still 
   const { mounted, clock } = await world();
   const path = 's3://b';
   const wrong = new RingloadError('ufs_credentials', 'wrong');
-  const health = new MountHealth(clock);
+  const health = new MountHealth(clock, () => undefined);
   health.watch(mounted);
   const noteOld = health.restart(path);
   await mounted.use([{ path }]);
@@ -164,7 +164,7 @@ test('mount health: it starts anew with a new store, whatever the old one still 
 
 test('mount health: a look at an old fault asks that store again, and no other', async (t) => {
   const { mounted, clock } = await world('s3://failed', 's3://unused');
-  const health = new MountHealth(clock);
+  const health = new MountHealth(clock, () => undefined);
   const probed: string[] = [];
   for (const path of mounted.mounts)
     mounted.storeOf(path).probe = () => Promise.resolve(void probed.push(path));

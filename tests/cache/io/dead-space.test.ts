@@ -15,7 +15,7 @@ import {
 import { unsyncedDisk as disk } from '../support/unsynced-disk.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
 const KEPT = 's3://bucket/kept';
@@ -72,6 +72,7 @@ test('dead space: that of one directory is used before another one evicts', asyn
   await using folder = await temporaryFolder();
   const cache = await openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: ['a', 'b'].map((name) => ({
       path: join(folder.path, name),
       capacityBytes: 9 * REGION_BYTES,

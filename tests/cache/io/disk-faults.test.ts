@@ -21,7 +21,7 @@ import {
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 const BLOCK = 64 * 1024;
 
@@ -30,6 +30,7 @@ const codeOf = (error: unknown): unknown => (error as { code?: unknown } | undef
 function openTwo(path: string, disk = newFaultyDisk(), errorMaxCount = 3) {
   return openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: ['a', 'b'].map((name) => ({
       path: join(path, name),
       capacityBytes: 4 * REGION_BYTES,
@@ -113,9 +114,10 @@ test('faults: a full disk is cache_io for the writer', async (t) => {
 
 test('faults: damage that a read meets is told, that of a check is its outcome', async (t) => {
   await using folder = await temporaryFolder();
-  const cache = await openSmallCache(folder.path);
   const told: number[] = [];
-  cache.onDamaged = ({ index }) => told.push(index);
+  const cache = await openSmallCache(folder.path, {
+    users: { ...NO_USERS, onDamaged: ({ index }) => told.push(index) },
+  });
   for (const index of [1, 2]) {
     await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
     await flipStoredByte({ cache, folder: folder.path, key: keyOf(index), position: 5 });
@@ -367,6 +369,7 @@ test('options: less than two regions, odd sizes and doubled directories are refu
   const open = (options: object) =>
     openFileSegmentCache({
       scan: NO_SCAN,
+      users: NO_USERS,
       directories: [{ path: '/nowhere/cache', capacityBytes: 2 * REGION_BYTES }],
       regionSizeBytes: REGION_BYTES,
       clock: wallClock,

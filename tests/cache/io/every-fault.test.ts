@@ -14,7 +14,7 @@ import { newFaultyDisk, type DiskOperation } from '../support/faulty-disk.ts';
 import { bytesOf, keyOf, loadBytes, storeBytes } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sampleStep } from '../../support/depth.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 const REGION_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 20_000;
@@ -26,6 +26,7 @@ type Disk = ReturnType<typeof newFaultyDisk>;
 function open(disk: Disk, placeWaitMs = 10): Promise<FileSegmentCache> {
   return openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: ['/a', '/b'].map((path) => ({ path, capacityBytes: 4 * REGION_BYTES })),
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,

@@ -10,6 +10,7 @@ import type { Admission } from '../../../src/cache/index/retention.ts';
 import { PROBE_INTERVAL_MS } from '../../../src/cache/io/disk-watch.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { retentionOf } from '../../../src/retention/retention-keeper.ts';
+import { NO_USERS } from '../../support/stand-ins/cache.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {
   bytesOf,
@@ -28,11 +29,12 @@ const [ROOM, REGION] = [48, 4];
 const keysOf = (name: string, count: number) =>
   Array.from({ length: count }, (_, at) => keyOf(0, `s3://b/${name}/${at}`));
 
-async function open(t: ExecutionContext, limit: 'cache' | 'quota') {
+async function open(t: ExecutionContext, limit: 'cache' | 'quota', users = NO_USERS) {
   const [folder, clock] = [await temporaryFolder(), new ManualClock()];
   const capacityBytes = (limit === 'cache' ? ROOM + REGION : 8 * ROOM) * SIZE;
   const directories = [{ path: folder.path, capacityBytes }];
   const cache = await openSmallCache(folder.path, {
+    users,
     clock,
     directories,
     regionSizeBytes: REGION * SIZE,
@@ -112,14 +114,13 @@ for (const limit of ['cache', 'quota'] as const) {
     job: { roots: [], jobs: [jobId('train')] },
   })) {
     test(`full ${limit}: a load spares the files of its ${by}, as its plan says`, async (t) => {
-      const { cache, load } = await open(t, limit);
+      const { cache, load } = await open(t, limit, { ...NO_USERS, expectedBy: () => expected });
       await load('train', 32);
       await load('other', 24);
       const plan = cache.plan(expected);
       let plannedCount = 0;
       for (const key of keysOf('train', 32))
         plannedCount += Number((await plan.take(key, SIZE, false)) === 'stored');
-      cache.expectedBy = () => expected;
       t.deepEqual([plannedCount, await load('train', 32, 'again')], [8, 8]);
       t.is(await load('train/new', 40), 40, 'they go if nothing else can');
     });

@@ -18,7 +18,7 @@ import {
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 const BLOCK = 64 * 1024;
 const jobA = jobId('00000000-0000-4000-8000-00000000000a');
@@ -129,6 +129,7 @@ test('recovery: copies in two directories count once, and stay dropped', async (
   const open = () =>
     openFileSegmentCache({
       scan: NO_SCAN,
+      users: NO_USERS,
       directories: ['a', 'b'].map((name) => ({
         path: join(folder.path, name),
         capacityBytes: 2 * REGION_BYTES,

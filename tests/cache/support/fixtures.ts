@@ -20,7 +20,7 @@ import {
   type SegmentCache,
 } from '../../../src/cache/segment-cache.ts';
 import type { ExtentWriter } from '../../../src/load/fill/data-plane.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 export type TestCache = SegmentCache & ExtentWriter;
 
@@ -42,6 +42,7 @@ export function openSmallCache(
   const { regionCount = 4, ...rest } = options;
   return openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: [{ path, capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,

@@ -46,7 +46,7 @@ import { KEY_ID, PATIENT_SERVER, SECRET, unheardWrites } from './support.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { loaderStandIns } from '../../support/stand-ins/load.ts';
 import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
-import { NO_SCAN } from '../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
 
 export const SEGMENT = 256 * 1024;
 const REGION = 4 * SEGMENT;
@@ -150,6 +150,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     });
     this.served = new ServedRecords({
       snapshotRootOf: () => undefined,
+      takesWrites: () => false,
       changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },
       isServed: (record) => this.reader.isServed(record),
@@ -181,6 +182,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const path = join(folder.path, 'cache');
     const cache = await openFileSegmentCache({
       scan: NO_SCAN,
+      users: NO_USERS,
       directories: [{ path, capacityBytes }],
       ...{ regionSizeBytes: REGION, clock: wallClock, logger: silentLogger },
     });

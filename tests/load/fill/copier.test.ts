@@ -105,6 +105,7 @@ test("copier: a guest's copy that waits in the window blames its source only whe
   const progress = new CopyProgress({
     clock,
     onVerdict: () => undefined,
+    isAwaited: () => false,
     loader: {
       receivedBytesOf: ({ index }) =>
         index === 0 ? Math.min(clock.nowMs(), silentFromMs) : undefined,

@@ -74,12 +74,13 @@ function servicesOf(peer: Peer, { counts }: SimMetrics) {
     admin: services.cluster,
     /** The main thread's. Clients read with `readAsThread`. */
     reader: reads.files,
+    guest: reads.guest,
     records: local.shared,
     ailments: local.ailments,
     /** A write is `renames.notices.begin`, a change of the store, and the `end` of the notice. */
     renames: writing,
     attempts: writing.attempts,
-    isPlacementInOrder: peer.jobs.isPlacementInOrder,
+    isPlacementInOrder: () => peer.jobs.duties.isPlacementInOrder(),
   };
 }
 
@@ -137,7 +138,7 @@ function platformOf(options: ProcessOptions, metrics: SimMetrics): Platform {
     stores: {
       env: () => ({}),
       socketMaxCount: 1024,
-      mountPoints: { typeAt: () => null, signs: undefined },
+      mountPoints: { typeAt: () => null },
       connect: async () => undefined,
       open: async (_mount, needs) => world.ufs.storeFor(identity.peerId, life, needs),
     },

@@ -69,10 +69,7 @@ for (const [kind, fields] of Object.entries(KINDS)) {
           got: { length: 0 },
           written: 0,
         });
-        t.is(
-          guest.services!.cluster.guests.follower!.usage().keptBytes,
-          (fields.on ? count : count / 2) + 18_000,
-        );
+        t.is(guest.services!.guest!.usage().keptBytes, (fields.on ? count : count / 2) + 18_000);
 
         // The log names no removal of a file whose records the ring has lost.
         if (!fields.snapshot)

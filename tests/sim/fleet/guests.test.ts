@@ -365,7 +365,7 @@ test.serial('guests: they follow new versions within their filters, until a free
   await scene.load();
   await scene.pass(2000);
   t.is(await scene.lackAt(whole), undefined);
-  t.is(part.services!.cluster.guests.follower!.usage().keptBytes, FILE_BYTES);
+  t.is(part.services!.guest!.usage().keptBytes, FILE_BYTES);
   await scene.free(FILE);
   t.regex((await scene.lackAt(whole)) ?? '', /only 5 of the 6 files/);
   await scene.free();

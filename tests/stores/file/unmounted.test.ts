@@ -16,12 +16,11 @@ const STARTED_AT_MS = 5000;
 const REFUSAL = { code: 'ufs_unavailable', message: /nfs seems not to be mounted/ };
 
 function storeOf(t: ExecutionContext, directory: string, cached = '', types: string[] = []) {
-  const points = new MountPoints(STARTED_AT_MS);
-  points.signs = {
+  const points = new MountPoints(STARTED_AT_MS, () => ({
     isCached: (path) => Promise.resolve(path === cached),
     typesAt: () => Promise.resolve(types),
     fstab: `${directory}/fstab`,
-  };
+  }));
   const store = new FileUnderStore(
     { path: `file://${directory}`, writes: 'through' },
     {
@@ -97,7 +96,7 @@ requires(process.geteuid!() === 0 ? undefined : 'root')(
     await utimes(point, 1, 1);
     execFileSync('mount', ['-t', 'tmpfs', 'none', point]);
     const store = storeOf(t, folder.path);
-    const start = async (points = new MountPoints(STARTED_AT_MS)) =>
+    const start = async (points = new MountPoints(STARTED_AT_MS, () => undefined)) =>
       points.rememberIn(await openNoteFile(`${folder.path}/seen`)).then(() => points);
     await start().finally(() => execFileSync('umount', ['-l', point]));
     const entry = { path: root, location: point, device: 0, mtimeMs: 1000, isForWrite: false };

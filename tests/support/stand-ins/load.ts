@@ -1,6 +1,7 @@
 /** Collaborators of loads that do nothing. A test spreads them first, and then gives those that it looks at. */
 import type { PeerId } from '../../../src/base/ids.ts';
 import { SnapshotRecords } from '../../../src/cache/sharing/snapshot-records.ts';
+import { LASTING_SNAPSHOTS } from './cache.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
@@ -38,7 +39,10 @@ export function executorStandIns() {
     bottleneck: undefined,
   };
   return {
-    snapshotRecords: new SnapshotRecords(new MemoryFileCatalog(), new ManualClock()),
+    snapshotRecords: new SnapshotRecords(new MemoryFileCatalog(), {
+      ...LASTING_SNAPSHOTS,
+      clock: new ManualClock(),
+    }),
     surplus: { endCount: 0, hasLost: () => false, makeRoom: ignore, rivalsOf: ignore },
     address: () => '',
     hasLetGo: () => true,
@@ -89,6 +93,7 @@ export const SILENT_ROOMS = new Rooms({
 
 /** A cluster without guests, principals and snapshots. */
 export const COORDINATOR_STAND_INS = {
+  checkedOf: () => undefined,
   cached: { areKnown: async () => false, list: unexpected },
   caches: EMPTY_CACHES,
   rooms: SILENT_ROOMS,

@@ -14,7 +14,11 @@ import { ManualClock } from '../../support/memory/manual-clock.ts';
 
 function open() {
   const clock = new ManualClock();
-  const stalls = new StallWatch(clock, () => undefined);
+  const stalls = new StallWatch(
+    clock,
+    () => undefined,
+    () => undefined,
+  );
   const pauses = new Pauses({ clock, stalls, onRefused: () => undefined });
   const outcomeOf = (arrivedMs = clock.nowMs()): Promise<string> =>
     pauses.requireNoneSince(arrivedMs).then(

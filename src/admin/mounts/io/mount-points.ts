@@ -20,8 +20,7 @@ const SAVED_MAX_COUNT = 2000;
 const LOCAL_TYPE = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|overlay|tmpfs)$/;
 
 export class MountPoints {
-  /** Set when the cluster can be asked. */
-  signs: MountSigns | undefined;
+  readonly #signs: () => MountSigns | undefined;
   readonly #startedAtMs: number;
   /** When each mount point was last seen in use. */
   readonly #seen = new BoundedMap<string, number>(SEEN_MAX_COUNT);
@@ -33,7 +32,9 @@ export class MountPoints {
   #earlier = new Map<string, number>();
   #save: (() => Promise<void>) | undefined;
 
-  constructor(startedAtMs: number) {
+  /** @param signs returns undefined until the cluster can be asked */
+  constructor(startedAtMs: number, signs: () => MountSigns | undefined) {
+    this.#signs = signs;
     this.#startedAtMs = startedAtMs;
     this.look();
   }
@@ -84,7 +85,7 @@ export class MountPoints {
   }
 
   async #isExpectedAt({ path, location, mtimeMs }: NearestEntry): Promise<boolean> {
-    const { isCached, typesAt, fstab } = this.signs ?? {};
+    const { isCached, typesAt, fstab } = this.#signs() ?? {};
     if ((await declaredMountPoints(fstab)).includes(location) && !this.typeAt(location))
       return true;
     if (mtimeMs >= this.#startedAtMs) return false;

@@ -50,13 +50,13 @@ export interface ProposerOptions {
   readonly self: PeerId;
   readonly state: () => ClusterState;
   readonly limitsOf: LimitsOf;
+  /** Whether a guest runs the previous release. */
+  readonly hasOldGuests: () => Promise<boolean>;
 }
 
 export class Proposer {
   /** They run on the leader before each command, and may commit another one first. */
   readonly preparers: { prepare(command: Command): Promise<void> | undefined }[] = [];
-  /** Whether a guest runs the previous release. */
-  hasOldGuests: () => Promise<boolean> = () => Promise.resolve(false);
   readonly #options: ProposerOptions;
   #placing: Promise<unknown> | undefined;
   /** By the number of the free. */
@@ -176,7 +176,7 @@ export class Proposer {
   async #isReadByAll(format: number): Promise<boolean> {
     if (format <= PREVIOUS_RELEASE.format) return true;
     const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
-    return !isHeld() && !(await this.hasOldGuests()) && !isHeld();
+    return !isHeld() && !(await this.#options.hasOldGuests()) && !isHeld();
   }
 
   /** Never rejects: the next command makes another attempt. */

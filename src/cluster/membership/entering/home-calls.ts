@@ -61,14 +61,19 @@ function isStray(network: PeerNetwork, id: PeerAddress['id']): boolean {
 
 /** Hears the calls of members of a cluster to which this peer does not belong yet. */
 export class HomeListener {
-  /** Set by the part that can act on a call. */
-  onHome: (home: Home) => void = () => undefined;
+  readonly #listeners = new Set<(home: Home) => void>();
 
   constructor(calls: MemberCalls) {
     calls.belong.handle((payload) => {
       const home = parseHome(payload);
-      if (home) this.onHome(home);
+      if (home) for (const listener of this.#listeners) listener(home);
     });
+  }
+
+  /** Returns the function that ends the listening. */
+  onHome(listener: (home: Home) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 }
 

@@ -31,6 +31,9 @@ export interface LogFollowerOptions {
   /** As of that state. */
   readonly voters: LogNews['voters'];
   readonly facts: Omit<GuestFacts, keyof GuestUsage>;
+  readonly usage: () => GuestUsage;
+  /** Called before a host is told that this guest has left it: the lease has to end. */
+  readonly onLeave: () => void;
   /** Members that the state may lack. */
   readonly named: () => readonly PeerId[];
   /** Looks for members at the configured addresses. Never rejects. */
@@ -40,20 +43,12 @@ export interface LogFollowerOptions {
   readonly logger: Logger;
 }
 
-type GuestUsage = Pick<
+export type GuestUsage = Pick<
   GuestFacts,
   'usedBytes' | 'selectedBytes' | 'keptBytes' | 'leftOutBytes' | 'fault' | 'ailments'
 >;
 
 export class LogFollower implements Consensus {
-  usage: () => GuestUsage = () => ({
-    usedBytes: 0,
-    selectedBytes: 0,
-    keptBytes: 0,
-    leftOutBytes: 0,
-  });
-  /** Called before a host is told that this guest has left it: the lease has to end. */
-  onLeave: () => void = () => undefined;
   host: PeerId | undefined;
   /** The guest has once had all entries of a host. */
   hasCaughtUp = false;
@@ -172,7 +167,7 @@ export class LogFollower implements Consensus {
     const { signal } = this.#closed;
     for (let ledMs = clock.nowMs(), count = 0; clock.nowMs() - ledMs < UNLED_MAX_MS; count++) {
       const asked = { index: this.#index, mayHold: count > 0 && this.hasCaughtUp };
-      const request = { ...asked, facts: { ...facts, ...this.usage() } };
+      const request = { ...asked, facts: { ...facts, ...this.#options.usage() } };
       const news = await unlessAborted(calls.follow.ask(host, request), signal);
       if (!news.entries) await this.#restoreFrom(host);
       else this.#apply(news.entries, news.index);
@@ -241,7 +236,7 @@ export class LogFollower implements Consensus {
     const { host } = this;
     if (host === undefined) return;
     this.host = undefined;
-    this.onLeave();
+    this.#options.onLeave();
     await this.#options.calls.leave.ask(host, null).catch(ignore);
   }
 }

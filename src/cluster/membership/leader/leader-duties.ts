@@ -98,6 +98,11 @@ export class LeaderDuties {
     this.#timer?.cancel();
   }
 
+  /** See {@link VoterKeeper.mayEnd}. */
+  mayEnd(id: PeerId): boolean {
+    return this.#voters.mayEnd(id);
+  }
+
   #next(): void {
     this.#timer = this.#options.clock.setTimer(ROUND_MS, () => {
       this.#tick();

@@ -30,7 +30,7 @@ export interface VoterKeeperOptions {
   readonly consensus: Consensus;
   readonly network: PeerNetwork;
   readonly state: () => ClusterState;
-  readonly stopping: Pick<StoppingPeers, 'isStopping' | 'mayEnd'>;
+  readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly slow: Pick<SlowMembers, 'isLeaderSlow'>;
   readonly limits: VoterLimits;
   readonly clock: Clock;
@@ -57,6 +57,7 @@ export class VoterKeeper {
   #barred: PeerId | undefined;
   #change: MembershipChange | undefined;
   #step: Promise<void> | undefined;
+  #isLeading = false;
 
   constructor(options: VoterKeeperOptions, judge: Pick<LivenessJudge, 'silenceMs'>) {
     this.#options = options;
@@ -65,11 +66,11 @@ export class VoterKeeper {
 
   start(): void {
     this.#absences.clear();
-    this.#options.stopping.mayEnd = (id) => this.#mayEnd(id);
+    this.#isLeading = true;
   }
 
   stop(): void {
-    this.#options.stopping.mayEnd = undefined;
+    this.#isLeading = false;
   }
 
   /** Begins the next change, unless one is under way. Must be called several times a second. */
@@ -117,7 +118,9 @@ export class VoterKeeper {
     await consensus.changeMembership(change, CHANGE_DEADLINE_MS);
   }
 
-  #mayEnd(id: PeerId): boolean {
+  /** Whether this peer leads, and the voters need the member no more. */
+  mayEnd(id: PeerId): boolean {
+    if (!this.#isLeading) return false;
     const { self, consensus, state } = this.#options;
     const raftId = state().members.get(id)?.raftId;
     if (raftId === undefined) return true;

@@ -16,6 +16,10 @@ export interface RequestControlOptions extends LimitBounds {
   readonly clock: Clock;
   /** The share of its time in which the main thread has worked since the last call. */
   readonly busyShare: () => number;
+  /** Whether more fills wait for the cache than for their source. */
+  readonly waitsForCache: () => boolean;
+  /** Called when an owner may run more tasks. */
+  readonly onMore: () => void;
 }
 
 /** How much work the endpoints take at the moment. */
@@ -56,10 +60,6 @@ const UNSTEADY_MS = 45_000;
 const SMOOTHING = { work: 0.2, waits: 0.05 } as const;
 
 export class RequestControl {
-  /** Called when an owner may run more tasks. */
-  onMore: () => void = () => undefined;
-  /** Whether more fills wait for the cache than for their source. */
-  waitsForCache: () => boolean = () => false;
   readonly #options: RequestControlOptions;
   readonly #endpoints = new Map<string, Controlled>();
   #timer: Timer | undefined;
@@ -120,7 +120,7 @@ export class RequestControl {
     limit.take(sample, source, this.#lateMs);
     cap?.take(sample, endpoint.usedMs, endpoint.usedMs < this.#unsteadyUntilMs);
     if (cap) limit.cap = cap.value;
-    if (limit.value > before) this.onMore();
+    if (limit.value > before) this.#options.onMore();
     return limit;
   }
 
@@ -166,14 +166,15 @@ export class RequestControl {
       // A delay is remembered for a moment: samples that it has held up are judged after it.
       this.#lateMs = Math.max(nowMs - dueMs, this.#lateMs / 2);
       this.#mainShare += SMOOTHING.work * (busyShare() - this.#mainShare);
-      this.#cacheShare += SMOOTHING.waits * (Number(this.waitsForCache()) - this.#cacheShare);
+      this.#cacheShare +=
+        SMOOTHING.waits * (Number(this.#options.waitsForCache()) - this.#cacheShare);
       for (const [name, { usedMs }] of this.#endpoints) {
         if (nowMs - usedMs >= KEPT_MS) this.#endpoints.delete(name);
       }
       const isUsed = nowMs - this.#usedMs < ACTIVE_MS;
       this.#timer = isUsed ? this.#checkLater() : undefined;
       if (!isUsed) this.#lateMs = this.#mainShare = this.#laneShare = this.#cacheShare = 0;
-      if (wasLate && this.#lateMs < LATE_MS) this.onMore();
+      if (wasLate && this.#lateMs < LATE_MS) this.#options.onMore();
     });
   }
 }

@@ -39,6 +39,8 @@ export interface CoordinatorOptions extends Omit<
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
   readonly limitsOf: LimitsOf;
+  /** The listing of the check that starts this job right now. */
+  readonly checkedOf: (job: JobRecord) => CheckedListing | undefined;
   /** Number of jobs that may run at once. Further jobs wait in the queue. */
   readonly runningMaxCount: number;
 }
@@ -57,8 +59,6 @@ const TASK_IDS_PER_DRIVER = 2 ** 32;
 const CHECKPOINT_MEMBER_COUNT = 50;
 
 export class Coordinator {
-  /** The listing of the check that starts this job right now. */
-  checkedOf: (job: JobRecord) => CheckedListing | undefined = () => undefined;
   readonly #options: CoordinatorOptions;
   readonly #drivers = new Map<JobId, JobDriver>();
   /** Jobs whose driver will be restarted, and how many of their drivers broke. */
@@ -214,7 +214,7 @@ export class Coordinator {
     const { limits, limitsOf } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: job.id });
-    const checked = this.checkedOf(job);
+    const checked = this.#options.checkedOf(job);
     try {
       failpoint('job.drive.begin');
       const driver = new JobDriver({

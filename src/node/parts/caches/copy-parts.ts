@@ -40,7 +40,7 @@ export function openCopyParts({ cluster, catalog, repaired, clock }: Context): C
     clock,
     compileFilters,
   });
-  catalog.onConfirmed = (unchanged, number) => responder.confirmed(unchanged, number);
+  catalog.onConfirmed((unchanged, number) => responder.confirmed(unchanged, number));
   calls.copySums.handle((request) => responder.sums(request));
   calls.copyItems.handle((request) => responder.items(request));
   const ownCopy = new OwnCopy({

@@ -85,7 +85,6 @@ export function openRepairParts(context: Context): RepairParts {
     witnesses,
     jobOrder,
   });
-  local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
   const placement = () => ring.readPlacement();
   const sums = closer.own(
     'sums',
@@ -145,7 +144,6 @@ export function openRepairParts(context: Context): RepairParts {
   });
   const isDown = (peer: PeerId): boolean => state.current.members.get(peer)?.state === 'down';
   const news = new LossNews({ loop, calls, placement, isDown });
-  local.cache.onDamaged = ({ path }) => news.tell(path);
   calls.repairDisks.handle(() => {
     repairer.request();
     care.request();

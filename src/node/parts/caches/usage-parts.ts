@@ -1,4 +1,5 @@
 /** Opens what knows who uses the caches: the book of reads, the meter of pins, and the service. */
+import type { TalliedReads } from '../../../base/model/read-tally.ts';
 import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
@@ -16,15 +17,16 @@ export function openReadBook(
   inForce: RulesInForce,
   waits: WaitMeter,
 ): ReadBook {
-  const book = new ReadBook(local.clock, (reads) => {
+  const count = (reads: TalliedReads): void => {
     metrics.principalReads(reads);
     const { hit, peer: remote, miss } = reads.bytes;
     const bytes = { hit, remote, miss };
     for (const kind of BYTE_SOURCES)
       if (bytes[kind] > 0) waits.entryOf(kind, `${reads.path}/`).amount += bytes[kind];
-  });
+  };
+  const hasFreshness = (path: string): boolean => inForce.explicitFreshnessOf(path) !== undefined;
+  const book = new ReadBook(local.clock, count, hasFreshness);
   book.onPaths(() => (waits.paths = book.paths));
-  book.hasFreshness = (path) => inForce.explicitFreshnessOf(path) !== undefined;
   const update = (): void => {
     const ofPrincipals = access.list?.principals.flatMap(({ paths = [] }) => paths) ?? [];
     book.setPaths({ named: namedPaths(state.current, ofPrincipals), mounts: local.stores.mounts });

@@ -20,7 +20,7 @@ export function openWaitBook({ platform, local: { clock, loader }, closer }: Wir
 }
 
 export function openReaders(
-  { local, cluster, metrics, loaded }: Wiring,
+  { local, later, cluster, metrics, loaded }: Wiring,
   book: WaitBook,
   rules: RulesInForce,
   plans: PlanService,
@@ -52,7 +52,7 @@ export function openReaders(
       failingStores: local.health
         .states()
         .flatMap(({ path, isReachable }) => (isReachable ? [] : path)),
-      leftOutBytes: guests.follower?.usage().leftOutBytes ?? 0,
+      leftOutBytes: later.guest.usage().leftOutBytes,
     }),
     clock: local.clock,
   });

@@ -8,6 +8,7 @@ import type { Announcement } from '../../../cluster/state/records/member.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { PeerConfig } from '../../peer-config.ts';
 import type { Platform, Access, OpenLinks } from '../../platform.ts';
+import type { LaterParts } from '../later-parts.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { type ClusterBackend, type FormOptions, formCluster } from './form-cluster.ts';
 import { visitCluster } from './visit-cluster.ts';
@@ -26,6 +27,7 @@ export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> 
   readonly platform: Platform;
   readonly loaded: PeerConfig;
   readonly local: LocalParts;
+  readonly later: LaterParts;
   readonly access: Access;
   readonly cluster: JoinedCluster;
 }
@@ -54,6 +56,7 @@ export async function openClusterParts(
     expect: config.cluster.expect,
     snapshotPieceMaxChars: loaded.limits.snapshotPieceMaxChars,
     local,
+    later: context.later,
     ground,
     state,
     access,
@@ -81,9 +84,7 @@ export async function openClusterParts(
     jobRetentionMs: config.load.jobRetentionMs,
     clock: local.clock,
   });
-  parts.homes.onHome = (home) => {
-    second.called(home);
-  };
+  parts.homes.onHome((home) => second.called(home));
   invariant(network !== undefined, 'a cluster is formed over links');
   const oldPeers = new OldPeers({
     self: parts.self,

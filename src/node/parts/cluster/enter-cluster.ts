@@ -76,15 +76,20 @@ export async function enterCluster(
     onWait,
     signal: giveUp,
   });
-  homes.onHome = ({ addresses: members }) => {
-    entrance.probe(members);
-  };
+  const unlisten = homes.onHome(({ addresses: members }) => entrance.probe(members));
   calls.meet.handle((proposal) => entrance.respond(proposal));
   const lookUp = async (): Promise<void> => {
     entrance.probe(await options.addressesBehind(addresses));
   };
   const lookUps = repeat(local.clock, LOOK_UP_MS, lookUp);
-  const { clusterId: id, raftId, members } = await entrance.enter().finally(() => lookUps.cancel());
+  const {
+    clusterId: id,
+    raftId,
+    members,
+  } = await entrance.enter().finally(() => {
+    lookUps.cancel();
+    unlisten();
+  });
   return { membership: { clusterId: id, raftId, isEntering: true }, members };
 }
 

@@ -19,6 +19,7 @@ import {
   settledIdentity,
 } from '../../../cluster/membership/membership.ts';
 import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
+import type { LaterParts } from '../later-parts.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
@@ -66,6 +67,7 @@ export interface FormOptions extends EnterOptions {
     LocalParts,
     'clock' | 'random' | 'identity' | 'cluster' | 'stalls' | 'catalog' | 'snapshotRecords'
   >;
+  readonly later: Pick<LaterParts, 'order' | 'jobs' | 'guest'>;
   readonly ground: ClusterBackend;
   /** Must be new. */
   readonly state: ReplicatedState;
@@ -153,6 +155,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     book,
     leader,
     lastRaftMessageMs: () => raftLink.lastReceivedMs,
+    onUnled: options.later.order.onUnled,
     limits: linkLimitsOf(config.liveness, config.tls),
     clock,
   });
@@ -167,7 +170,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   );
 
   const readState = () => state.current;
-  const proposer = new Proposer({
+  const proposer: Proposer = new Proposer({
     calls,
     clock,
     leader,
@@ -175,6 +178,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     consensus,
     self,
     limitsOf: (name) => options.access.list?.limitsOf(name),
+    hasOldGuests: () => roll.hasOldGuests(),
   });
   admitJoiners({
     calls,
@@ -233,6 +237,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     clock,
     consensus,
     self: announcement,
+    mayEnd: options.later.jobs.mayEnd,
   });
   const links = linkView(network, config.liveness, clock, (peer) => stopping.sinceMs(peer));
   const ring = new RingView(self, () => state.current, links);
@@ -272,13 +277,11 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer }),
   );
   proposer.preparers.push(roll);
-  proposer.hasOldGuests = () => roll.hasOldGuests();
   return {
     self,
     membership,
     announcement,
     network,
-    linkKeeper: keeper,
     calls,
     bindCalls,
     state,

@@ -82,6 +82,8 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     network,
     state,
     facts: { address, zone, labels, capacityBytes, version, startedAtMs: clock.wallMs() },
+    usage: options.later.guest.usage,
+    onLeave: options.later.order.onLeave,
     named: () => [...book.told, ...book.leadersBeyond(state.current.members)].map(({ id }) => id),
     search: async () => {
       const found = await askForWelcome(options, guestCalls).catch((thrown: unknown) => {
@@ -112,11 +114,12 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     state,
     book,
     lastRaftMessageMs: () => follower.ledMs,
+    onUnled: options.later.order.onUnled,
     limits: linkLimitsOf(config.liveness, config.tls),
   });
   closer.own('kept links', keeper).start();
   const readState = () => state.current;
-  const proposer = new Proposer({
+  const proposer: Proposer = new Proposer({
     consensus: follower,
     calls,
     clock,
@@ -124,6 +127,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     self,
     state: readState,
     limitsOf: (name) => options.access.list?.limitsOf(name),
+    hasOldGuests: () => roll.hasOldGuests(),
   });
   const ring = new RingView(self, readState, linkView(network, config.liveness, clock), zone);
   const roll = new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer });
@@ -161,6 +165,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
       clock,
       state: readState,
       self: announcement,
+      mayEnd: options.later.jobs.mayEnd,
     }),
     homes: new HomeListener(calls),
     guests: { calls: guestCalls, roll, follower, marks, newRing: newRing.found },
@@ -186,8 +191,7 @@ async function findCluster(
       })
     : await untilWelcome(options, calls);
   if (welcome.clusterId === saved?.clusterId) return { ...welcome, saved };
-  snapshotRecords.isDead = () => true;
-  await snapshotRecords.sweep('', () => Promise.resolve());
+  await snapshotRecords.dropAll();
   for await (const page of recordsBelow((request) => catalog.scan(request), ''))
     await catalog.deleteAll(page.map(nameOf));
   return welcome;
@@ -209,7 +213,8 @@ function keepSaved(
     progress: marks.progress,
   });
   const saver = closer.own('stored state', new StateSaver({ file, current, clock, logger }));
-  const save = (marks.onProgress = () => saver.request());
+  const save = (): void => saver.request();
+  marks.onProgress(save);
   state.onChange(save);
   follower.onStatusChange(save);
   save();

@@ -137,7 +137,6 @@ export function openLoadServices(context: Context): LoadServices {
   });
   const schedules = new ScheduleService({
     limits,
-    coordinator,
     untilNumbered,
     stores,
     clock,

@@ -1,9 +1,9 @@
 /** Opens the services that the routes of REST call. */
 import { MountService } from '../../../admin/mounts/mount-service.ts';
-import { mountSignsOf } from '../../../admin/mounts/mount-signs.ts';
 import { AppendRelay } from '../../../admin/services/append-relay.ts';
 import { CacheService } from '../../../admin/services/cache-service.ts';
 import { ChangeFeed } from '../../../admin/services/change-feed.ts';
+import type { ScheduleService } from '../../../admin/services/schedule-service.ts';
 import { SetupService } from '../../../admin/services/setup/setup-service.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { pathsOf } from '../../../contract/buckets.ts';
@@ -44,6 +44,7 @@ export interface ServiceParts {
   readonly services: HttpServices;
   readonly readiness: PathReadiness;
   readonly repositories: HubRepositories;
+  readonly schedules: ScheduleService;
 }
 
 export function openServices(context: Context): ServiceParts {
@@ -60,7 +61,6 @@ export function openServices(context: Context): ServiceParts {
   closer.own('pin meter', new PinMeter({ state, proposer, calls, coordinator, clock, logger }));
   const { mountPoints } = platform.stores;
   calls.mountType.handle((location) => mountPoints.typeAt(location));
-  mountPoints.signs = mountSignsOf(cluster, files);
   const changes = openChangeFeed(context);
   const status = openStatusServices({ wiring, ports, order, reads });
   const cacheService = new CacheService({
@@ -148,7 +148,7 @@ export function openServices(context: Context): ServiceParts {
     },
   };
   watchMetrics({ wiring, order, repair, coordinator, schedules });
-  return { services, readiness: status.readiness, repositories: loads.repositories };
+  return { services, readiness: status.readiness, repositories: loads.repositories, schedules };
 }
 
 /** Each change reaches the clients that follow changes, and the search for replaced versions. */

@@ -79,7 +79,7 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     compileFilters,
     ownCopy: order.ownCopy,
     names: reads.names,
-    guest: reads.guest,
+    guest: reads.guest?.readiness,
     clock,
   });
   const sync = new StartSync({

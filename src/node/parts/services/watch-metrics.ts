@@ -55,7 +55,7 @@ export function watchMetrics({
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     guests: () => ({
       hostedCount: cluster.guests.host?.list().length ?? 0,
-      own: follower?.usage(),
+      own: follower && wiring.later.guest.usage(),
     }),
     keptPaths: () => repair.paths.report().keptPaths ?? [],
     snapshotsAtRisk: () => repair.risks.all(),

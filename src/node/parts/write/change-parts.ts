@@ -155,7 +155,9 @@ function openLease(
 ): ReadLease {
   const { state, changes } = cluster;
   const { calls, host, follower } = cluster.guests;
+  const mayHaveGuests = (): boolean => state.current.guests !== undefined;
   const lease = new ReadLease({
+    afterApplied: () => (mayHaveGuests() ? host?.untilHoldersKnow() : undefined),
     calls: cluster.calls,
     changes,
     writableMounts,
@@ -163,14 +165,13 @@ function openLease(
     askHost: follower && ((peer) => calls.lease.ask(peer, null)),
     line: follower ? new LeaderLine({ leader: () => follower.host, consensus: follower }) : line,
   });
-  const mayHaveGuests = (): boolean => state.current.guests !== undefined;
-  if (host) shareLease({ changes, clock, call: calls.lease, host, mayHaveGuests, lease });
+  if (host) shareLease({ changes, clock, call: calls.lease, host, lease });
   return lease;
 }
 
 function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Currency {
   const { local, cluster, loaded, closer, logger } = context.wiring;
-  const { calls, consensus, linkKeeper, guests } = cluster;
+  const { calls, consensus, guests } = cluster;
   const currency = new Currency({
     clock: local.clock,
     timers: local.timers,
@@ -180,14 +181,7 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     askLeader: () => line.ask((leader) => calls.readIndex.ask(leader, null)),
     whenCutOff: loaded.config.peer.whenCutOff,
   });
-  if (linkKeeper) linkKeeper.onUnled = () => currency.check();
-  if (guests.follower) {
-    guests.follower.onLeave = () => {
-      lease.drop();
-      currency.check();
-    };
-    if (!guests.follower.hasCaughtUp) currency.check();
-  }
+  if (guests.follower?.hasCaughtUp === false) currency.check();
   currency.onChange(() => {
     if (currency.isCutOff) logger.warn(CUT_OFF);
     else logger.info('this peer no longer counts as cut off');

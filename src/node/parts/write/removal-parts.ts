@@ -172,7 +172,6 @@ export function openDeadVersions(context: Context): DeadVersions {
     logger,
   });
   cache.disks.onChange(() => dead.sweep());
-  cache.beforeEviction = () => dead.beforeEviction();
   // A free drops its segments itself, and a record that was handed over is still in force.
   // What a snapshot gives up, each peer reports to itself.
   catalog.onReplaced((records) => {

@@ -89,7 +89,6 @@ export class ServedCurrency {
       if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
       ({ snapshotSteps } = current);
     });
-    shared.takesWrites = (path) => lease.mountOf(path) !== undefined;
     lease.onMounts = () => {
       served.changed();
     };

@@ -28,6 +28,8 @@ export interface ServedRecordsOptions {
   readonly hasAttributes: (path: string) => boolean;
   /** The header lines that most responses with the file have. Undefined: they cannot be sent. */
   readonly linesOf: (record: DescribedFile) => string | undefined;
+  /** Whether the mount of a path takes writes. After a change, call `changed`. */
+  readonly takesWrites: (path: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -154,7 +156,8 @@ export class ServedRecords {
   }
 
   #put(record: DescribedFile): void {
-    this.#options.shared.put(record, this.#options.linesOf(record));
+    const { shared, linesOf, takesWrites } = this.#options;
+    shared.put(record, linesOf(record), takesWrites(record.path));
   }
 
   /** Undefined while attributes are missing: only the main thread can ask the store for them. */

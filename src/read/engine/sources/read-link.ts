@@ -4,7 +4,8 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
-import { isDeadSpace, type SnapshotState } from '../../../cluster/state/records/snapshot-record.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { isDeadSpace } from '../../../cluster/state/records/snapshot-record.ts';
 import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
@@ -17,6 +18,8 @@ const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
 
 export interface ReadLinkOptions {
+  /** Each record of another peer waits for it. Undefined on a member. */
+  readonly onRecord: ((record: FileRecord) => Promise<void>) | undefined;
   readonly network: LinkEvents & { touch(peer: PeerId): void };
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
@@ -24,7 +27,7 @@ export interface ReadLinkOptions {
     readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
     readonly isLoading: Call<SegmentKey, boolean>;
   };
-  readonly state: { readonly current: SnapshotState };
+  readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
   readonly cache: SegmentCache;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
@@ -67,8 +70,6 @@ export function segmentOpener(
 export class ReadLink implements ReadNetwork, EndpointWatch {
   readonly openSegment: SegmentNetwork['openSegment'];
   readonly hung: HungMembers;
-  /** Each record of another peer waits for it. */
-  onRecord: ((record: FileRecord) => Promise<void>) | undefined;
   readonly #options: ReadLinkOptions;
 
   constructor(options: ReadLinkOptions) {
@@ -97,8 +98,17 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     });
   }
 
+  /** Resolves when the member with this data endpoint responds. A guest has no link to probe. */
+  async probe(endpoint: string): Promise<void> {
+    const { state, endpointOf, calls } = this.#options;
+    const member = [...state.current.members.values()].find(
+      (it) => it.state !== 'down' && it.state !== 'left' && endpointOf(it.id) === endpoint,
+    );
+    if (member) await calls.holds.ask(member.id, []);
+  }
+
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined> {
-    const { onRecord } = this;
+    const { onRecord } = this.#options;
     const asked = this.#options.calls.record.ask(peer, { path });
     return onRecord ? asked.then((record) => record && onRecord(record).then(() => record)) : asked;
   }

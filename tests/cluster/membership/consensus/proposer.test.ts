@@ -32,6 +32,7 @@ async function pair(members: readonly Member[] = []) {
     const { clock } = world;
     const proposer = new Proposer({
       limitsOf: () => undefined,
+      hasOldGuests: async () => false,
       ...{ consensus, calls, clock, self: id },
       leader: () => leader.id,
       state: () => shared.state,

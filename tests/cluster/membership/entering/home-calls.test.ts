@@ -31,7 +31,7 @@ for (const [what, clusterOfLost] of [
       ...{ name: 'new', address: 'lost', clusterId: clusterOfLost, joinRequestTypes: [BELONG] },
     });
     const heard: Home[] = [];
-    new HomeListener(lost.calls).onHome = (home) => heard.push(home);
+    new HomeListener(lost.calls).onHome((home) => heard.push(home));
     const { network, calls } = await world.start({ name: 'm1', address: 'm1' });
     const others = [
       { id: idOf('former'), address: 'lost' },
@@ -53,9 +53,7 @@ test('home calls: a call that makes no sense is ignored', async (t) => {
   const world = new MemoryWorld();
   const lost = await world.start({ name: 'a', address: 'a', joinRequestTypes: [BELONG] });
   const listener = new HomeListener(lost.calls);
-  listener.onHome = () => {
-    t.fail();
-  };
+  listener.onHome(() => t.fail());
   const { network } = await world.start({ name: 'b', address: 'b', clusterId: OTHER });
   for (const payload of [null, 1, { clusterId: 'x' }, { clusterId: 'x', addresses: [1] }]) {
     t.is(await world.settle(network.requestOutside('a', BELONG, payload, 1000)), null);

@@ -97,7 +97,7 @@ function world(state: ClusterState, limits = LIMITS) {
       committed.push(command);
       return w.onCommit(command);
     },
-    stopping: { isStopping: () => false, mayEnd: undefined },
+    stopping: { isStopping: () => false },
     slow: { isLeaderSlow: false },
     pinTimes: new PinTimes(clock),
     limits,

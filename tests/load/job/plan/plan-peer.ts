@@ -22,7 +22,7 @@ import type { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 import type { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { loaderStandIns, executorStandIns } from '../../../support/stand-ins/load.ts';
-import { NO_SCAN } from '../../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
 
 export const REGION_BYTES = 64 * 1024;
 
@@ -51,6 +51,7 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
   const { id, regionCount, clock } = options;
   const cache = await openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: [{ path: '/cache', capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock,

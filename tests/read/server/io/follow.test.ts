@@ -29,7 +29,7 @@ import { DATA_THREAD } from '../../../support/threads.ts';
 import { newControl } from '../../../support/request-control.ts';
 import { loaderStandIns } from '../../../support/stand-ins/load.ts';
 import { SEGMENT_SERVER_STAND_INS } from '../../../support/stand-ins/ports.ts';
-import { NO_SCAN } from '../../../support/stand-ins/cache.ts';
+import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
 
 const MIB = 1024 * 1024;
 /** The last block is a part of one; more than the memory that follows a fill. */
@@ -109,6 +109,7 @@ async function startPeer(
   const folder = await tempFolder('follow');
   const cache = await openFileSegmentCache({
     scan: NO_SCAN,
+    users: NO_USERS,
     directories: [{ path: folder.path, capacityBytes: 64 * MIB }],
     regionSizeBytes: 16 * MIB,
     clock: wallClock,
