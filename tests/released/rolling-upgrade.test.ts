@@ -7,7 +7,7 @@ import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
-import { cacheEverywhere, reload, replace, useNewFormat } from './upgrade-steps.ts';
+import { cacheEverywhere, reload, replace } from './upgrade-steps.ts';
 import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
@@ -53,12 +53,16 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
+  const useNewFormat = () =>
+    first.api.json('POST', '/v1/mounts', {
+      path: 's3://origin/new-format',
+      endpoint: stage.origin.endpoint,
+      credentials: { kind: 'anonymous' },
+      protectHidden: false,
+    });
+
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
-  await t.throwsAsync(
-    useNewFormat(stage),
-    { message: /answered 409/ },
-    'the release lacks the option',
-  );
+  await t.throwsAsync(useNewFormat, { message: /answered 409/ }, 'the release lacks the option');
   await writeEverywhere();
 
   const guest = await stage.cluster.addGuest('--label', 'pool=a');
@@ -95,7 +99,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
-  await useNewFormat(stage);
+  await useNewFormat();
   await second.stop(60_000);
   second.program = released;
   await second.start();

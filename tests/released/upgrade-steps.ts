@@ -47,13 +47,3 @@ export async function reload(
     }
   };
 }
-
-/** Asks the first peer for something that needs the cluster format of this version. */
-export function useNewFormat({ cluster, origin }: Stage): Promise<unknown> {
-  return cluster.peers[0]!.api.json('POST', '/v1/mounts', {
-    path: 's3://origin/new-format',
-    endpoint: origin.endpoint,
-    credentials: { kind: 'anonymous' },
-    protectHidden: false,
-  });
-}

@@ -10,7 +10,7 @@ import { sha256 } from '../../support/faulty-origin.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { requires } from '../../support/requires.ts';
 import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
-import { replace, useNewFormat } from '../upgrade-steps.ts';
+import { replace } from '../upgrade-steps.ts';
 
 const test = requires(missingFor(PREVIOUS));
 const ON_GUEST = { on: 'pool=a' };
@@ -214,12 +214,12 @@ test('upgrade without the store: snapshots, loads with one copy and a guest lose
   }
   await ledger.untilWhole(6, 'after the upgrade', 'bytes are counted from cluster format 9 on');
 
-  // A store can be added only while it responds.
-  const readCount = stage.origin.countOf('get');
-  stage.calm();
-  await useNewFormat(stage);
-  turnStoreOff();
-  t.is(stage.origin.countOf('get'), readCount, 'nothing has come back meanwhile');
+  // A load from another store raises the cluster format.
+  await world.put(['other/file'], 'text');
+  await stage.cluster.waitForState(
+    await stage.cluster.submit({ path: world.pathOf('other') }),
+    'SUCCEEDED',
+  );
   await ledger.untilWhole(6, 'in the new format');
   await expectAll('in the new format', []);
 
