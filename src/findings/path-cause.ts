@@ -5,7 +5,7 @@
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
 import type { PathCondition } from '../base/model/path-state.ts';
-import type { LastingFilters } from '../base/model/shortfall.ts';
+import type { LastingFilters } from '../base/model/load-filters.ts';
 import { shellWord } from '../base/text/shell-word.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';

@@ -16,7 +16,7 @@ import { viewJob } from '../../load/job/leader/progress/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
-import { shortfallOf } from '../../base/model/shortfall.ts';
+import { shortfallOf } from '../../cluster/state/load-fields.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
@@ -113,7 +113,7 @@ export class JobService {
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
-    const { keepMs, joinsOnly, ...submitted } = checked;
+    const { keepMs, joinsOnly, omitsKeptCount, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
     await this.#options.untilNumbered(submitted);
@@ -123,6 +123,7 @@ export class JobService {
       spec: submitted,
       activeMaxCount,
       ...(joinsOnly && { joinsOnly }),
+      ...(omitsKeptCount && { omitsKeptCount }),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
     } as const;

@@ -7,7 +7,7 @@ import { isBehind, type ScheduleRecord } from '../../cluster/state/records/sched
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
-import { shortfallOf } from '../../base/model/shortfall.ts';
+import { shortfallOf } from '../../cluster/state/load-fields.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';

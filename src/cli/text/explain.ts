@@ -19,7 +19,7 @@ import {
   plural,
 } from './format.ts';
 import type { PathLoad } from '../../load/job/report/path-load.ts';
-import { hasAllFiles } from '../../base/model/shortfall.ts';
+import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { decidingRule } from '../../base/model/path-rule.ts';
 
 /**

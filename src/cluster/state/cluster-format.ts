@@ -63,6 +63,11 @@ export function skipsRepeats({ format }: Pick<State, 'format'>): boolean {
   return format >= REPEATS_FORMAT;
 }
 
+/** Whether snapshots store their settings and keep their ids, and an active job takes options of later requests. */
+export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
+  return format >= DATA_SETS_FORMAT;
+}
+
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.useFormat': 2,

@@ -84,6 +84,8 @@ type Change =
       readonly keepUntilMs?: number;
       /** It gets no follow-up. */
       readonly joinsOnly?: true;
+      /** The spec has the default number of snapshots, which an inherited one may replace. */
+      readonly omitsKeptCount?: true;
       readonly atMs: number;
     }
   /** The job will keep so many bytes from eviction: see `pin-record.ts`. */

@@ -32,7 +32,7 @@ import {
 } from './records/job-record.ts';
 import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
 import { isOnRing, isSuspected } from './records/member.ts';
-import { hasAllFiles } from '../../base/model/shortfall.ts';
+import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { currentOf } from './records/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 

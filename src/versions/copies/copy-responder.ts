@@ -17,7 +17,7 @@ import { nameSumOf } from '../loads/whole-names.ts';
 import { type MemberSum, type SumsRequest, addSum, emptySum } from '../sums/ring-sums.ts';
 import { addDigest, copyDigestOf } from './copy-shelf.ts';
 import { type Subtree, type ViewParts, Views } from './views.ts';
-import type { LastingFilters } from '../../base/model/shortfall.ts';
+import type { LastingFilters } from '../../base/model/load-filters.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 
 /** A file is chosen if its record selects these labels, or if it passes the filters of one of these paths. */

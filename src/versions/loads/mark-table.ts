@@ -7,11 +7,8 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadedState, PathRecord } from '../../cluster/state/records/loaded-paths.ts';
-import {
-  rulesOfMark,
-  type LoadFilters,
-  type LoadMark,
-} from '../../cluster/state/records/load-marks.ts';
+import type { LoadFilters } from '../../base/model/load-filters.ts';
+import { rulesOfMark, type LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 
 type Filter = (file: Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs'>) => boolean;

@@ -7,7 +7,7 @@ import { FAKE_READERS } from '../../http/rest/fake-readers.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/read/engine/door.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
-import { shortfallOf } from '../../../src/base/model/shortfall.ts';
+import { shortfallOf } from '../../../src/cluster/state/load-fields.ts';
 import { EventBook } from '../../../src/admin/services/event-book.ts';
 import { isMeant } from '../../../src/cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';

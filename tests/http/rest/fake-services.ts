@@ -93,7 +93,7 @@ export class FakeJobs {
         return { jobId: newest.id, outcome: 'resumed' };
       }
       const id = jobIdNumber(this.jobs.length + 1);
-      const { joinsOnly: _, ...stored } = spec;
+      const { joinsOnly: _, omitsKeptCount: _kept, ...stored } = spec;
       this.jobs.push(jobStatus(stored, { id }));
       return { jobId: id, outcome: 'created' };
     });

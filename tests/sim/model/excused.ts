@@ -104,9 +104,6 @@ export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
     );
   },
 
-  'a load that joins an active one loses its priority': ({ promise, text }) =>
-    promise === '3 a load has its option priority' && /joined/.test(text),
-
   'a load that joins an active one loses other options': ({ promise, text }) =>
     /^3 a load has its option (?:alias|bandwidth|batchSize|partialListing|keepSnapshots|when|segmentSize|segmented|fileFilterRegex|include|exclude|m..Size|modified.*)$/.test(
       promise,

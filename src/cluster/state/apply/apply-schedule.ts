@@ -39,7 +39,7 @@ function isSameWork(left: ScheduleSettings, right: ScheduleSettings): boolean {
 
 /** Adds a schedule, or changes the one that loads the same. Past runs count only for the same spec. */
 export function setSchedule(state: ClusterState, command: CommandOf<'schedule.set'>): Applied {
-  const { settings, start, atMs } = command;
+  const { settings, start, limits, atMs } = command;
   const known = scheduleOf(state, settings.spec);
   const { owner } = settings.spec;
   const schedules = { taken: [...state.schedules.values()], maxCount: SCHEDULE_MAX_COUNT };
@@ -59,7 +59,7 @@ export function setSchedule(state: ClusterState, command: CommandOf<'schedule.se
       : { id: known?.id ?? command.id, ...settings, sinceMs: atMs, revision };
   const next = withSchedule(state, schedule);
   if (!start) return done(next, { schedule } satisfies ScheduleResult);
-  const started = startJob(next, schedule, start, atMs);
+  const started = startJob(next, schedule, { ...start, ...(limits && { limits }) }, atMs);
   return started.result.ok ? started : { ...started, state };
 }
 
@@ -91,13 +91,18 @@ export function runSchedule(state: ClusterState, command: CommandOf<'schedule.ru
 function startJob(
   state: ClusterState,
   schedule: ScheduleRecord,
-  { spec, jobId: random, activeMaxCount, joinsOnly }: RunStart & { readonly joinsOnly?: true },
+  {
+    spec,
+    jobId: random,
+    activeMaxCount,
+    ...joining
+  }: RunStart & Pick<CommandOf<'job.submit'>, 'joinsOnly' | 'limits'>,
   atMs: number,
 ): Applied {
   const active = newestJobOf(state, spec);
   if (active && isActiveState(active.state) && (active.spec.snapshot ?? !spec.snapshot)) {
     const request = { kind: 'job.submit', jobId: random, spec, activeMaxCount, atMs } as const;
-    const joined = join(state, active, { ...request, ...(joinsOnly && { joinsOnly }) });
+    const joined = join(state, active, { ...request, ...joining });
     if (!joined.result.ok) return joined;
     const job = joined.result.value as SubmitResult;
     return done(joined.state, { schedule, job } satisfies ScheduleResult);

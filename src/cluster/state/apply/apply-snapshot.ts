@@ -21,7 +21,8 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import { sharesRecords, skipsRepeats } from '../cluster-format.ts';
+import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
+import { settingsOf } from '../load-fields.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
@@ -115,6 +116,7 @@ export function publish(
     ...copiesOf(spec),
     starts: startsDigestOf(state),
     madeBy,
+    ...(knowsDataSets(state) && { settings: settingsOf(spec) }),
   };
   const current = set && currentOf(set);
   const isSame = current?.digest === listed.digest && current.madeBy === madeBy;

@@ -15,6 +15,7 @@ import {
   isActiveState,
   rootsOf,
   sameSpec,
+  type Inheritance,
   type JobRecord,
   type RecordedSpec,
   countedJobs,
@@ -24,7 +25,10 @@ import { isOnRing } from '../records/member.ts';
 import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotObstacle, withNewRun } from './apply-snapshot.ts';
-import { covers, sharedFollowUp } from './follow-ups.ts';
+import { followUpNeed, sharedFollowUp, withTaken } from './follow-ups.ts';
+import { withinLimits } from './owner-limits.ts';
+import { gapsOf, type Asked } from '../load-fields.ts';
+import { withKeptCount } from '../snapshot-settings.ts';
 import { inheriting } from '../inherited-copies.ts';
 import { relatesJobs } from '../cluster-format.ts';
 import { restartPass, startRun, withJob } from './apply-job.ts';
@@ -44,16 +48,11 @@ export function submit(
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);
   if (known && isActiveState(known.state)) {
-    if (command.spec.snapshot && !known.spec.snapshot) {
-      const message = `snapshot of ${known.spec.path}: job ${known.id} is loading it without a snapshot; wait until that job has ended, or stop it`;
-      return refuse(state, 'conflict', message);
-    }
-    if (command.spec.fit !== known.spec.fit) {
-      const how = known.spec.fit === undefined ? 'all of it' : 'a part of it (fit)';
-      const message = `load ${known.spec.path}: job ${known.id} is loading ${how}; wait until that job has ended, or stop it`;
-      return refuse(state, 'conflict', message);
-    }
-    return join(state, known, command);
+    const conflict = gapsOf(known.spec, command.spec).find(({ kind }) => kind === 'conflict');
+    if (!conflict) return join(state, known, command);
+    const subject = command.spec.snapshot && !known.spec.snapshot ? 'snapshot of' : 'load';
+    const message = `${subject} ${known.spec.path}: job ${known.id} ${conflict.text}; wait until that job has ended, or stop it`;
+    return refuse(state, 'conflict', message);
   }
   if (known?.id === command.jobId)
     return done(state, { jobId: known.id, outcome: 'created' } satisfies SubmitResult);
@@ -61,7 +60,7 @@ export function submit(
   if (refusal) return refusal;
   if (known?.state === 'STOPPED' && (scheduleId ?? known.scheduleId) === undefined) {
     const { ownCopies: _, keepsCopies: _keeps, droppedOn: _on, ...stopped } = known;
-    const { spec, ...inheritance } = inheriting(state, command.spec);
+    const { spec, ...inheritance } = inheritedBy(state, command);
     const resumed = startRun(withSpec({ ...stopped, ...inheritance }, spec), command.atMs);
     return done(withNewRun(state, resumed), {
       jobId: known.id,
@@ -75,6 +74,17 @@ export function submit(
   } satisfies SubmitResult);
 }
 
+function askedBy({ spec, omitsKeptCount }: CommandOf<'job.submit'>): Asked {
+  return { ...spec, omitsKeptCount };
+}
+
+function inheritedBy(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+): Inheritance & Pick<JobRecord, 'spec'> {
+  return inheriting(state, withKeptCount(state, askedBy(command)));
+}
+
 function newJob(
   state: ClusterState,
   command: CommandOf<'job.submit'>,
@@ -82,7 +92,7 @@ function newJob(
 ): JobRecord {
   return {
     id: command.jobId,
-    ...inheriting(state, command.spec),
+    ...inheritedBy(state, command),
     state: 'WAITING',
     run: 1,
     term: term(0),
@@ -100,16 +110,25 @@ export function join(
   active: JobRecord,
   command: CommandOf<'job.submit'>,
 ): Applied {
-  const isDone = active.id === command.jobId || covers(active, command.spec);
-  if (isDone || command.joinsOnly || !relatesJobs(state)) return joined(state, active.id);
+  const mayFollow = active.id !== command.jobId && !command.joinsOnly && relatesJobs(state);
+  const need = mayFollow ? followUpNeed(state, active, askedBy(command)) : 'none';
+  if (need !== 'none') {
+    const followed = follow(state, active, command);
+    if (need === 'needed' || withinLimits(state, command, followed).result.ok) return followed;
+  }
+  return joined(withTaken(state, command.spec, active.id), active.id);
+}
+
+function follow(state: ClusterState, active: JobRecord, command: CommandOf<'job.submit'>): Applied {
   const own = { ...newJob(state, command), follows: active.id };
   const shared = sharedFollowUp(state, own);
   const next = shared ? withJob(state, shared) : withNewRun(forgetOldest(state), own);
+  const { id } = shared ?? own;
   const isFurther = countedJobs(next.jobs).length > countedJobs(state.jobs).length;
   return (
     (isFurther ? refuseFurtherJob(state, command) : undefined) ??
     refuseSubmission(state, command) ??
-    joined(next, active.id, (shared ?? own).id)
+    joined(withTaken(next, command.spec, id), active.id, id)
   );
 }
 

@@ -1,69 +1,78 @@
 /**
  * A request joins the active job of its paths. That job may do less, or may have listed the store before the change
  * that the request is about. Then the request also gets a *follow-up*: a job of its own principal, which waits until
- * the jobs before it in the line have ended. These never change for it.
+ * the jobs before it in the line have ended. These keep their work, but rise to its priority.
+ * `load-fields.ts` has the rules for each field.
  */
 import { copiesOf, withCopiesOf, type Copies } from '../../../base/model/copies.ts';
+import type { JobId } from '../../../base/ids.ts';
 import { ANYONE_NAME } from '../../../base/model/principal-limits.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import {
   lineOf,
-  sameSpec,
   withCopies,
   type Inheritance,
   type JobRecord,
   type RecordedSpec,
 } from '../records/job-record.ts';
-import { shortfallOf } from '../../../base/model/shortfall.ts';
+import { knowsDataSets } from '../cluster-format.ts';
+import { gapsOf, mergedSpec, takenSpec, type Asked } from '../load-fields.ts';
 
 type Request = Inheritance & Pick<JobRecord, 'spec'>;
-
-/** Requests that differ only in these share a follow-up. */
-const MERGED_FIELDS = [
-  'replicaCount',
-  'on',
-  'priority',
-  'index',
-  'alias',
-  'batchSize',
-  'skipIfExists',
-  'partialListing',
-];
 
 /** The job of a schedule begins with a listing that is older than the job. */
 function hasListed({ numbers, scheduleId, state }: JobRecord): boolean {
   return (numbers ?? scheduleId) !== undefined || state !== 'WAITING';
 }
 
-/** Whether the job will bring all that a new one would. */
-export function covers(job: JobRecord, asked: RecordedSpec): boolean {
-  const textOf = ({ index, linksWithin, keepDeleted, evenPinned }: RecordedSpec): string =>
-    JSON.stringify([index, linksWithin, keepDeleted, evenPinned]);
+/**
+ * Whether the job brings all that a new one would (`none`), or the request needs a follow-up. A `wanted` one
+ * is left out if it cannot be had.
+ */
+export function followUpNeed(
+  state: ClusterState,
+  job: JobRecord,
+  asked: Asked,
+): 'none' | 'wanted' | 'needed' {
   const sure = withCopies(job.spec, job.ownCopies ?? job.spec);
-  return !hasListed(job) && textOf(sure) === textOf(asked) && !shortfallOf(sure, asked);
+  const kinds = new Set(gapsOf(sure, asked).map(({ kind }) => kind));
+  if (hasListed(job) || kinds.has('less') || kinds.has('other')) return 'needed';
+  // Only the request of a schedule gets here with a conflict.
+  const isWanted = kinds.has('snapshot') || kinds.has('conflict');
+  return isWanted && knowsDataSets(state) ? 'wanted' : 'none';
 }
 
 /** The follow-up that the request can share, with what the request adds to it. */
 export function sharedFollowUp(state: ClusterState, request: Request): JobRecord | undefined {
-  const { spec } = request;
-  const [, ...waiting] = lineOf(state.jobs, spec);
-  const job = waiting.find((it) => sameSpec(it.spec, spec, MERGED_FIELDS));
-  if (!job) return undefined;
-  const isUrgent = spec.priority === 'high' || job.spec.priority === 'low';
+  const [, ...waiting] = lineOf(state.jobs, request.spec);
   const ownOf = (it: Request): Copies => copiesOf(it.ownCopies ?? it.spec);
-  const merged = {
-    ...withCopiesOf(job.spec, spec),
-    ...(spec.index !== undefined && { index: spec.index }),
-    ...(isUrgent && { priority: spec.priority ?? 'medium' }),
-  };
-  return {
-    ...job,
-    spec: merged,
-    wantedCount: Math.max(job.wantedCount ?? 1, request.wantedCount ?? 1),
-    ownCopies: withCopiesOf(ownOf(job), ownOf(request)),
-    ...(request.keepsCopies && { keepsCopies: true }),
-  };
+  for (const job of waiting) {
+    const spec = mergedSpec(job.spec, request.spec);
+    if (!spec) continue;
+    return {
+      ...job,
+      spec,
+      wantedCount: Math.max(job.wantedCount ?? 1, request.wantedCount ?? 1),
+      ownCopies: withCopiesOf(ownOf(job), ownOf(request)),
+      ...(request.keepsCopies && { keepsCopies: true }),
+    };
+  }
+  return undefined;
+}
+
+/** The job that serves a request, and the jobs ahead of it, with what they take from the request. */
+export function withTaken(
+  state: ClusterState,
+  asked: RecordedSpec,
+  servingId: JobId,
+): ClusterState {
+  if (!knowsDataSets(state)) return state;
+  const line = lineOf(state.jobs, asked);
+  const jobs = new Map(state.jobs);
+  for (const job of line.slice(0, line.findIndex(({ id }) => id === servingId) + 1))
+    jobs.set(job.id, { ...job, spec: takenSpec(job.spec, asked, job.id !== servingId) });
+  return { ...state, jobs };
 }
 
 /**

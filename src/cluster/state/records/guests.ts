@@ -5,7 +5,7 @@
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { pathsUpwards } from '../rule-book.ts';
 import { rootsOf, type RecordedSpec } from './job-record.ts';
-import type { LastingFilters } from '../../../base/model/shortfall.ts';
+import type { LastingFilters } from '../../../base/model/load-filters.ts';
 
 /** The first cluster format with guests. */
 export const GUESTS_FORMAT = 7;

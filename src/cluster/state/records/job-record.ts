@@ -5,13 +5,13 @@
 import { type Copies, copiesOf } from '../../../base/model/copies.ts';
 import type { ErrorCode } from '../../../base/errors.ts';
 import type { JobId, PeerId, Term } from '../../../base/ids.ts';
-import type { Wanted } from '../../../base/model/shortfall.ts';
+import type { LoadFilters } from '../../../base/model/load-filters.ts';
 
 /**
  * What a job has to load. The cluster state only stores it; `src/load/job/spec/spec.ts` defines what it
  * means. This type has the fields that `apply` looks at.
  */
-export interface RecordedSpec extends Wanted {
+export interface RecordedSpec extends Copies, LoadFilters {
   readonly path: string;
   /** All paths of a load of several; `path` is the first one. */
   readonly paths?: readonly string[];
@@ -34,6 +34,14 @@ export interface RecordedSpec extends Wanted {
   /** The load makes a snapshot of `path`, of which so many are kept. */
   readonly snapshot?: true;
   readonly keepSnapshots?: number;
+  /** The snapshot waits for this file, whose name is relative to `path`. */
+  readonly when?: string;
+  readonly metadataOnly?: boolean;
+  readonly reload?: boolean;
+  readonly verify?: boolean;
+  readonly partialListing?: boolean;
+  readonly bandwidthBps?: number;
+  readonly batchSize?: number;
   readonly evenPinned?: boolean;
   readonly keepDeleted?: boolean;
   /** The principal on whose account the job runs. */
@@ -346,18 +354,9 @@ export function withCopies<Spec extends RecordedSpec>(spec: Spec, copies: Copies
   return { ...rest, ...copiesOf(copies) } as Spec;
 }
 
-/** @param ignored names of fields */
-export function sameSpec(
-  a: RecordedSpec,
-  b: RecordedSpec,
-  ignored: readonly string[] = [],
-): boolean {
+export function sameSpec(a: RecordedSpec, b: RecordedSpec): boolean {
   const canonical = (spec: RecordedSpec): string =>
-    JSON.stringify(
-      Object.entries(spec)
-        .filter(([name]) => !ignored.includes(name))
-        .sort(([left], [right]) => (left < right ? -1 : 1)),
-    );
+    JSON.stringify(Object.entries(spec).sort(([left], [right]) => (left < right ? -1 : 1)));
   return canonical(a) === canonical(b);
 }
 

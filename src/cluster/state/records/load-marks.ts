@@ -5,10 +5,7 @@
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { RecordedSpec } from './job-record.ts';
-import type { LastingFilters } from '../../../base/model/shortfall.ts';
-
-export type LoadFilters = LastingFilters &
-  Pick<RecordedSpec, 'modifiedAfterMs' | 'modifiedBeforeMs'>;
+import type { LoadFilters } from '../../../base/model/load-filters.ts';
 
 export interface LoadMark {
   /** Change number of the end of the pass. */

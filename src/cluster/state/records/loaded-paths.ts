@@ -32,7 +32,7 @@ import {
 } from './job-record.ts';
 import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
-import type { LastingFilters } from '../../../base/model/shortfall.ts';
+import type { LastingFilters } from '../../../base/model/load-filters.ts';
 import { KEPT_PATHS_FORMAT } from './pin-record.ts';
 
 export interface PathRecord extends Copies {

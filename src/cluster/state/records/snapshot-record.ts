@@ -8,6 +8,7 @@
  */
 import type { Copies } from '../../../base/model/copies.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
+import type { LoadFilters } from '../../../base/model/load-filters.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { isActiveState, type JobRecord } from './job-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
@@ -24,6 +25,12 @@ export interface SnapshotHolder {
   readonly leaseMs: number;
   /** By the wall clock of the peer that has proposed it. */
   readonly renewedAtMs: number;
+}
+
+/** The options of its load that a snapshot stores: see `load-fields.ts`. */
+export interface SnapshotSettings extends LoadFilters {
+  readonly when?: string;
+  readonly keepSnapshots?: number;
 }
 
 export interface SnapshotRecord extends Copies {
@@ -44,6 +51,8 @@ export interface SnapshotRecord extends Copies {
   readonly holders: readonly SnapshotHolder[];
   /** Id of the snapshot that readers were on when these files were published. From format 8 on. */
   readonly predecessor?: string;
+  /** From format 10 on. `snapshotSettingsOf` also knows those of earlier snapshots. */
+  readonly settings?: SnapshotSettings;
   /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
   readonly isSurplus?: true;
 }

@@ -15,12 +15,12 @@ import { canonicalLoadPath, canonicalRoot, refuseWildcard } from './canonical-pa
 import { parseField, present, refused, type ParsedBy } from './fields.ts';
 import { canonicalPaths } from './path-list.ts';
 import { every, jobRequest, specFieldOf, type SpecField } from './spec-fields.ts';
-import { JOB_DEFAULTS, JOB_LIMITS, UNPINNED_INDEX, type JobSpec } from './spec.ts';
+import { JOB_DEFAULTS, JOB_LIMITS, UNPINNED_INDEX, type JobSpec, type SpecKey } from './spec.ts';
 
 type Input = Readonly<Record<string, unknown>>;
 type Request = ParsedBy<typeof jobRequest>;
 /** A field that the spec lacks does not fit it. */
-type InSpec<Fields> = { [Name in keyof Fields]: Name extends keyof JobSpec ? unknown : never };
+type InSpec<Fields> = { [Name in keyof Fields]: Name extends SpecKey ? unknown : never };
 /** The fields that a request has, each under the name that the caller has used. */
 type Given = ReadonlyMap<string, { readonly name: string; readonly value: unknown }>;
 
@@ -66,6 +66,7 @@ export function parseJobSpec(
     skipIfExists,
     reload: given.has('reload') || isAlluxio ? same.reload : !skipIfExists,
     keepSnapshots: same.snapshot && keepSnapshots,
+    omitsKeptCount: (same.snapshot && !given.has('keepSnapshots')) || undefined,
     when: when === undefined ? when : markerBelow(roots.path, when),
     minSizeBytes: minSize,
     maxSizeBytes: maxSize,
@@ -81,7 +82,8 @@ export function parseSchedule(
   { every: interval, ...load }: Input,
   bounds: SpecBounds,
 ): { readonly spec: JobSpec; readonly everyMs: number } {
-  const spec = parseJobSpec(load, bounds);
+  // A schedule states all that it wants.
+  const { omitsKeptCount: _, ...spec } = parseJobSpec(load, bounds);
   if (spec.keepMs !== undefined) {
     throw invalidArgument('keep and every exclude each other: pin the path with a cache rule');
   }

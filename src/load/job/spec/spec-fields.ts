@@ -156,7 +156,9 @@ const LOAD_FIELDS = {
   ),
   keepSnapshots: upTo(JOB_LIMITS.keptSnapshotMaxCount)
     .prefault(JOB_DEFAULTS.keepSnapshots)
-    .describe('number of snapshots that are kept'),
+    .describe(
+      'number of snapshots that are kept. A load that omits it inherits a higher number from the last snapshot of its principal, but a schedule does not',
+    ),
   when: text.optional().describe('the snapshot waits until the store has this file below the path'),
   bandwidth: size
     .transform((bytes) => bytes || undefined)

@@ -1,4 +1,5 @@
 /** The options of a load job. Validated once, by the peer that receives the request. */
+import type { WithRows } from '../../../cluster/state/load-fields.ts';
 import { PATH_MAX_BYTES } from '../../../stores/path.ts';
 import {
   choice,
@@ -72,12 +73,17 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly hasOneCopy?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
+  /** `keepSnapshots` is only the default, so it may be inherited. A job that was submitted does not have it. */
+  readonly omitsKeptCount?: true;
   /**
    * How long nothing below the paths may be evicted, from the submit on. The rules of the paths keep it;
    * a job that was submitted does not have it.
    */
   readonly keepMs?: number;
 }
+
+/** The type checker asks for the row of a new field here. */
+export type SpecKey = WithRows<keyof JobSpec>;
 
 /** The version of an index file. */
 export type IndexPin = NonNullable<JobSpec['index']>;

@@ -138,6 +138,81 @@ test('follow-ups: one without a change pushes out no snapshot', (t) => {
   t.deepEqual(ids(), before);
 });
 
+test('joins: a higher priority raises the jobs that the request waits for, and no others', (t) => {
+  const w = new Loads(10);
+  const priorities = () => ['a', 'b', 'c'].map((id) => w.job(id).spec.priority);
+  w.ask('a', { priority: 'low' });
+  w.ask('b', { priority: 'low', verify: true });
+  w.ask('c', { priority: 'low', reload: true });
+  t.is(w.ask('d'), undefined);
+  t.deepEqual(priorities(), ['medium', 'low', 'low']);
+  t.is(w.ask('e', { priority: 'high', verify: true, alias: 'urgent' }), 'b');
+  w.ask('f', { priority: 'low' });
+  t.deepEqual(priorities(), ['high', 'high', 'low']);
+  t.deepEqual([w.job('a').spec.alias, w.job('b').spec.alias], [undefined, 'urgent']);
+});
+
+const OTHER_SNAPSHOTS = [{ when: '_SUCCESS' }, { keepSnapshots: 5 }, { include: ['*.a'] }];
+
+test('joins: a request for another snapshot follows a queued job, unless that would refuse it', (t) => {
+  for (const other of OTHER_SNAPSHOTS) {
+    const w = new Loads(10);
+    const spec = { ...SNAPSHOT, owner: 'x' };
+    w.ask('a', spec);
+    t.is(w.ask('same', spec), undefined);
+    t.is(w.ask('alluxio', { ...spec, ...other }, { joinsOnly: true }), undefined);
+    const limits = { owner: 'y', maxJobs: 0 };
+    t.is(w.ask('limited', { ...spec, ...other, owner: 'y' }, { limits }), undefined);
+    t.is(w.ask('b', { ...spec, ...other }), 'b');
+    t.like(w.job('b').spec, other);
+  }
+});
+
+test('joins: beside the previous release, a queued job takes nothing and covers any snapshot', (t) => {
+  const w = new Loads();
+  w.ask('a', SNAPSHOT);
+  const { jobs } = w.state;
+  for (const other of [...OTHER_SNAPSHOTS, { priority: 'high', alias: 'urgent' } as const])
+    w.ask('b', { ...SNAPSHOT, ...other });
+  t.deepEqual(w.state.jobs, jobs);
+});
+
+test("kept snapshots: a load that omits the number inherits its principal's, if that is higher", (t) => {
+  const w = new Loads(10);
+  const omitting = (id: string, owner: string): number | undefined => {
+    const served = w.ask(id, { ...SNAPSHOT, owner }, { omitsKeptCount: true }) ?? id;
+    return w.job(served).spec.keepSnapshots;
+  };
+  const published = (owner: string): number | undefined => {
+    const id = `omitting-${w.atMs}`;
+    const count = omitting(id, owner);
+    w.end(id);
+    w.value({ kind: 'job.prune', jobIds: [...w.state.jobs.keys()] });
+    return count;
+  };
+  w.ask('a', { ...SNAPSHOT, keepSnapshots: 5, owner: 'x' });
+  w.list('a');
+  t.is(omitting('follower', 'x'), 5);
+  w.end('a');
+  w.end('follower');
+  t.deepEqual([published('y'), published('x'), published('x')], [2, 5, 5]);
+  for (const keepSnapshots of [2, 1]) {
+    w.load({ ...SNAPSHOT, keepSnapshots, owner: 'x' });
+    t.is(published('x'), 2);
+  }
+});
+
+test('kept snapshots: the number of a snapshot of the previous release is that of its job', (t) => {
+  const w = new Loads();
+  w.load({ ...SNAPSHOT, keepSnapshots: 5 });
+  t.false('settings' in w.state.snapshots.get(PATH)!.snapshots[0]!);
+  w.state = { ...w.state, format: 10 };
+  w.ask('a', { ...SNAPSHOT, when: 'done', exclude: ['*.tmp'] }, { omitsKeptCount: true });
+  w.end('a');
+  const { settings } = w.state.snapshots.get(PATH)!.snapshots[1]!;
+  t.deepEqual(settings, { keepSnapshots: 5, when: 'done', exclude: ['*.tmp'] });
+});
+
 const TWO = { replicaCount: 2 };
 const CASES: [string, Partial<RecordedSpec>[], Partial<RecordedSpec>, string][] = [
   ['the same path', [{ ...TWO, on: ['team=a'] }, {}], {}, '2 team=a'],

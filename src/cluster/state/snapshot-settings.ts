@@ -1,0 +1,33 @@
+/** How a snapshot was published, and what that means for the next load of its directory. */
+import { knowsDataSets } from './cluster-format.ts';
+import type { ClusterState } from './cluster-state.ts';
+import { settingsOf, type Asked } from './load-fields.ts';
+import { lineOf, type RecordedSpec } from './records/job-record.ts';
+import type { SnapshotRecord, SnapshotSettings } from './records/snapshot-record.ts';
+
+/** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
+export function snapshotSettingsOf(
+  { jobs }: Pick<ClusterState, 'jobs'>,
+  { settings, jobId }: SnapshotRecord,
+): SnapshotSettings | undefined {
+  const job = settings ? undefined : jobs.get(jobId);
+  return job ? settingsOf(job.spec) : settings;
+}
+
+/**
+ * A request that omits the number of its snapshots has the default. It takes a higher one from the newest load of
+ * its principal: an active job, or else the one that has made a snapshot.
+ */
+export function withKeptCount(
+  state: ClusterState,
+  { omitsKeptCount, ...spec }: Asked,
+): RecordedSpec {
+  if (!omitsKeptCount || !knowsDataSets(state)) return spec;
+  const { path, owner = '', keepSnapshots = 1 } = spec;
+  const active = lineOf(state.jobs, spec).findLast(
+    (job) => job.spec.snapshot && (job.spec.owner ?? '') === owner,
+  );
+  const made = state.snapshots.get(path)?.snapshots.findLast(({ madeBy }) => madeBy === owner);
+  const earlier = active?.spec ?? (made && snapshotSettingsOf(state, made));
+  return { ...spec, keepSnapshots: Math.max(keepSnapshots, earlier?.keepSnapshots ?? 1) };
+}
