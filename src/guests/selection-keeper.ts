@@ -361,7 +361,8 @@ function changedRoots(before: ClusterState, next: ClusterState): string[] {
     ({ id, state }) =>
       isActiveState(state) && !isActiveState(next.jobs.get(id)?.state ?? 'STOPPED'),
   );
-  const sets = before.snapshots === next.snapshots ? [] : [...before.snapshots.values()];
-  const stepped = sets.filter(({ root, current }) => next.snapshots.get(root)?.current !== current);
+  const stepped = next.snapshots
+    .changesSince(before.snapshots)
+    .filter((it) => it.before && it.before.current !== it.after?.current);
   return [...ended.flatMap(({ spec }) => reachOf(spec)), ...stepped.map(({ root }) => root)];
 }

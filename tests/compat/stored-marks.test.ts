@@ -13,14 +13,15 @@ import { ChangesInForce } from '../../src/versions/changes-in-force.ts';
 import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
 import { World } from '../cluster/state/support.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
+import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
 
 const ROOT = 's3://b/d';
 const [WRITTEN, OTHER] = [`${ROOT}/written`, `${ROOT}/other`];
-const SNAPSHOT = { id: '1', number: 1 } as SnapshotRecord;
+const SNAPSHOT = { id: '1', number: 1, space: '@1', holders: [] } as unknown as SnapshotRecord;
 
 test('stored marks: a new leader takes them from an old peer behind a new one, and brings them into the log', async (t) => {
   const world = new World().found('p1');
-  const snapshots = new Map([[ROOT, { root: ROOT, current: '1', snapshots: [SNAPSHOT] }]]);
+  const snapshots = SnapshotSets.of([{ root: ROOT, current: '1', snapshots: [SNAPSHOT] }]);
   const folded = { revision: 1, last: 9000, marks: [{ path: ROOT, number: 1 }] };
   const changes = { ...world.state.changes, ...folded };
   const state = new ReplicatedState(OLD_RULES);

@@ -56,13 +56,14 @@ export class SnapshotService {
    */
   async list(path: string | undefined): Promise<SnapshotList> {
     const stale = !(await catchUp(this.#options));
-    const snapshots = this.known().filter(({ root }) => isAtOrBelow(root, path ?? root));
+    const snapshots = this.known(path).filter(({ root }) => isAtOrBelow(root, path ?? root));
     return { snapshots, stale };
   }
 
-  /** All snapshots, as this peer knows them. */
-  known(): SnapshotStatus[] {
-    const sets = [...this.#options.state.current.snapshots.values()];
+  /** The snapshots at, above and below the path, as this peer knows them. @param path default: all */
+  known(path?: string): SnapshotStatus[] {
+    const { snapshots } = this.#options.state.current;
+    const sets = path === undefined ? snapshots.values() : snapshots.around(path);
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
   }
 
@@ -152,7 +153,7 @@ function endsOf(state: ClusterState): { readonly command: Command; readonly afte
       command: { kind: 'snapshot.withdraw', name } as const,
       afterMs: STEP_MAX_MS,
     }));
-  const holds = [...state.snapshots.values()].flatMap(({ root, snapshots }) =>
+  const holds = state.snapshots.held().flatMap(({ root, snapshots }) =>
     snapshots.flatMap(({ id, holders }) =>
       holders.map(({ leaseMs, ...holder }) => ({
         command: { kind: 'snapshot.release', root, id, ...holder } as const,

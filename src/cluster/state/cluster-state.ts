@@ -31,6 +31,7 @@ import type { SnapshotState, SnapshotSet } from './records/snapshot-record.ts';
 import type { GuestState } from './records/guests.ts';
 import type { LoadMark } from './records/load-marks.ts';
 import type { RequestTable } from './records/requests.ts';
+import { SnapshotSets } from './records/snapshot-sets.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */
@@ -91,7 +92,7 @@ export const EMPTY_STATE: ClusterState = {
   mounts: new Map(),
   schedules: new Map(),
   lastRun: 0,
-  snapshots: new Map(),
+  snapshots: SnapshotSets.of(),
   lastSnapshot: 0,
   snapshotSteps: [],
   pins: [],
@@ -155,7 +156,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.lastSnapshot > 0 && {
       lastSnapshot: state.lastSnapshot,
       snapshotSteps: state.snapshotSteps,
-      snapshots: [...state.snapshots.values()],
+      snapshots: state.snapshots.values(),
     }),
   });
 }
@@ -217,7 +218,7 @@ export function parseState(serialized: string): ClusterState {
     ...(raw.guests && { guests: raw.guests }),
     pins: raw.pins ?? [],
     claims: raw.claims ?? [],
-    snapshots: new Map((raw.snapshots ?? []).map((set) => [set.root, set])),
+    snapshots: SnapshotSets.of(raw.snapshots),
     lastSnapshot: raw.lastSnapshot ?? 0,
     snapshotSteps: raw.snapshotSteps ?? [],
   };

@@ -86,7 +86,8 @@ function earlierCopies(state: ClusterState, asked: RecordedSpec): Copies {
   const active = lineOf(state.jobs, asked).map(recordOf);
   const loads = [...ended, ...active].filter((record) => hadAllFiles(record, asked));
   const newest = new Map(loads.map((it) => [JSON.stringify([it.paths, it.filters]), it]));
-  const snapshots = [...state.snapshots.values()]
+  const snapshots = state.snapshots
+    .around(reach[0] ?? '')
     .filter(({ root }) => isAbove(root))
     .map(currentOf);
   const all: (Copies & Pick<PathRecord, 'wantedCount'>)[] = [...newest.values(), ...snapshots];

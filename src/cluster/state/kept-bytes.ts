@@ -7,6 +7,7 @@ import { isOnRing } from './records/member.ts';
 import type { PinRecord } from './records/pin-record.ts';
 import { skipsRepeats } from './cluster-format.ts';
 import { inOrderOfKeeping, type SnapshotRecord } from './records/snapshot-record.ts';
+import { SnapshotSets } from './records/snapshot-sets.ts';
 
 export interface KeptItem {
   /** `load`: what a load has listed, and the other items do not contain yet. */
@@ -34,7 +35,7 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
 
 /** Each snapshot counts in full, but snapshots of the same files count once. */
 export function snapshotItems(state: ClusterState, owner: string): KeptItem[] {
-  return [...state.snapshots.values()].flatMap(({ root, snapshots }) => {
+  return state.snapshots.usedBy(owner).flatMap(({ root, snapshots }) => {
     const byContent = new Map<string, KeptItem>();
     for (const each of snapshots) {
       const isOwn = each.madeBy === owner && !each.isSurplus;
@@ -87,7 +88,7 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
   const snapshots = all.filter((each) => !old.includes(each) || isHeldBy(each, owner));
   const bytesOf = (kept: readonly SnapshotRecord[]): number => {
     const set = { root: path, current: '', snapshots: kept };
-    return sumOfBytes(snapshotItems({ ...state, snapshots: new Map([[path, set]]) }, owner));
+    return sumOfBytes(snapshotItems({ ...state, snapshots: SnapshotSets.of([set]) }, owner));
   };
   return Math.max(0, claimedBytes - bytesOf(all) + bytesOf(snapshots));
 }

@@ -93,7 +93,8 @@ function checkHolds(
 ): void {
   const { by } = command.holder;
   const countIn = ({ snapshots }: ClusterState): number =>
-    [...snapshots.values()]
+    snapshots
+      .held()
       .flatMap((set) => set.snapshots)
       .reduce((sum, { holders }) => sum + holders.filter((each) => each.by === by).length, 0);
   const count = isPrincipal(by) ? countIn(state) : 0;

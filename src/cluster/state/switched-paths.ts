@@ -17,9 +17,8 @@ export function pathsBetween(before: ClusterState, after: ClusterState): (string
     const isFinished = free.waitsFor.length === 0 && !before.frees.includes(free);
     if (isFinished || free.number > before.lastFree) paths.push(free.path);
   }
-  for (const [root, set] of before.snapshots === after.snapshots ? [] : before.snapshots) {
-    const next = after.snapshots.get(root);
-    if (next?.current !== set.current || next.snapshots.length < set.snapshots.length)
+  for (const { root, before: set, after: next } of after.snapshots.changesSince(before.snapshots)) {
+    if (set && (next?.current !== set.current || next.snapshots.length < set.snapshots.length))
       paths.push(root);
   }
   for (const [path, mount] of before.mounts === after.mounts ? [] : after.mounts) {

@@ -4,10 +4,10 @@ import type { NameLevel } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { cursorOf } from '../engine/permitted-files.ts';
 import { browseByList, isWithinLimit } from '../../stores/browse.ts';
-import { isAmong } from '../../stores/path.ts';
 import type { BrowseRequest } from '../../stores/under-store.ts';
 import { filledRun, type Named, type Run } from './runs.ts';
 import { RingloadError } from '../../base/errors.ts';
+import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 /** A group has nothing but its path. */
 export type LevelRun = Run<NameLevel['objects'][number] | Named>;
@@ -49,15 +49,14 @@ export async function levelRunOf(
 }
 
 /** The page of a store without what it has at and below the roots. */
-export function storeRunOf(page: NameLevel, roots: readonly string[]): LevelRun {
+export function storeRunOf(page: NameLevel, sets: SnapshotSets): LevelRun {
   const { items, end } = runOf(page);
   const last = page.objects.at(-1)?.path;
   // The next page begins behind the root, however many files the store has there.
-  const skipped = roots.find(
-    (root) => end !== undefined && end === last && end.startsWith(`${root}/`),
-  );
+  const root = end !== undefined && end === last ? sets.at(end)?.root : undefined;
+  const skipped = root === end ? undefined : root;
   return {
-    items: items.filter(({ path }) => !isAmong(roots, path)),
+    items: items.filter(({ path }) => !sets.at(path)),
     end: skipped === undefined ? end : `${skipped}/\u{10ffff}`,
   };
 }
@@ -68,10 +67,11 @@ export function storeRunOf(page: NameLevel, roots: readonly string[]): LevelRun 
  */
 export function withOwnOrder(
   page: NameLevel,
-  { delimiter }: BrowseRequest,
-  roots: readonly string[],
+  { prefix, delimiter }: BrowseRequest,
+  sets: SnapshotSets,
 ): NameLevel {
   if (delimiter === '/') return page;
-  const message = `this store lists in an order of its own, so ${roots[0] ?? ''}, which has snapshots, cannot be listed from above it: list it by itself`;
+  const root = sets.named(prefix).next().value?.root ?? '';
+  const message = `this store lists in an order of its own, so ${root}, which has snapshots, cannot be listed from above it: list it by itself`;
   throw new RingloadError('conflict', message);
 }

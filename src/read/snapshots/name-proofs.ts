@@ -15,6 +15,7 @@ import {
   snapshotSetAt,
   startsDigestOf,
 } from '../../cluster/state/records/snapshot-record.ts';
+import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 export interface ProofRequest {
   readonly space: string;
@@ -53,8 +54,8 @@ export function sureCopiesOf({ replicaCount, on }: SnapshotRecord): number {
 export class NameProofs {
   readonly #options: NameProofsOptions;
   /** By space. */
-  #proofs = new Map<string, readonly Proof[]>();
-  #seen: ClusterState['snapshots'] | undefined;
+  readonly #proofs = new Map<string, readonly Proof[]>();
+  #seen = SnapshotSets.of();
 
   constructor(options: NameProofsOptions) {
     const { self, generation, state, catalog, calls } = options;
@@ -79,7 +80,8 @@ export class NameProofs {
     const told = [...(await calls.snapshotProved.askAll(asked, request)).responses.values()];
     if (!told.includes(true) && !(await hasAllNames(space, peers))) return false;
     const proofs = [{ lives: request.lives, copyCount: 1 }, ...(this.#proofs.get(space) ?? [])];
-    if (failed.length === 0) this.#proofs.set(space, proofs.slice(0, PROOF_MAX_COUNT));
+    if (failed.length === 0 && state.current.snapshots.withSpace(space))
+      this.#proofs.set(space, proofs.slice(0, PROOF_MAX_COUNT));
     return true;
   }
 
@@ -92,17 +94,20 @@ export class NameProofs {
 
   #follow(state: ClusterState): void {
     if (state.snapshots === this.#seen) return;
+    const changes = state.snapshots.changesSince(this.#seen);
     this.#seen = state.snapshots;
     const starts = startsDigestOf(state);
     const lives = [...state.members.values()]
       .filter(isPresent)
       .map((it) => lifeOf(it.id, it.generation));
-    const all = [...state.snapshots.values()].flatMap(({ snapshots }) => snapshots);
     const certified = (snapshot: SnapshotRecord): Proof[] =>
       snapshot.starts === starts ? [{ lives, copyCount: sureCopiesOf(snapshot) }] : [];
-    this.#proofs = new Map(
-      all.map((it) => [it.space, this.#proofs.get(it.space) ?? certified(it)]),
-    );
+    for (const { before, after } of changes) {
+      for (const { space } of before?.snapshots ?? [])
+        if (!state.snapshots.withSpace(space)) this.#proofs.delete(space);
+      for (const it of after?.snapshots ?? [])
+        if (!this.#proofs.has(it.space)) this.#proofs.set(it.space, certified(it));
+    }
   }
 }
 

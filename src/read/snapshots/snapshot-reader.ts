@@ -26,7 +26,7 @@ import {
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import {
   currentOf,
-  setsAround,
+  shownBy,
   snapshotSetAt,
   type SnapshotRecord,
   type SnapshotSet,
@@ -44,7 +44,7 @@ import type { LookupBy } from '../../base/http/lookup-by.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
-import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
+import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import { withOwnOrder, levelOf, levelRunOf, storeRunOf, type LevelRun } from './levels.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
@@ -63,6 +63,8 @@ import {
 } from '../engine/records/shown-version.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
+import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import { runsOfSets } from './set-runs.ts';
 
 export interface SnapshotParts {
   readonly state: () => SnapshotState;
@@ -182,7 +184,7 @@ export class SnapshotReader extends FileReader {
 
   /** The files below a directory that readers get from a snapshot. */
   async *publishedBelow(root: string): AsyncGenerator<string> {
-    if (setsAround(this.#parts.state(), root).length === 0) return;
+    if (!this.#parts.state().snapshots.isAround(root)) return;
     const read = (after?: string) => this.listShown({ root, after, limit: PAGE_MAX_COUNT });
     for await (const { files } of pagesOf(read))
       for (const { path, snapshot } of files) if (snapshot && path !== root) yield path;
@@ -191,7 +193,7 @@ export class SnapshotReader extends FileReader {
   protected override listShown(request: ScanRequest): Promise<FilePage> {
     const { root } = request;
     return this.#read(root, {
-      isPlain: () => setsAround(this.#parts.state(), root).length === 0,
+      isPlain: () => !this.#parts.state().snapshots.isAround(root),
       plain: () => super.listShown(request),
       withSnapshots: () => this.#list(request),
     });
@@ -201,7 +203,7 @@ export class SnapshotReader extends FileReader {
     const { prefix } = request;
     const directory = prefix.slice(0, prefix.lastIndexOf('/'));
     return this.#read(directory, {
-      isPlain: () => this.#setsOf(prefix).length === 0,
+      isPlain: () => !this.#parts.state().snapshots.named(prefix).next().value,
       plain: () => super.browse(request),
       withSnapshots: () => this.#browse(request, directory),
     });
@@ -221,20 +223,22 @@ export class SnapshotReader extends FileReader {
   async #steadily<T>(path: string, read: () => Promise<T>): Promise<T> {
     const { state, currency } = this.#parts;
     const place = snapshotPlaceOf(path);
-    const spaces = (): string =>
-      setsAround(state(), livePathOf(path))
-        .flatMap(({ snapshots, current }) => [current, ...snapshots.map(({ space }) => space)])
-        .join();
+    const live = livePathOf(path);
+    const isSteady = (before: SnapshotSets): boolean =>
+      state()
+        .snapshots.changesSince(before)
+        .filter(({ root }) => isAtOrBelow(root, live) || isAtOrBelow(live, root))
+        .every((it) => shownBy(it.before).join() === shownBy(it.after).join());
     for (;;) {
       // The files of a snapshot never change, so they need no leader once the snapshot is known.
       if (!place) await currency.serve(() => Promise.resolve(), this.#knowsSteps);
       else if (!this.#known(place)) await currency.catchUp(this.#knowsSteps);
-      const before = spaces();
+      const before = state().snapshots;
       try {
         const result = await read();
-        if (spaces() === before) return result;
+        if (isSteady(before)) return result;
       } catch (thrown) {
-        if (spaces() === before) throw thrown;
+        if (isSteady(before)) throw thrown;
       }
     }
   }
@@ -366,19 +370,19 @@ export class SnapshotReader extends FileReader {
   async #list(request: ScanRequest): Promise<FilePage> {
     const { root, limit } = request;
     const place = snapshotPlaceOf(root);
-    const sets = setsAround(this.#parts.state(), root);
-    const roots = sets.map((set) => set.root);
+    const sets = this.#parts.state().snapshots;
     let unanswered: FilePage['unanswered'];
     const cached = this.#writtenInCaches();
     const { items, end } = await filledRun(async (after) => {
       if (place) return this.#ownRun(place, { root, after, limit });
-      const runs = await Promise.all(
-        sets.map((set) => this.#liveRun(set, { root, after, limit }, cached)),
-      );
-      if (isAmong(roots, root)) return mergeRuns(runs, limit);
+      const runOf = (set: SnapshotSet) => this.#liveRun(set, { root, after, limit }, cached);
+      const own = sets.at(root);
+      if (own) return mergeRuns([await runOf(own)], limit);
+      const prefix = root.endsWith('://') ? root : `${root}/`;
+      const runs = await runsOfSets(sets, { prefix, delimiter: '', after, limit }, runOf);
       const page = await this.listRecords({ root, after, limit });
       unanswered ??= page.unanswered;
-      const others = page.files.filter(({ path }) => !isAmong(roots, path));
+      const others = page.files.filter(({ path }) => !sets.at(path));
       return mergeRuns([{ items: others, end: page.next }, ...runs], limit);
     }, request.after);
     return {
@@ -388,32 +392,27 @@ export class SnapshotReader extends FileReader {
     };
   }
 
-  /** The sets that have names with this prefix. */
-  #setsOf(prefix: string): SnapshotSet[] {
-    const { snapshots } = this.#parts.state();
-    return [...snapshots.values()].filter(
-      ({ root }) => prefix.startsWith(`${root}/`) || root.startsWith(prefix),
-    );
-  }
-
   async #browse(request: LevelRequest, directory: string): Promise<NameLevel> {
-    const { prefix, limit, mount } = request;
+    const { limit, mount } = request;
     this.#options.stores.storeOf(mount ?? directory);
     const place = snapshotPlaceOf(directory);
     if (place) return levelOf(await levelRunOf((scan) => this.#ownRun(place, scan), request));
-    const sets = this.#setsOf(prefix);
-    const roots = sets.map(({ root }) => root);
+    const sets = this.#parts.state().snapshots;
+    const own = sets.at(directory);
     const written = request.isLoadedOnly ? this.#writtenInCaches() : this.#writtenInStore();
     const gaps: ListingGap[] = [];
     let caveats: Caveats = {};
     for (let next = request; ;) {
-      const page = isAmong(roots, directory) ? NOTHING : parsedLevel(await super.browse(next));
-      if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
-      gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
+      const page = own ? NOTHING : parsedLevel(await super.browse(next));
+      if (!isInOrder(page, next)) return withOwnOrder(page, next, sets);
+      gaps.push(...(page.gaps ?? []).filter(({ path }) => !sets.at(path)));
       caveats = { ...caveats, ...caveatsOf(page) };
-      const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, written), next));
-      const ids = sets.map((set) => idsOf(set, next));
-      const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
+      const asked = next;
+      const runs = await runsOfSets(sets, asked, (set) =>
+        levelRunOf((scan) => this.#liveRun(set, scan, written), asked),
+      );
+      const ids = own ? [idsOf(own, next)] : [];
+      const run = mergeRuns([storeRunOf(page, sets), ...runs, ...ids], limit);
       if (run.items.length > 0 || run.end === undefined)
         return { ...levelOf(run), ...(gaps.length > 0 && { gaps }), ...caveats };
       next = { ...request, after: run.end };

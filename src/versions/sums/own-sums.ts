@@ -70,8 +70,8 @@ export class OwnSums {
     let sets = state.current.snapshots;
     state.onChange(() => {
       const { snapshots } = state.current;
-      for (const root of sets === snapshots ? [] : sets.keys())
-        if (!snapshots.has(root)) this.#snapshots.shelves.forgetBelow(root);
+      for (const { root, after } of snapshots.changesSince(sets))
+        if (!after) this.#snapshots.shelves.forgetBelow(root);
       sets = snapshots;
       if (state.current.epoch === this.#epoch) return;
       this.#epoch = state.current.epoch;

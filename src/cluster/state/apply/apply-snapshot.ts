@@ -11,6 +11,7 @@ import {
   currentOf,
   inOrderOfKeeping,
   ownerOf,
+  setsAround,
   snapshotJobs,
   snapshotRoots,
   spaceOfPass,
@@ -187,7 +188,7 @@ export function removeSnapshot(
   }
   if (id === undefined)
     return done(
-      withoutRoots(state, (path) => path === root, atMs),
+      withoutRoots(state, root, (path) => path === root, atMs),
       null,
     );
   if (!set) return done(state, null);
@@ -198,20 +199,24 @@ export function removeSnapshot(
 /**
  * Ends the arrangement of these roots: their snapshots, and the loads and schedules that make more. The
  * plain records that the snapshots have hidden may be older than what readers have seen, so they are doubted.
+ * @param top all that are meant are at or below it
  */
 export function withoutRoots(
   state: ClusterState,
+  top: string,
   isMeant: (root: string) => boolean,
   atMs: number | undefined,
 ): ClusterState {
-  const planned = [...state.schedules.values()].filter(({ spec }) => spec.snapshot);
-  const roots = [...snapshotRoots(state), ...planned.map(({ spec }) => spec.path)];
-  if (!roots.some(isMeant)) return state;
-  const snapshots = new Map([...state.snapshots].filter(([root]) => !isMeant(root)));
+  const ended = setsAround(state, top)
+    .map(({ root }) => root)
+    .filter(isMeant);
+  const planned = [...state.schedules.values(), ...snapshotJobs(state)];
+  if (ended.length === 0 && !planned.some(({ spec }) => spec.snapshot && isMeant(spec.path)))
+    return state;
+  const snapshots = ended.reduce((sets, root) => sets.without(root), state.snapshots);
   const schedules = new Map(
     [...state.schedules].filter(([, { spec }]) => !spec.snapshot || !isMeant(spec.path)),
   );
-  const ended = [...state.snapshots.keys()].filter(isMeant);
   const marks = ended.map((path) => ({ kind: 'removal', path, isDeep: true }) as const);
   const doubted = marks.length > 0 ? withChanges(state, marks) : state;
   return withLaterWrites(withoutLoads({ ...doubted, snapshots, schedules }, isMeant, atMs));
@@ -292,5 +297,5 @@ function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
   const snapshots = set.snapshots.filter(
     ({ isSurplus, holders }) => !isSurplus || holders.length > 0,
   );
-  return { ...state, snapshots: new Map(state.snapshots).set(set.root, { ...set, snapshots }) };
+  return { ...state, snapshots: state.snapshots.with({ ...set, snapshots }) };
 }

@@ -169,7 +169,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
 /** A free of pinned files also removes the snapshots at and below its path. */
 function freeWithSnapshots(state: ClusterState, command: CommandOf<'cache.free'>): Applied {
   const isMeant = (root: string): boolean => command.evenPinned && isAtOrBelow(command.path, root);
-  const applied = free(withoutRoots(state, isMeant, undefined), command);
+  const applied = free(withoutRoots(state, command.path, isMeant, undefined), command);
   return applied.result.ok ? applied : { ...applied, state };
 }
 

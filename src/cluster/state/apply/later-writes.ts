@@ -7,7 +7,8 @@ import { MIB } from '../../../base/units.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { ChangeLog, LaterWrite } from '../records/changes.ts';
-import { snapshotJobs } from '../records/snapshot-record.ts';
+import type { JobRecord } from '../records/job-record.ts';
+import { setsAround, snapshotJobs, type SnapshotSet } from '../records/snapshot-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 
 /** Of all paths together. Beyond it, one directory stands for the files of the root that has the most. */
@@ -17,14 +18,22 @@ export type LaterWrites = Pick<ChangeLog, 'laterFiles' | 'laterTrees'>;
 
 /** Those of the state and the added ones, without what every snapshot has. */
 export function laterWritesOf(state: ClusterState, added: Partial<LaterWrites> = {}): LaterWrites {
-  const oldest = oldestByRoot(state);
+  const loads = snapshotJobs(state);
+  const oldest = new Map<string, number>();
+  const oldestAt = (root: string): number => {
+    if (!oldest.has(root)) oldest.set(root, oldestOf(state.snapshots.get(root), loads, root));
+    return oldest.get(root) as number;
+  };
   const { laterFiles, laterTrees } = state.changes;
   const byRoot = groupBy(newest([...laterFiles, ...(added.laterFiles ?? [])]), ([path, number]) =>
-    pathsUpwards(path).filter((above) => (oldest.get(above) ?? Infinity) <= number),
+    pathsUpwards(path).filter((above) => oldestAt(above) <= number),
   );
   const trees = [...laterTrees, ...(added.laterTrees ?? [])].filter(([path, number]) =>
-    [...oldest].some(
-      ([root, first]) => first <= number && (isAtOrBelow(root, path) || isAtOrBelow(path, root)),
+    [
+      ...setsAround(state, path).map(({ root }) => root),
+      ...loads.map(({ spec }) => spec.path),
+    ].some(
+      (root) => (isAtOrBelow(root, path) || isAtOrBelow(path, root)) && oldestAt(root) <= number,
     ),
   );
   const kept: LaterWrite[][] = [];
@@ -38,16 +47,12 @@ export function laterWritesOf(state: ClusterState, added: Partial<LaterWrites> =
 }
 
 /** The lowest number of a snapshot that the root has or is getting. */
-function oldestByRoot(state: ClusterState): Map<string, number> {
-  const oldest = new Map<string, number>();
-  const take = (root: string, number: number): void => {
-    oldest.set(root, Math.min(number, oldest.get(root) ?? Infinity));
-  };
-  for (const { root, snapshots } of state.snapshots.values())
-    for (const { number } of snapshots) take(root, number);
-  for (const { spec, snapshotNumber = Infinity } of snapshotJobs(state))
-    take(spec.path, snapshotNumber);
-  return oldest;
+function oldestOf(set: SnapshotSet | undefined, loads: readonly JobRecord[], root: string): number {
+  const own = loads.filter(({ spec }) => spec.path === root);
+  return Math.min(
+    ...(set?.snapshots.map(({ number }) => number) ?? []),
+    ...own.map(({ snapshotNumber = Infinity }) => snapshotNumber),
+  );
 }
 
 function newest(writes: readonly LaterWrite[]): LaterWrite[] {

@@ -53,9 +53,9 @@ export function pinsOf({ pins }: ClusterState, owner: string): string[] {
 }
 
 export function snapshotRootsOf({ snapshots, jobs }: ClusterState, owner: string): string[] {
-  const made = [...snapshots.values()].filter((set) =>
-    set.snapshots.some(({ madeBy }) => madeBy === owner),
-  );
+  const made = snapshots
+    .usedBy(owner)
+    .filter((set) => set.snapshots.some(({ madeBy }) => madeBy === owner));
   const begun = [...jobs.values()].filter(
     ({ state, spec }) => spec.snapshot && spec.owner === owner && isActiveState(state),
   );

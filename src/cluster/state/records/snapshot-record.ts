@@ -9,12 +9,11 @@
 import type { Copies } from '../../../base/model/copies.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { LoadFilters } from '../../../base/model/load-filters.ts';
-import { isAtOrBelow } from '../../../stores/path.ts';
 import { isActiveState, type JobRecord } from './job-record.ts';
-import { pathsUpwards } from '../rule-book.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
 import { SHARED_END } from '../../../base/model/snapshot-path.ts';
+import type { SnapshotSets } from './snapshot-sets.ts';
 
 /** Somebody who keeps a snapshot from being dropped, such as a mounted folder. */
 export interface SnapshotHolder {
@@ -71,8 +70,7 @@ export interface SnapshotSet {
 /** The part of the cluster state that this module looks at. */
 export interface SnapshotState {
   readonly jobs: ReadonlyMap<JobId, JobRecord>;
-  /** By root. */
-  readonly snapshots: ReadonlyMap<string, SnapshotSet>;
+  readonly snapshots: SnapshotSets;
   /** The newest number that a load has taken; 0 before the first. */
   readonly lastSnapshot: number;
   /** The announced steps (`src/write/changes/steps.ts`), and the last ones that were taken. */
@@ -105,10 +103,7 @@ export function isDeadSpace(state: SnapshotState, space: string): boolean {
   if (number > state.lastSnapshot) return false;
   const job = state.jobs.get(jobId as JobId);
   if (job?.snapshotNumber === number && isActiveState(job.state)) return false;
-  for (const { snapshots } of state.snapshots.values()) {
-    if (snapshots.some((each) => each.space === space)) return false;
-  }
-  return true;
+  return !state.snapshots.withSpace(space);
 }
 
 /** The set whose root is the path or above it. */
@@ -116,16 +111,16 @@ export function snapshotSetAt(
   { snapshots }: Pick<SnapshotState, 'snapshots'>,
   path: string,
 ): SnapshotSet | undefined {
-  if (snapshots.size === 0) return undefined;
-  for (const above of pathsUpwards(path)) {
-    const set = snapshots.get(above);
-    if (set) return set;
-  }
-  return undefined;
+  return snapshots.at(path);
 }
 
 export function currentOf({ snapshots, current }: SnapshotSet): SnapshotRecord {
   return snapshots.find(({ id }) => id === current) as SnapshotRecord;
+}
+
+/** All that decides what readers get from the set: the id of its current snapshot, and its spaces. */
+export function shownBy(set: SnapshotSet | undefined): string[] {
+  return set ? [set.current, ...set.snapshots.map(({ space }) => space)] : [];
 }
 
 /**
@@ -153,9 +148,7 @@ export function setsAround(
   { snapshots }: Pick<SnapshotState, 'snapshots'>,
   path: string,
 ): SnapshotSet[] {
-  return [...snapshots.values()].filter(
-    ({ root }) => isAtOrBelow(root, path) || isAtOrBelow(path, root),
-  );
+  return snapshots.around(path);
 }
 
 /** The current snapshot and its line of predecessors, then the others from new to old. */

@@ -23,7 +23,7 @@ export function freeAs<Result>(
 ): Result {
   requireUse(use.caller, path);
   if (evenPinned) {
-    const below = snapshots.known().filter(({ root }) => isAtOrBelow(path, root));
+    const below = snapshots.known(path).filter(({ root }) => isAtOrBelow(path, root));
     requireMaker(use, below, 'free');
     if (adminPinsOf(cache.rules()).pinsAnyOf(path))
       requireAdmin(use, `free what an admin has pinned of ${path}`);

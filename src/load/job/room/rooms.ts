@@ -4,7 +4,6 @@ import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
 import type { LargestParts, PartDemand } from '../../../cache/plan/part-room.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { weightAdvice } from '../leader/feasibility.ts';
@@ -65,7 +64,7 @@ export class Rooms {
     calls.roomLimit.handle(({ paths }) => {
       const mayBeOwn = (group: string): boolean =>
         paths.some((path) => isAtOrBelow(group, path) || isAtOrBelow(path, group));
-      const hasSnapshots = paths.some((path) => setsAround(state(), path).length > 0);
+      const hasSnapshots = paths.some((path) => state().snapshots.isAround(path));
       return cache.room().limit(paths, mayBeOwn, hasSnapshots ? () => false : isOfSnapshot);
     });
     calls.roomParts.handle(async ({ spec, demand }) => {

@@ -7,8 +7,15 @@ import { snapshotPathOf } from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RuledMount } from '../../../cluster/state/rule-book.ts';
 import type { ServedRecords } from './served-records.ts';
+import { SnapshotSets } from '../../../cluster/state/records/snapshot-sets.ts';
+import { shownBy, type SnapshotSet } from '../../../cluster/state/records/snapshot-record.ts';
+import { DATA_SETS_FORMAT } from '../../../cluster/state/cluster-format.ts';
+import { DigestSum, digestOf } from '../../../cache/digest.ts';
 
-type Viewed = Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'>;
+type Viewed = Pick<
+  ClusterState,
+  'format' | 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'
+>;
 
 export interface ServedViewOptions {
   readonly served: Pick<ServedRecords, 'changed' | 'changedBelow'>;
@@ -23,7 +30,8 @@ export class ServedView {
   #seen: (Viewed & { readonly mounts: readonly RuledMount[] }) | undefined;
   #ofAll = '';
   #ofRules = new Map<string, string>();
-  #ofSnapshots = new Map<string, string>();
+  /** Of what all roots show. */
+  readonly #digest = new DigestSum();
 
   constructor(options: ServedViewOptions) {
     this.#options = options;
@@ -35,25 +43,30 @@ export class ServedView {
    */
   follow(state: Viewed, mounts: readonly RuledMount[], hasGap = false): void {
     const { served, enterView, onFreshness } = this.#options;
-    const { epoch, rules, lastFree, snapshots, loadMarks } = state;
+    const { format, epoch, rules, lastFree, snapshots, loadMarks } = state;
     const seen = this.#seen;
     const isSame = seen?.epoch === epoch && seen.rules === rules && seen.lastFree === lastFree;
-    const hasSameData = seen?.snapshots === snapshots && seen.loadMarks === loadMarks;
+    const hasSameData =
+      seen?.snapshots === snapshots && seen.loadMarks === loadMarks && seen.format === format;
     if (isSame && hasSameData && seen.mounts === mounts && !hasGap) return;
-    this.#seen = { epoch, rules, lastFree, snapshots, loadMarks, mounts };
+    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts };
     const ofMounts = mounts.map(({ path, freshness }) => `${path} ${freshness ?? ''}`).sort();
     const ofAll = JSON.stringify([epoch, ofMounts]);
-    const [ofRules, ofSnapshots] = [freshnessIn(state), snapshotsIn(state)];
+    const ofRules = freshnessIn(state);
     const ruled = differences(this.#ofRules, ofRules);
-    const roots = [...ruled, ...differences(this.#ofSnapshots, ofSnapshots)];
+    const roots = [...ruled];
+    for (const { before, after } of snapshots.changesSince(seen?.snapshots ?? SnapshotSets.of())) {
+      roots.push(...differences(spacesIn(before), spacesIn(after)));
+      if (before) this.#digest.subtract(digestOf(shownBy(before).join()));
+      if (after) this.#digest.add(digestOf(shownBy(after).join()));
+    }
     if (hasGap || ofAll !== this.#ofAll) served.changed();
     else for (const root of roots) served.changedBelow(root);
     for (const root of seen ? ruled : []) onFreshness(root);
-    [this.#ofAll, this.#ofRules, this.#ofSnapshots] = [ofAll, ofRules, ofSnapshots];
-    const ofRoots = [...snapshots.values()].map((set) => [
-      set.current,
-      ...set.snapshots.map(({ space }) => space),
-    ]);
+    [this.#ofAll, this.#ofRules] = [ofAll, ofRules];
+    // Peers of the previous release list all roots, and have to come to the same text.
+    const ofRoots =
+      format < DATA_SETS_FORMAT ? snapshots.values().map(shownBy) : [this.#digest.toString()];
     const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
     // A peer that does not know yet that it has missed a load must not respond with its records.
     const missed = loadMarks.map(({ job, pass }) => pass ?? job);
@@ -66,14 +79,13 @@ function freshnessIn({ rules }: Viewed): Map<string, string> {
   return new Map(ruled.map(({ path, freshness }) => [path, JSON.stringify(freshness)]));
 }
 
-/** The space that each root and each own path shows. */
-function snapshotsIn({ snapshots }: Viewed): Map<string, string> {
+/** The space that the root and each own path show. */
+function spacesIn(set: SnapshotSet | undefined): Map<string, string> {
   const spaces = new Map<string, string>();
-  for (const set of snapshots.values()) {
-    for (const { id, space } of set.snapshots) {
-      spaces.set(snapshotPathOf(set.root, id), space);
-      if (id === set.current) spaces.set(set.root, space);
-    }
+  if (!set) return spaces;
+  for (const { id, space } of set.snapshots) {
+    spaces.set(snapshotPathOf(set.root, id), space);
+    if (id === set.current) spaces.set(set.root, space);
   }
   return spaces;
 }

@@ -149,8 +149,13 @@ test('changes: a mount needs leases only while a writer that is not down takes w
 });
 
 function withSnapshot(world: World, root: string): SnapshotRecord {
-  const snapshot = { id: '1', number: 1, holders: [] } as unknown as SnapshotRecord;
-  const snapshots = new Map(world.state.snapshots).set(root, {
+  const snapshot = {
+    id: '1',
+    number: 1,
+    space: `@1.${root}`,
+    holders: [],
+  } as unknown as SnapshotRecord;
+  const snapshots = world.state.snapshots.with({
     root,
     current: '1',
     snapshots: [snapshot],

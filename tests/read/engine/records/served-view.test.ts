@@ -3,6 +3,7 @@ import type { PathRule } from '../../../../src/base/model/path-rule.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { SnapshotSet } from '../../../../src/cluster/state/records/snapshot-record.ts';
 import { ServedView } from '../../../../src/read/engine/records/served-view.ts';
+import { SnapshotSets } from '../../../../src/cluster/state/records/snapshot-sets.ts';
 
 const ROOT = 's3://b/root';
 
@@ -11,8 +12,12 @@ function rules(...all: PathRule[]): Partial<ClusterState> {
 }
 
 function snapshots(current: string, ...ids: string[]): Partial<ClusterState> {
-  const set = { root: ROOT, current, snapshots: ids.map((id) => ({ id, space: `@${id}` })) };
-  return { snapshots: new Map([[ROOT, set as unknown as SnapshotSet]]) };
+  const set = {
+    root: ROOT,
+    current,
+    snapshots: ids.map((id) => ({ id, space: `@${id}`, holders: [] })),
+  };
+  return { snapshots: SnapshotSets.of([set as unknown as SnapshotSet]) };
 }
 
 test('served view: a change takes out the records that it concerns, before the next view begins', (t) => {
@@ -40,7 +45,7 @@ test('served view: a change takes out the records that it concerns, before the n
   t.deepEqual(after(snapshots('1', '1')), [own('1'), ROOT, 'next']);
   t.deepEqual(after(snapshots('2', '1', '2')), [ROOT, own('2'), 'next']);
   t.deepEqual(after(snapshots('2', '2')), [own('1'), 'next']);
-  t.deepEqual(after({ snapshots: new Map() }), [own('2'), ROOT, 'same']);
+  t.deepEqual(after({ snapshots: SnapshotSets.of() }), [own('2'), ROOT, 'same']);
   t.deepEqual(after({}, true), ['all', 'same']);
   mounts = [];
   t.deepEqual(after({}), ['all', 'next']);

@@ -15,6 +15,7 @@ import type { RunView } from '../../../../../src/load/job/leader/run/run-contrac
 import { ZERO_COUNTERS, type FailedFile } from '../../../../../src/load/job/report/job-status.ts';
 import { JOB_DEFAULTS } from '../../../../../src/load/job/spec/spec.ts';
 import { idOf, jobOf, memberOf, stateOf } from '../../../../node/support/fakes.ts';
+import { SnapshotSets } from '../../../../../src/cluster/state/records/snapshot-sets.ts';
 
 const NOTHING = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };
 const INVENTORY: ExpectedInventory = { segmentCount: 1, bytes: 80, digest: '00000000000000aa' };
@@ -188,10 +189,10 @@ test('job view: a load that has no whole segment yet shows its tasks, and its la
 
 test('job view: a job has the id of its own snapshot, also when that is not the current one', (t) => {
   const snapshots = [
-    { id: '1-aa', jobId: 'j' },
-    { id: '2-bb', jobId: 'k' },
+    { id: '1-aa', jobId: 'j', space: '@1', holders: [] },
+    { id: '2-bb', jobId: 'k', space: '@2', holders: [] },
   ];
   const set = { root: 's3://b/j', current: '2-bb', snapshots } as unknown as SnapshotSet;
-  const state = stateOf([], { snapshots: new Map([[set.root, set]]) });
+  const state = stateOf([], { snapshots: SnapshotSets.of([set]) });
   t.is(viewOf({}, [], { state: 'SUCCEEDED' }, undefined, { state }).snapshotId, '1-aa');
 });
