@@ -39,6 +39,16 @@ def test_an_open_file_goes_on_while_a_snapshot_has_it(work: str, fs: RingloadFil
         ringload.remove_snapshots(work, all=True)
 
 
+def test_a_load_warns_if_it_has_other_filters_than_the_snapshot(work: str) -> None:
+    put(f"{work}/file.bin")
+    ringload.load(work, snapshot=True).wait(timeout=60, progress=False)
+    try:
+        with pytest.warns(RuntimeWarning, match="was made with no filter"):
+            ringload.load(work, snapshot=True, include="*.bin")
+    finally:
+        ringload.remove_snapshots(work, all=True)
+
+
 def test_snapshots_are_made_read_rolled_back_and_removed(work: str, fs: RingloadFileSystem) -> None:
     put(f"{work}/_SUCCESS")
     for text, every in [(b"one", None), (b"second", None), (b"the third", "1h")]:

@@ -310,7 +310,14 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   async setRule(request: RuleRequest): Promise<RuleAnswer | null> {
-    return (await this.#value(call('POST /v1/cache/rules', files.ruleAnswer, {}, request))).rule;
+    return (await this.changeRule(request)).rule;
+  }
+
+  /** As {@link setRule}, with the warning of the peer. */
+  async changeRule(
+    request: RuleRequest,
+  ): Promise<{ readonly rule: RuleAnswer | null; readonly warning?: string }> {
+    return this.#value(call('POST /v1/cache/rules', files.ruleAnswer, {}, request));
   }
 
   async stat(path: string): Promise<FileStat> {

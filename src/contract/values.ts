@@ -23,6 +23,7 @@ export type SubmitOutcome = SubmitResult['outcome'];
 export interface Submitted extends SubmitResult {
   /** What the active job that was joined does not do of this load. */
   readonly shortfall?: string;
+  readonly warnings?: readonly string[];
 }
 
 export type ClusterView = ValueOf<typeof schemas.cluster>;

@@ -102,10 +102,11 @@ export class Loads {
   }
 
   /** Undefined: the job has left the list, or has failed long ago. */
-  async #job({ target, load, client }: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
+  async #job(call: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
+    const { target, load, client } = call;
     const known = this.#waits.get(target);
     const { path } = load;
-    const wait: Wait = known?.path === path ? known : await submit(client, load);
+    const wait: Wait = known?.path === path ? known : await submit(call);
     wait.askedAtMs = performance.now();
     this.#waits.set(target, wait);
     try {
@@ -150,9 +151,11 @@ async function isCached({ load: { path }, client, untilMs, report }: LoadCall): 
   }
 }
 
-async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<Wait> {
+async function submit({ client, load, report }: LoadCall): Promise<Wait> {
   try {
     const answer = await client.submit(load);
+    const message = answer.warnings?.join('; ');
+    if (message) report({ type: 'Warning', reason: 'LoadWarning', message });
     return { path: load.path, jobId: answer.followUpJobId ?? answer.jobId, answer, askedAtMs: 0 };
   } catch (cause) {
     const { code, message } = toRingloadError(cause);

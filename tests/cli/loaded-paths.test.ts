@@ -115,6 +115,24 @@ test('loaded paths: the command and a volume wait for their follow-up, and submi
   t.is(world.submitted.length, 3);
 });
 
+test('loaded paths: commands and volumes pass on the warnings of a submit', async (t) => {
+  const world = new World();
+  world.warnings = ['other filters'];
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  for (const command of [
+    ['load', `${PATH}1`, '--no-wait', '--quiet'],
+    ['job', 'load', '--path', `${PATH}2`, '--submit'],
+  ]) {
+    const ran = await runInside([...command, '--peer', peer.address]);
+    t.like(ran, { exitCode: 0, stderr: 'ringload: warning: other filters\n' });
+  }
+  const events: unknown[] = [];
+  const call = { target: 't', load: { path: PATH }, client, untilMs: 0 };
+  await t.throwsAsync(new Loads().wait({ ...call, report: (it) => events.push(it) }));
+  t.like(events[0], { type: 'Warning', message: 'other filters' });
+});
+
 test('loaded paths: a volume that loads what is missing submits only for a path that is short', async (t) => {
   const world = new World();
   await using peer = await TestPeer.start(world);

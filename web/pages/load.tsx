@@ -11,6 +11,7 @@ import { nameOf, Progress } from '../parts/running-loads.tsx';
 import { StateMark } from '../parts/state-mark.tsx';
 import { Verification } from '../parts/verification.tsx';
 import { Waiting } from '../parts/waiting.tsx';
+import { submitted, Warning } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
 import { onEvent } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
@@ -31,6 +32,7 @@ export function LoadPage({ id }: { readonly id: string }): JSX.Element {
     [id],
   );
   const { value: job, error } = useCell(status);
+  const told = useCell(submitted);
   useEffect(
     () =>
       onEvent((kind) => {
@@ -55,12 +57,12 @@ export function LoadPage({ id }: { readonly id: string }): JSX.Element {
       </p>
       {error && <Problem error={error} />}
       {job.failure && <Problem error={job.failure} />}
-      {job.warning !== undefined && (
-        <div class="banner warn">
-          <Icon name="bad" />
-          <div>{job.warning}</div>
-        </div>
-      )}
+      <Warning text={job.warning} />
+      {(told.jobId === id ? told.warnings : [])
+        .filter((text) => !job.warning?.includes(text))
+        .map((text) => (
+          <Warning key={text} text={text} />
+        ))}
       {isActive(job.state) && (
         <div class="card">
           {job.state === 'WAITING' ? (

@@ -1,10 +1,12 @@
 /** The form that starts a load, with the plan beside it: nothing moves before the button is pressed. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { SubmitAnswer } from '../../src/client/responses.ts';
 import { Icon } from '../parts/icon.tsx';
 import { PathField } from '../parts/path-field.tsx';
 import { PlanView } from '../parts/plan-view.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { submitted } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
 import { usePlan } from '../state/plan.ts';
@@ -51,11 +53,10 @@ export function NewLoadPage(): JSX.Element {
     event.preventDefault();
     run(async () => {
       const body = requestOf(wish);
-      const { jobId, followUpJobId } = await ask<{ jobId: string; followUpJobId?: string }>(
-        'v1/jobs',
-        { method: 'POST', body },
-      );
-      go(to(`loads/${followUpJobId ?? jobId}`));
+      const answer = await ask<SubmitAnswer>('v1/jobs', { method: 'POST', body });
+      const jobId = answer.followUpJobId ?? answer.jobId;
+      submitted.set({ jobId, warnings: answer.warnings ?? [] });
+      go(to(`loads/${jobId}`));
     });
   };
   return (

@@ -9,6 +9,7 @@ import { to } from '../state/route.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
+import { Warning } from './warnings.tsx';
 import { useFocus } from './use-focus.ts';
 
 export function PathButtons({
@@ -22,6 +23,7 @@ export function PathButtons({
     `v1/cache/rules${query({ path })}`,
   );
   const { run, isBusy, error } = useDeed();
+  const [warning, setWarning] = useState<string | undefined>(undefined);
   const [isAsking, setAsking] = useState(false);
   const [freed, setFreed] = useState<FreeReport | undefined>(undefined);
   const pinnedBy = rules.value?.rules.findLast(({ pinned }) => pinned === true)?.path;
@@ -29,7 +31,8 @@ export function PathButtons({
   const pin = (): void => {
     run(async () => {
       const pinned = pinnedBy === path ? null : true;
-      await ask('v1/cache/rules', { method: 'POST', body: { path, pinned } });
+      const request = { method: 'POST', body: { path, pinned } } as const;
+      setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
       rules.again();
       onChange();
     });
@@ -77,6 +80,7 @@ export function PathButtons({
         )}
       </div>
       {error && <Problem error={error} />}
+      <Warning text={warning} />
       {freed && (
         <p class="soft" role="status">
           {formatSize(freed.freed.bytes)} were freed.

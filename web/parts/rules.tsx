@@ -1,11 +1,13 @@
 /** The cache rules that hold for a path, and a form that changes the rule of the path itself. */
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import { ask, query } from '../state/api.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { lasting } from '../words/time.ts';
 import { Problem } from './problem.tsx';
+import { Warning } from './warnings.tsx';
 
 export function Rules({
   path,
@@ -20,6 +22,7 @@ export function Rules({
   const address = `v1/cache/rules${query({ path })}`;
   const { value } = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(address, turn);
   const { run, isBusy, error } = useDeed();
+  const [warning, setWarning] = useState<string | undefined>(undefined);
   if (!value) return null;
   const own = value.rules.find((rule) => rule.path === path);
   const fields = fieldsOf(own);
@@ -46,7 +49,8 @@ export function Rules({
             event.preventDefault();
             const changes = changesOf(new FormData(event.currentTarget), fields);
             run(async () => {
-              await ask('v1/cache/rules', { method: 'POST', body: { path, ...changes } });
+              const request = { method: 'POST', body: { path, ...changes } } as const;
+              setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
               onChange();
             });
           }}
@@ -77,6 +81,7 @@ export function Rules({
           </button>
         </form>
         {error && <Problem error={error} />}
+        <Warning text={warning} />
       </details>
     </section>
   );

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+import warnings
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import Any
@@ -86,7 +87,9 @@ def load(
 ) -> Job:
     """Loads a file, a directory or several of them into the caches.
 
-    If they are being loaded already, the job that is returned may wait for that load.
+    If they are being loaded already, the job that is returned may wait for that load. An option
+    without effect, and filters or a marker that differ from those of the current snapshot, cause
+    a ``RuntimeWarning``.
 
     :param replicas: the number of copies, or ``all`` for one on every peer; default: as in the
         earlier loads of the files, or 1
@@ -96,7 +99,8 @@ def load(
     :param fit: loads the part that fits beside other loaded data; a size, such as ``2TiB``, limits
         that part, counting all copies. ``status["fit"]`` of the job shows what was chosen
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
-    :param keep_snapshots: with ``snapshot``: how many are kept; default: 2
+    :param keep_snapshots: with ``snapshot``: how many are kept; default: 2, or the higher number
+        of the caller's last snapshot
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
@@ -132,6 +136,8 @@ def load(
 def _submit(peers: Peers, target: str, request: dict[str, object]) -> tuple[str, _Submit | None]:
     """The id of the job, and the submit if that job does not do all of it."""
     accepted = peers.call("POST", target, body=request)
+    for text in accepted.get("warnings", ()):
+        warnings.warn(text, RuntimeWarning, stacklevel=3)
     if "followUpJobId" in accepted:
         return accepted["followUpJobId"], None
     return accepted["jobId"], (target, request) if "shortfall" in accepted else None

@@ -16,7 +16,7 @@ import { viewJob } from '../../load/job/leader/progress/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
-import { shortfallOf } from '../../cluster/state/load-fields.ts';
+import { answerOf } from './load-answer.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
@@ -89,17 +89,14 @@ export class JobService {
     mayLoad?: (path: string) => void,
     attempt = NO_CLIENT,
   ): Promise<Submitted> {
-    const { keepMs, ...wanted } = spec;
+    const { keepMs } = spec;
     const result = await attempt.once(() => this.#submit(spec, mayLoad, attempt));
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
     this.#options.onJob(spec);
-    if (result.outcome !== 'already-running') return result;
     // From the leader, because this peer may not know the job yet.
-    const joined = await this.status({ id: result.jobId });
-    const shortfall = joined && shortfallOf(joined.spec, wanted);
-    return shortfall === undefined ? result : { ...result, shortfall };
+    return answerOf(this.#options, result, spec, async (id) => (await this.status({ id }))?.spec);
   }
 
   async #submit(

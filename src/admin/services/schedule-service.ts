@@ -7,7 +7,7 @@ import { isBehind, type ScheduleRecord } from '../../cluster/state/records/sched
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
-import { shortfallOf } from '../../cluster/state/load-fields.ts';
+import { answerOf } from './load-answer.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -74,9 +74,11 @@ export class ScheduleService {
       });
     })) as Required<ScheduleResult>;
     onJob(spec);
-    const joined = job.outcome === 'already-running' && this.#options.state().jobs.get(job.jobId);
-    const shortfall = joined && shortfallOf(joined.spec, spec);
-    return { schedule: this.#statusOf(schedule), ...job, ...(shortfall && { shortfall }) };
+    const answer = await answerOf(this.#options, job, spec, async (id) => {
+      await catchUp(this.#options);
+      return this.#options.state().jobs.get(id)?.spec;
+    });
+    return { schedule: this.#statusOf(schedule), ...answer };
   }
 
   /** Works without a quorum, and is stale then. */

@@ -16,6 +16,7 @@ import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
+import { expiryWarnings, type Expiry } from '../../load/job/report/snapshot-warnings.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import type { SnapshotStatus, SnapshotList } from '../../contract/values.ts';
 
@@ -65,6 +66,11 @@ export class SnapshotService {
     const { snapshots } = this.#options.state.current;
     const sets = path === undefined ? snapshots.values() : snapshots.around(path);
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+  }
+
+  /** Says that snapshots of the path outlast the expiry. Undefined: it has none. */
+  expiryWarning(expiry: Expiry | undefined, path: string): string | undefined {
+    return expiryWarnings(this.#options.state.current, expiry, [path])[0];
   }
 
   /** Looks for every file of the snapshot on the reachable peers. */

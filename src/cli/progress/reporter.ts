@@ -23,6 +23,7 @@ export interface ProgressSink {
 
 export class ProgressReporter {
   readonly #sink: ProgressSink;
+  readonly #said: readonly string[];
   readonly #bytes = new RateMeter();
   readonly #files = new RateMeter();
   #frame = 0;
@@ -34,8 +35,10 @@ export class ProgressReporter {
   /** The term of the last leader whose loss was explained. */
   #lostTerm: number | undefined;
 
-  constructor(sink: ProgressSink) {
+  /** @param said warnings that were printed already */
+  constructor(sink: ProgressSink, said: readonly string[] = []) {
     this.#sink = sink;
+    this.#said = said;
   }
 
   /** @param nowMs monotonic */
@@ -45,7 +48,7 @@ export class ProgressReporter {
     this.#files.add(nowMs, loadedFiles);
     this.#explainSetback(status);
     this.#lastStatus = status;
-    const warning = printable(status.warning ?? '');
+    const warning = this.#warningOf(status);
     const { isInteractive } = this.#sink;
     // The report of a job that has ended shows its warning.
     if (isInteractive && isActive(status.state)) this.#warn(warning);
@@ -60,7 +63,7 @@ export class ProgressReporter {
 
   /** For a caller that prints no report of the job. Plain lines have the warning already. */
   showLastWarning(): void {
-    if (this.#sink.isInteractive) this.#warn(printable(this.#lastStatus?.warning ?? ''));
+    if (this.#sink.isInteractive) this.#warn(this.#warningOf(this.#lastStatus));
   }
 
   /** Removes the bar from the screen; the next update draws it again. */
@@ -79,6 +82,11 @@ export class ProgressReporter {
     if (!hasFallen) return;
     this.#lostTerm = last.term;
     this.#sink.message(SETBACK);
+  }
+
+  #warningOf(status: JobStatus | undefined): string {
+    const parts = status?.warning?.split('; ') ?? [];
+    return printable(parts.filter((part) => !this.#said.includes(part)).join('; '));
   }
 
   /** A warning is too long for the line of the bar, so it gets a line above it. */

@@ -17,6 +17,7 @@ import { commonCause, failureLine } from '../commands/loads/load-run.ts';
 import { printable } from '../text/format.ts';
 import { hubEndpointOf } from '../text/reader-addresses.ts';
 import { Processes, type Started, textOf } from '../processes.ts';
+import { printWarnings } from '../text/warn.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import type { Terminal } from '../terminal.ts';
 import { regionSizeFor } from '../../admin/config/small-caches.ts';
@@ -147,11 +148,12 @@ export class Services {
 
   async #load(client: RingloadClient, request: SubmitRequest): Promise<void> {
     const { plan, signal, check, terminal } = this.#options;
-    const { jobId, followUpJobId } = await client.submit(request);
+    const { jobId, followUpJobId, warnings } = await client.submit(request);
+    printWarnings(terminal, warnings);
     const failed = new AbortController();
     const waiting = AbortSignal.any([signal, failed.signal]);
     poll(() => check(), waiting).catch((thrown: unknown) => failed.abort(thrown));
-    const reporter = new ProgressReporter(terminal);
+    const reporter = new ProgressReporter(terminal, warnings);
     try {
       const status = await waitForJob(client, followUpJobId ?? jobId, {
         reporter,

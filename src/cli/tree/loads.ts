@@ -241,7 +241,7 @@ export const cache: CommandSpec = {
     },
     {
       name: 'unpin',
-      summary: 'allow eviction of a pinned path again',
+      summary: "allow eviction of a pinned path again; only 'snapshot remove' ends its snapshots",
       examples: [{ line: 'cache unpin s3://bucket/models', does: 'remove the pin' }],
       arguments: [PATH_ARGUMENT],
       run: async (context, input) =>
@@ -262,7 +262,11 @@ export const cache: CommandSpec = {
       arguments: [PATH_ARGUMENT],
       options: [
         PRIORITY_OPTION,
-        { flags: '--ttl <duration>', description: 'evict after this time, such as 7d; or none' },
+        {
+          flags: '--ttl <duration>',
+          description:
+            "evict after this time, such as 7d; or none. It ends no snapshot: 'snapshot remove' does",
+        },
         {
           flags: '--quota <size>',
           description: 'maximum bytes on all peers together, including copies; or none',

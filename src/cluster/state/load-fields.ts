@@ -5,8 +5,7 @@
 import { EVERY_PEER, selectionText, withCopiesOf } from '../../base/model/copies.ts';
 import { hasAllFiles, type LoadFilters } from '../../base/model/load-filters.ts';
 import { formatSize } from '../../base/units.ts';
-import type { RecordedSpec } from './records/job-record.ts';
-import type { SnapshotSettings } from './records/snapshot-record.ts';
+import type { RecordedSpec, SnapshotSettings } from './records/job-record.ts';
 
 /** A request, which may have left the number of its snapshots to the cluster. */
 export type Asked = RecordedSpec & { readonly omitsKeptCount?: true | undefined };
@@ -230,13 +229,8 @@ export function gapsOf(job: RecordedSpec, asked: Asked): Gap[] {
 }
 
 /** Undefined if there is no gap. */
-function gapsText(gaps: readonly Gap[]): string | undefined {
+export function gapsText(gaps: readonly Gap[]): string | undefined {
   return [...new Set(gaps.map(({ text }) => text))].join(', and ') || undefined;
-}
-
-/** What the job does less than was asked for. Undefined: nothing. */
-export function shortfallOf(job: RecordedSpec, asked: Asked): string | undefined {
-  return gapsText(gapsOf(job, asked).filter(({ kind }) => kind === 'less'));
 }
 
 /** The spec of a follow-up that serves both. Undefined: they cannot share one. */
@@ -262,6 +256,15 @@ export function settingsOf(spec: RecordedSpec): SnapshotSettings {
       (later === 'inherited' || later === 'compared') && valueOf(spec, name) !== undefined,
   );
   return Object.fromEntries(stored.map(([name]) => [name, valueOf(spec, name)]));
+}
+
+/** The compared fields in which a load departs from the settings of a snapshot. To add a marker is no departure. */
+export function departedFields(spec: RecordedSpec, settings: SnapshotSettings): string[] {
+  const published: RecordedSpec = { ...settings, path: spec.path, replicaCount: 1 };
+  return NAMED_ROWS.filter(([, { later, gap }]) => {
+    const kind = later === 'compared' && gap(spec, { ...published, snapshot: true })?.kind;
+    return kind === 'less' || kind === 'snapshot';
+  }).map(([name]) => name);
 }
 
 function valueOf(spec: RecordedSpec, name: string): unknown {

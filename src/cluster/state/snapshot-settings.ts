@@ -1,9 +1,16 @@
 /** How a snapshot was published, and what that means for the next load of its directory. */
 import { knowsDataSets } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
-import { settingsOf, type Asked } from './load-fields.ts';
-import { lineOf, type RecordedSpec } from './records/job-record.ts';
-import type { SnapshotRecord, SnapshotSettings } from './records/snapshot-record.ts';
+import { departedFields, settingsOf, type Asked } from './load-fields.ts';
+import {
+  isActiveState,
+  lineOf,
+  type Departure,
+  type JobRecord,
+  type RecordedSpec,
+  type SnapshotSettings,
+} from './records/job-record.ts';
+import { currentOf, type SnapshotRecord } from './records/snapshot-record.ts';
 
 /** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
 export function snapshotSettingsOf(
@@ -30,4 +37,24 @@ export function withKeptCount(
   const made = state.snapshots.get(path)?.snapshots.findLast(({ madeBy }) => madeBy === owner);
   const earlier = active?.spec ?? (made && snapshotSettingsOf(state, made));
   return { ...spec, keepSnapshots: Math.max(keepSnapshots, earlier?.keepSnapshots ?? 1) };
+}
+
+/** From the current snapshot. Undefined: there is none, or the load makes no snapshot. */
+export function departureOf(
+  state: Pick<ClusterState, 'jobs' | 'snapshots'>,
+  spec: RecordedSpec,
+): Departure | undefined {
+  const set = spec.snapshot && state.snapshots.get(spec.path);
+  const current = set && currentOf(set);
+  const settings = current && snapshotSettingsOf(state, current);
+  if (!settings) return undefined;
+  const fields = departedFields(spec, settings);
+  return fields.length > 0 ? { id: current.id, settings, fields } : undefined;
+}
+
+export function departureOfJob(
+  state: Pick<ClusterState, 'jobs' | 'snapshots'>,
+  job: JobRecord,
+): Departure | undefined {
+  return isActiveState(job.state) ? departureOf(state, job.spec) : job.departure;
 }

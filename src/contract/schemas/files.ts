@@ -206,5 +206,8 @@ export const rule = object({
   keepUntilMs: optional(count, 'the time until which a load has pinned the path'),
 });
 
-export const ruleAnswer = named('RuleAnswer', { rule: orNull(rule) });
+export const ruleAnswer = named('RuleAnswer', {
+  rule: orNull(rule),
+  warning: optional(text, 'the path has snapshots, which this change does not end'),
+});
 export const ruleList = named('RuleList', { rules: listOf(rule) });

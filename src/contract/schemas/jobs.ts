@@ -57,11 +57,17 @@ export const followUpJobId = optional(
   'the job to wait for. It follows the active one, which does less or has listed the store before this request',
 );
 
+export const loadWarnings = optional(
+  listOf(text),
+  'options that have no effect, and filters or a marker that differ from those of the current snapshot',
+);
+
 export const jobAccepted = named('JobAccepted', {
   jobId,
   outcome: optional(outcome),
   shortfall,
   followUpJobId,
+  warnings: loadWarnings,
 });
 
 export const stopped = named('Stopped', {

@@ -1,5 +1,5 @@
 /** Requests and responses of the routes for schedules and for the setup. */
-import { followUpJobId, outcome, shortfall } from './jobs.ts';
+import { followUpJobId, loadWarnings, outcome, shortfall } from './jobs.ts';
 import { jobSpec } from '../../load/job/spec/spec.ts';
 import {
   jobId,
@@ -38,6 +38,7 @@ export const scheduleAccepted = named('ScheduleAccepted', {
   outcome,
   shortfall,
   followUpJobId,
+  warnings: loadWarnings,
 });
 
 export const scheduleList = named('ScheduleList', {
@@ -67,6 +68,7 @@ export const setupApplied = named('SetupApplied', {
       kind: choice(['mount', 'rule', 'schedule']),
       path: text,
       fields: listOf(text, 'for a change: the fields that differ'),
+      warnings: optional(listOf(text), 'what the change means for the snapshots of the path'),
     }),
     'in the order in which they are made',
   ),

@@ -29,6 +29,7 @@ import {
   type LoadRef,
 } from './load-request.ts';
 import { replyNoJob, stopResponse, submitMessage } from './load.ts';
+import { submitLoad } from './submit.ts';
 import { requireUse } from '../../read/rights/principal.ts';
 import { freeAs } from '../rest/access/caller-frees.ts';
 
@@ -38,7 +39,7 @@ export const MASTER_ROUTES = [
     const body = await readOptionalJsonObject(ctx, deps);
     const spec = parseJobSpec(specInputOf(ctx.state, body), deps.services.limits, 'alluxio');
     const path = loadName(loadRefOf(ctx.state, body));
-    const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
+    const { jobId: id, outcome, told } = await submitLoad(ctx, spec);
     return {
       success: true,
       jobId: id,
@@ -46,6 +47,7 @@ export const MASTER_ROUTES = [
       path,
       target_path: path,
       message: submitMessage(path, id, outcome),
+      ...told,
     };
   }),
 
@@ -156,9 +158,13 @@ export const RESOURCE_ROUTES = [
     if (body === undefined) throw invalidArgument('request body must be a JSON object');
     const spec = parseJobSpec(resourceSpecOf(ctx, body), deps.services.limits, 'alluxio');
     const isSync = isTrue(optionsOf(body)['sync']);
-    const { jobId: id, outcome } = await ctx.state.services.jobs.submit(spec);
+    const { jobId: id, outcome, told } = await submitLoad(ctx, spec);
     if (isSync) await deps.services.waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
-    replyJson(ctx, { id, alias: spec.alias ?? id }, outcome === 'already-running' ? 409 : 200);
+    replyJson(
+      ctx,
+      { id, alias: spec.alias ?? id, ...told },
+      outcome === 'already-running' ? 409 : 200,
+    );
   }),
 
   foreignRoute('GET /api/v1/load', 'read', async (ctx, deps) => {

@@ -22,6 +22,7 @@ import { quoted } from '../../load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../load/job/spec/parse-spec.ts';
 import { readOptionalJsonObject } from '../rest/body.ts';
 import type { HttpContext, HttpDeps, PortRole } from '../rest/context.ts';
+import { submitLoad } from './submit.ts';
 import { problemOf, RefusedRequest } from '../rest/problem.ts';
 import { replyJson, replyText } from '../rest/reply.ts';
 import type { Route } from '../rest/route.ts';
@@ -93,7 +94,8 @@ async function serveReference(
 ): Promise<void> {
   const { query, services } = ctx.state;
   if (operation === 'submit') {
-    await services.jobs.submit(
+    await submitLoad(
+      ctx,
       parseJobSpec(specInputOf(ctx.state, body), deps.services.limits, 'alluxio'),
     );
     replyJson(ctx, true);
@@ -147,8 +149,8 @@ async function submit(
 ): Promise<object> {
   const spec = parseJobSpec(input, deps.services.limits, 'alluxio');
   try {
-    const { jobId, outcome } = await ctx.state.services.jobs.submit(spec);
-    return { success: true, jobId, path, message: submitMessage(path, jobId, outcome) };
+    const { jobId, outcome, told } = await submitLoad(ctx, spec);
+    return { success: true, jobId, path, message: submitMessage(path, jobId, outcome), ...told };
   } catch (thrown) {
     const error = toRingloadError(thrown);
     if (NO_RESPONSE.has(error.code)) throw thrown;

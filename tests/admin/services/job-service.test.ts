@@ -125,6 +125,32 @@ test('submit: tells what the job that it joins does not do', async (t) => {
   await net.close();
 });
 
+test('submit: warns of each option that the job which it joins does not have', async (t) => {
+  const { net, a, b, members } = await world();
+  a.answers.value = { jobId: 'j', outcome: 'already-running' };
+  const running = { ...SPEC, alias: 'first' };
+  b.own.state = stateOf(members, { jobs: [{ ...job('j', SPEC.path), spec: running }] });
+  const answerTo = (asked: Partial<JobSpec>) => net.settle(a.service.submit({ ...SPEC, ...asked }));
+  t.deepEqual(await answerTo({ priority: 'low' }), a.answers.value);
+  for (const [asked, words] of [
+    [{ priority: 'high' }, /its priority is medium$/],
+    [{ alias: 'second' }, /the alias 'second'$/],
+    [{ bandwidthBps: 1 }, /its bandwidth is unlimited$/],
+    [{ batchSize: 1 }, /its batch size is 200$/],
+    [{ segmentSizeBytes: 65_536 }, /its segments have 8/],
+    [{ segmented: false }, /each segment/],
+    [{ partialListing: true }, /not partial$/],
+    [{ metadataOnly: true }, /loads the bytes$/],
+    [{ include: ['*.a'], minSizeBytes: 1 }, /options: it also loads files [^,]*$/],
+    [{ keepDeleted: true }, /removes deleted files$/],
+  ] satisfies [Partial<JobSpec>, RegExp][]) {
+    const { shortfall, warnings } = await answerTo(asked);
+    t.is(shortfall, undefined, 'a client would submit again');
+    t.regex(warnings?.join() ?? '', words);
+  }
+  await net.close();
+});
+
 test('submit: a file, and an empty mount, can be loaded too', async (t) => {
   const { net, a, store } = await world();
   await a.service.submit({ ...SPEC, path: 's3://b/d/f' });

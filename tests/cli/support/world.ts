@@ -7,7 +7,7 @@ import { FAKE_READERS } from '../../http/rest/fake-readers.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/read/engine/door.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
-import { shortfallOf } from '../../../src/cluster/state/load-fields.ts';
+import { gapsOf, gapsText } from '../../../src/cluster/state/load-fields.ts';
 import { EventBook } from '../../../src/admin/services/event-book.ts';
 import { isMeant } from '../../../src/cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
@@ -235,12 +235,14 @@ export class World {
 
   /** A submit that joins a job names it. */
   followUp: JobStatus | undefined;
+  /** Of a submit that makes a job. */
+  warnings: string[] | undefined;
 
   #submit(spec: JobSpec) {
     this.submitted.push(spec);
     const newest = this.#find({ path: spec.path });
     if (newest && isActive(newest.state)) {
-      const shortfall = shortfallOf(newest.spec, spec);
+      const shortfall = gapsText(gapsOf(newest.spec, spec).filter(({ kind }) => kind === 'less'));
       return {
         jobId: newest.id,
         outcome: 'already-running' as const,
@@ -254,7 +256,8 @@ export class World {
     }
     const created = statusOf(this.jobs.length + 1, spec.path, { spec });
     this.jobs = [created, ...this.jobs];
-    return { jobId: created.id, outcome: 'created' as const };
+    const { warnings } = this;
+    return { jobId: created.id, outcome: 'created' as const, ...(warnings && { warnings }) };
   }
 
   #stop(ref: JobRef): boolean {

@@ -93,3 +93,23 @@ test('master: what is wrong or unknown is told with a message', async (t) => {
       t.is(typeof (JSON.parse(response.text) as { message?: string }).message, 'string');
   }
 });
+
+test('all dialects: a shortfall and the warnings of a submit are in the response', async (t) => {
+  await using server = await TestServer.start();
+  server.services.jobs.submit = () =>
+    Promise.resolve({ jobId: ID, outcome: 'already-running', shortfall: 'less', warnings: ['ä'] });
+  const joined = `the load has joined job ${ID}, but less`;
+  for (const [target, body, warnings] of [
+    ['/api/v1/master/submit_job/load', { path: 's3://b/d' }, [joined, 'ä']],
+    ['/api/v1/load', { paths: ['s3://b/d'] }, [joined, 'ä']],
+    ['/v1/load?opType=submit&dialect=worker', { path: 's3://b/d' }, [joined, 'ä']],
+    ['/v1/load?opType=submit', { path: 's3://b/d' }, undefined],
+  ] as const) {
+    const response = await request(server.url + target, {
+      method: 'POST',
+      body: JSON.stringify(body),
+    });
+    t.is(response.headers['x-ringload-warning'], `${joined}; ?`, target);
+    t.deepEqual(((await response.body.json()) as { warnings?: unknown }).warnings, warnings);
+  }
+});

@@ -104,11 +104,6 @@ export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
     );
   },
 
-  'a load that joins an active one loses other options': ({ promise, text }) =>
-    /^3 a load has its option (?:alias|bandwidth|batchSize|partialListing|keepSnapshots|when|segmentSize|segmented|fileFilterRegex|include|exclude|m..Size|modified.*)$/.test(
-      promise,
-    ) && /joined/.test(text),
-
   'a file that is uploaded while a load waits for its marker escapes the snapshot': ({
     promise,
     path,

@@ -1,6 +1,7 @@
 /** What people ask of the cluster. Each request goes to a peer, and its result to the model. */
 import type { Happenings } from './happenings.ts';
 import { checkFreed, checkLoaded, checkOptions, checkRule, isOutside } from './manual/effects.ts';
+import { checkSettings } from './manual/settings.ts';
 import type { Model, Snapshot } from './manual/model.ts';
 import {
   BUCKET,
@@ -132,18 +133,37 @@ export class Requests {
       checkOptions(model, load, schedule.spec);
       return;
     }
-    const { jobId, followUpJobId, shortfall, outcome } = await stage.ask(
-      request,
-      'POST /v1/jobs',
-      {},
-      load,
-    );
+    const before = model.publishersOf(request.path);
+    const {
+      jobId,
+      followUpJobId,
+      shortfall,
+      outcome,
+      warnings = [],
+    } = await stage.ask(request, 'POST /v1/jobs', {}, load);
     const id = followUpJobId ?? jobId;
     if (load.keep)
       for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep });
     const accepted = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
     if (followUpJobId ?? !shortfall)
-      checkOptions(model, load, accepted.spec, outcome === 'already-running');
+      checkOptions(
+        model,
+        load,
+        accepted.spec,
+        outcome === 'already-running' ? warnings : undefined,
+      );
+    if (followUpJobId && load['priority']) {
+      const ahead = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id: jobId });
+      checkOptions(model, { path: request.path, priority: load['priority'] }, ahead.spec, []);
+    }
+    const isSteady = JSON.stringify(before) === JSON.stringify(model.publishersOf(request.path));
+    if (
+      outcome !== 'already-running' &&
+      isSteady &&
+      model.isCalm(sinceMs) &&
+      load.path === request.path
+    )
+      checkSettings(model, load, accepted.spec, before, warnings);
     if (request.isDetached) return;
     const job = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: LOAD_WAIT });
     await stage.sleep(100);

@@ -16,6 +16,11 @@ import type { ScheduleRecord } from '../../../cluster/state/records/schedule-rec
 import { didYouMean } from '../../config/nearest.ts';
 import { isJsonObject } from '../../../contract/strict-json.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import {
+  departureWarnings,
+  expiryOf,
+  expiryWarnings,
+} from '../../../load/job/report/snapshot-warnings.ts';
 import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -163,11 +168,11 @@ class SetupPlan {
     }
   }
 
-  #add(change: SetupChange, command: Command): void {
+  #add(change: SetupChange, command: Command, warnings: readonly string[] = []): void {
     const { state, result } = apply(this.#state, command);
     if (!result.ok) throw new RingloadError(result.error.code, result.error.message);
     this.#state = state;
-    this.#steps.push({ change, command });
+    this.#steps.push({ change: { ...change, ...(warnings.length > 0 && { warnings }) }, command });
   }
 
   #setMount(mount: MountRecord): void {
@@ -198,7 +203,8 @@ class SetupPlan {
     const changes: RuleChanges = Object.fromEntries(
       fields.map((name) => [name, rule[name] ?? null]),
     );
-    this.#add(change, { kind: 'rule.set', path, changes });
+    const warnings = expiryWarnings(this.#state, expiryOf(changes), [path]);
+    this.#add(change, { kind: 'rule.set', path, changes }, warnings);
   }
 
   #setSchedule(given: ScheduleRequest): void {
@@ -225,7 +231,8 @@ class SetupPlan {
       const rule = `is more than a cache file holds: at most ${segmentMaxBytes} bytes`;
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);
     }
-    this.#add(change, { kind: 'schedule.set', id: newId(), settings, atMs });
+    const warnings = departureWarnings(this.#state, spec);
+    this.#add(change, { kind: 'schedule.set', id: newId(), settings, atMs }, warnings);
   }
 
   #requireMounted(path: string): void {

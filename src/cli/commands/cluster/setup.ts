@@ -6,6 +6,7 @@ import { formatSetupFile, SetupFile } from '../../../admin/config/sources/setup-
 import type { CliContext } from '../../context.ts';
 import { requireCurrent } from '../../partial.ts';
 import { plural, printable, systemWords } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
 import type { CommandInput } from '../../input.ts';
 import type { SetupChange } from '../../../contract/values.ts';
 
@@ -33,6 +34,7 @@ export async function runClusterApply(context: CliContext, input: CommandInput):
     });
   const isDone = dryRun || planned.length === 0;
   const changes = isDone ? planned : await setup.apply(file.content, { dryRun, prune });
+  for (const { warnings } of changes) printWarnings(context.terminal, warnings);
   const count = plural(changes.length, 'change');
   await context.print({ changes, dryRun }, () => [
     ...changes.map(changeLine),

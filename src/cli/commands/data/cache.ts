@@ -25,6 +25,7 @@ import {
   printable,
   tableLines,
 } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
 
 export async function runCacheFree(context: CliContext, input: CommandInput): Promise<number> {
   const path = pathOf(input);
@@ -249,7 +250,8 @@ export async function listRules(context: CliContext, path?: string): Promise<num
 
 async function setRule(context: CliContext, request: RuleRequest): Promise<number> {
   const client = await context.connect();
-  const rule = await client.setRule(request);
+  const { rule, warning } = await client.changeRule(request);
+  printWarnings(context.terminal, warning);
   await context.print({ rule }, () =>
     rule ? ruleTable([rule]) : [`no rule for ${printable(request.path)}`],
   );

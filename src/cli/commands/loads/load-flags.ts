@@ -132,7 +132,8 @@ export const LOAD_FLAGS: Flags<
 export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   keep: {
     flags: '--keep <duration>',
-    description: 'protect the paths from eviction for this long, such as 3d',
+    description:
+      "protect the paths from eviction for this long, such as 3d. It ends no snapshot: 'snapshot remove' does",
   },
   snapshot: {
     flags: '--snapshot',
@@ -141,7 +142,8 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   },
   keepSnapshots: {
     flags: '--keep-snapshots <count>',
-    description: 'number of snapshots to keep (default 2)',
+    description:
+      'number of snapshots to keep (default: 2, or the higher number of your last snapshot)',
     read: upTo(JOB_LIMITS.keptSnapshotMaxCount),
   },
   when: {

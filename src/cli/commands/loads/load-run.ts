@@ -26,6 +26,7 @@ import { printable, formatCount, plural } from '../../text/format.ts';
 import { jobReportLines } from '../../text/job-report.ts';
 import { loadSummaryLines } from '../../text/load-summary.ts';
 import { planReportLines } from '../../text/plan-report.ts';
+import { printWarnings } from '../../text/warn.ts';
 import { ProgressReporter } from '../../progress/reporter.ts';
 import { waitForJob } from '../../wait.ts';
 import type { LoadOperation, LoadRequest } from './load-request.ts';
@@ -42,7 +43,7 @@ const FAILURE_WORDS: Readonly<Record<LoadOperation, string>> = {
 
 /** `job load`, `fs load`: Alluxio's texts and exit codes. */
 export async function runAlluxioLoad(context: CliContext, request: LoadRequest): Promise<number> {
-  warnOfList(context, request);
+  printWarnings(context.terminal, request.warning);
   // Why outside `try`: a malformed peer address is a usage error, not a failed load.
   const client = await context.connect();
   try {
@@ -59,15 +60,11 @@ export async function runAlluxioLoad(context: CliContext, request: LoadRequest):
   }
 }
 
-function warnOfList({ terminal }: CliContext, { warning }: LoadRequest): void {
-  if (warning !== undefined) terminal.error(`ringload: warning: ${printable(warning)}`);
-}
-
 const OPERATIONS = { submit, progress, stop } as const;
 
 /** `load`: submits and waits, with Ringload's own texts and exit codes. */
 export async function runOwnLoad(context: CliContext, request: LoadRequest): Promise<number> {
-  warnOfList(context, request);
+  printWarnings(context.terminal, request.warning);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
@@ -88,7 +85,11 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
     `${OUTCOME_WORDS[followUpJobId ? 'created' : response.outcome]} ${path}, job ${jobId}`,
   );
   const { hasDetails = false } = request;
-  return waitAndReport(context, client, jobId, { waitMaxMs, mayBeShort: !hasDetails });
+  return waitAndReport(context, client, jobId, {
+    waitMaxMs,
+    mayBeShort: !hasDetails,
+    said: response.warnings,
+  });
 }
 
 /**
@@ -106,6 +107,7 @@ async function submitWhole<Response extends SubmitAnswer>(
   for (let leftMs = waitMaxMs; ; leftMs = untilMs - performance.now()) {
     const response = await send();
     const { jobId, shortfall, followUpJobId } = response;
+    if (followUpJobId ?? !shortfall) printWarnings(context.terminal, response.warnings);
     if ((shortfall ?? followUpJobId) === undefined) return { response, waitMaxMs: leftMs };
     const text = printable(
       `job ${jobId} is loading ${path}, but ${shortfall ?? 'it has begun before this load'}`,
@@ -171,6 +173,7 @@ async function submit(
   const { response, waitMaxMs } = request.wait
     ? await submitWhole(context, client, request, send)
     : { response: await send(), waitMaxMs: undefined };
+  if (!request.wait) printWarnings(context.terminal, response.warnings);
   const path = printable(request.path);
   if (context.json) {
     if (!request.wait) await context.terminal.writeJson({ path: request.path, ...response });
@@ -184,6 +187,7 @@ async function submit(
   if (!request.wait) return 0;
   const exitCode = await waitAndReport(context, client, response.followUpJobId ?? response.jobId, {
     waitMaxMs,
+    said: response.warnings,
   });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
 }
@@ -241,6 +245,8 @@ interface ReportOptions {
   readonly waitMaxMs?: number | undefined;
   /** Whether a job that succeeds ends with a few lines on a terminal. */
   readonly mayBeShort?: boolean;
+  /** Warnings that were printed already. */
+  readonly said?: readonly string[] | undefined;
 }
 
 /**
@@ -251,9 +257,9 @@ export async function waitAndReport(
   context: CliContext,
   client: RingloadClient,
   jobId: string,
-  { waitMaxMs, mayBeShort = false }: ReportOptions = {},
+  { waitMaxMs, mayBeShort = false, said }: ReportOptions = {},
 ): Promise<number> {
-  const status = await follow(context, client, jobId, waitMaxMs);
+  const status = await follow(context, client, jobId, waitMaxMs, said);
   const exitCode = jobExitCode(status);
   const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
   const lines = isShort
@@ -273,8 +279,9 @@ async function follow(
   client: RingloadClient,
   jobId: string,
   waitMaxMs: number | undefined,
+  said?: readonly string[],
 ): Promise<JobStatus> {
-  const reporter = new ProgressReporter(context.terminal);
+  const reporter = new ProgressReporter(context.terminal, said);
   try {
     return await waitForJob(client, jobId, {
       reporter,

@@ -12,6 +12,8 @@ import {
 import { publish, withNewRun } from './apply-snapshot.ts';
 import { withNumber } from './apply-change.ts';
 import { withLoadMark } from './apply-load-mark.ts';
+import { knowsDataSets } from '../cluster-format.ts';
+import { departureOf } from '../snapshot-settings.ts';
 import { withStopped } from './follow-ups.ts';
 import { fewerCopies, mayHaveFailedForCopies } from '../inherited-copies.ts';
 
@@ -75,8 +77,12 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     }),
     ...(command.digest !== undefined && { digest: command.digest }),
   };
-  if (!mayHaveFailedForCopies(ended))
-    return done(publish(withJob(state, ended), ended, command), null);
+  if (!mayHaveFailedForCopies(ended)) {
+    const isPublished = ended.state === 'SUCCEEDED' && knowsDataSets(state);
+    const departure = isPublished && departureOf(state, job.spec);
+    const next = withJob(state, { ...ended, ...(departure && { departure }) });
+    return done(publish(next, ended, command), null);
+  }
   const spec = fewerCopies(job.spec, job.ownCopies, state);
   const { wantedCount: _count, ...withoutHeirs } = ended;
   if (!spec) return done(withJob(state, withoutHeirs), null);

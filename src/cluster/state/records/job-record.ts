@@ -237,6 +237,20 @@ export interface GuestTally {
   readonly selectsNoMember?: true;
 }
 
+/** The options of its load that a snapshot stores: see `load-fields.ts`. */
+export interface SnapshotSettings extends LoadFilters {
+  readonly when?: string;
+  readonly keepSnapshots?: number;
+}
+
+/** A load whose filters are not those of the snapshot that it replaces, or which omits its marker. */
+export interface Departure {
+  /** Of that snapshot. */
+  readonly id: string;
+  readonly settings: SnapshotSettings;
+  readonly fields: readonly string[];
+}
+
 /** What a job takes from earlier loads: see `inherited-copies.ts`. */
 export interface Inheritance {
   /** Present if earlier loads want more copies than the request, whose own these are. */
@@ -274,6 +288,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> extends Inh
   readonly snapshotNumber?: number;
   /** That snapshot shares the plain records. Absent: the run began before cluster format 9. */
   readonly isShared?: true;
+  /** It has published its snapshot with this departure. From cluster format 10 on. */
+  readonly departure?: Departure;
   readonly createdAtMs: number;
   /** Wall-clock milliseconds at the start of this run. */
   readonly runStartedAtMs: number;

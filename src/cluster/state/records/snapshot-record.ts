@@ -8,8 +8,7 @@
  */
 import type { Copies } from '../../../base/model/copies.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import type { LoadFilters } from '../../../base/model/load-filters.ts';
-import { isActiveState, type JobRecord } from './job-record.ts';
+import { isActiveState, type JobRecord, type SnapshotSettings } from './job-record.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
 import { SHARED_END } from '../../../base/model/snapshot-path.ts';
@@ -24,12 +23,6 @@ export interface SnapshotHolder {
   readonly leaseMs: number;
   /** By the wall clock of the peer that has proposed it. */
   readonly renewedAtMs: number;
-}
-
-/** The options of its load that a snapshot stores: see `load-fields.ts`. */
-export interface SnapshotSettings extends LoadFilters {
-  readonly when?: string;
-  readonly keepSnapshots?: number;
 }
 
 export interface SnapshotRecord extends Copies {

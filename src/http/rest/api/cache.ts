@@ -3,6 +3,7 @@ import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
 import { boolean, json, lines, oneOf, route, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
+import { expiryOf } from '../../../load/job/report/snapshot-warnings.ts';
 import * as schemas from '../../../contract/schemas/files.ts';
 import type { ValueOf } from '../../../base/model/json-schema.ts';
 import { usage } from '../../../contract/schemas/usage.ts';
@@ -89,7 +90,11 @@ export const CACHE_ROUTES = [
         : setRule(call, path, changes));
       const details = JSON.stringify({ ...changes, keepMs: keep });
       call.note({ action: 'rule', subject: path, details });
-      return { rule: rule && ruleView(rule) };
+      const warning = call.services.snapshots.expiryWarning(
+        keep ? 'keep' : expiryOf(changes),
+        path,
+      );
+      return { rule: rule && ruleView(rule), ...(warning !== undefined && { warning }) };
     },
   }),
 ] satisfies readonly Route[];

@@ -23,6 +23,7 @@ import {
   partWarning,
   storeWaitWarning,
 } from '../report/warnings.ts';
+import { departureWarnings } from '../report/snapshot-warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing, FilterCount, PlannedRemoval } from './counted-listing.ts';
@@ -190,6 +191,7 @@ function remarksOf(
   const remarks = [
     ...[partWarning(fit, 'to be cached') ?? []].flat(),
     ...hiddenWarnings(spec, state),
+    ...departureWarnings(state, spec),
     ...singleCopyWarnings(spec),
   ];
   // For a snapshot that is an obstacle.

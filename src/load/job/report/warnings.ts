@@ -3,6 +3,7 @@
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import type { WireError } from '../../../base/errors.ts';
+import type { LoadFilters } from '../../../base/model/load-filters.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { Fit, KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import { kindOf } from '../../../stores/table.ts';
@@ -29,9 +30,9 @@ function isAllFiltered({ path }: JobSpec, { listedFiles, filteredFiles }: Counte
  */
 export function noMatchWarning(spec: JobSpec, counters: Counters): string | undefined {
   // What is outside the part counts as filtered, too.
-  if (!isAllFiltered(spec, counters) || conditionsOf(spec).length === 0) return undefined;
+  if (!isAllFiltered(spec, counters) || filtersText(spec) === '') return undefined;
   const [mistake] = (spec.include ?? []).flatMap((glob) => mistakeIn(glob, spec.path) ?? []);
-  const cause = mistake ?? `check ${conditionsOf(spec).join(' and ')}`;
+  const cause = mistake ?? `check ${filtersText(spec)}`;
   const orFits = spec.fit ? ', or none of those fits' : '';
   return `no file matches the filters (${counters.listedFiles} listed)${orFits}: ${cause}`;
 }
@@ -59,9 +60,13 @@ function mistakeIn(glob: string, path: string): string | undefined {
   return undefined;
 }
 
-function conditionsOf(spec: JobSpec): string[] {
+/** Empty if there is no filter. */
+export function filtersText(spec: LoadFilters): string {
   const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
   const { modifiedAfterMs, modifiedBeforeMs } = spec;
+  const times = Object.entries({ after: modifiedAfterMs, before: modifiedBeforeMs }).flatMap(
+    ([word, ms]) => (ms === undefined ? [] : `${word} ${ms} ms`),
+  );
   const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
   return [
     include && `include ${globs(include)}`,
@@ -71,8 +76,10 @@ function conditionsOf(spec: JobSpec): string[] {
     minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
     maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
     (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
-      'the limits for the time of modification',
-  ].filter((condition) => typeof condition === 'string');
+      `the limits for the time of modification (${times.join(', ')})`,
+  ]
+    .filter((condition) => typeof condition === 'string')
+    .join(' and ');
 }
 
 /** What the stores of a load cannot promise. @param listed paths that its index file reaches */

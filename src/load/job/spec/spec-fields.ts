@@ -172,7 +172,9 @@ const keep = lenient((value) => (typeof value === 'number' ? `${value}ms` : valu
   .refine(isRuleTime, 'must be a duration from 1s to 366d')
   .transform(Math.round)
   .optional()
-  .describe('how long the paths are not evicted, from now on, such as 3d; not with `index`');
+  .describe(
+    'how long the paths are not evicted, from now on, such as 3d; not with `index`. It ends no snapshot',
+  );
 
 const EVERY_RULE = 'must be a duration with its unit, from 1s to 366d, such as 10m';
 export const every = z

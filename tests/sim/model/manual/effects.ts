@@ -6,8 +6,19 @@ import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
 
-/** A job without one of these does more, and so serves a request that has it. */
-const LESSENING = /^(?:fileFilterRegex|include|exclude|m..Size|modified.*)$/;
+/** The words with which a warning says that a joined job lacks the option. */
+const WARNED: readonly (readonly [option: RegExp, words: string])[] = [
+  [/^(?:fileFilterRegex|include|exclude|m..Size|modified.*)$/, 'filters'],
+  [/^alias$/, 'alias'],
+  [/^bandwidth$/, 'bandwidth'],
+  [/^batchSize$/, 'batch size'],
+  [/^partialListing$/, 'listing'],
+  [/^metadataOnly$/, 'bytes'],
+  [/^keepSnapshots$/, 'snapshots'],
+  [/^when$/, 'wait'],
+  [/^segmentSize$/, 'segments have'],
+  [/^segmented$/, 'places'],
+];
 
 /** The name of an option in a job's `spec`, where that is another one. */
 const IN_SPEC: Readonly<Record<string, string>> = {
@@ -33,8 +44,19 @@ export function isOutside(request: Request): boolean {
   return paths.some((path) => !PEOPLE[request.by].paths.some((root) => isWithin(root, path)));
 }
 
-/** @param spec of the job or the schedule that the response names for the request */
-export function checkOptions(model: Model, load: Load, spec: Spec, hasJoined = false): void {
+/**
+ * @param spec of the job or the schedule that the response names for the request
+ * @param warnings of the response, if the request has joined a job
+ */
+export function checkOptions(
+  model: Model,
+  load: Load,
+  spec: Spec,
+  warnings?: readonly string[],
+): void {
+  const lost = warnings?.find((it) => it.includes('has joined')) ?? '';
+  const isWarned = (option: string): boolean =>
+    WARNED.some(([name, words]) => name.test(option) && lost.includes(words));
   const {
     path: _path,
     paths: _paths,
@@ -53,10 +75,11 @@ export function checkOptions(model: Model, load: Load, spec: Spec, hasJoined = f
           spec.replicaCount >= Number(value)
         : option === 'priority'
           ? PRIORITIES.indexOf((has ?? 'medium') as string) >= PRIORITIES.indexOf(value as string)
-          : (hasJoined && has === undefined && !load['snapshot'] && LESSENING.test(option)) ||
-            option === 'metadataOnly' ||
+          : isWarned(option) ||
+            // It only says whether the job reloads, and one that does serves every request.
+            (!!warnings && option === 'skipIfExists' && spec.reload) ||
             JSON.stringify(has) === JSON.stringify(value);
-    const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${hasJoined ? ' in the job that it has joined' : ''}`;
+    const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${warnings ? ' in the job that it has joined' : ''}`;
     model.require(isMet, `3 a load has its option ${option}`, rootsOf(load)[0]!, text);
   }
 }

@@ -110,6 +110,7 @@ export class Model {
   /** The job that somebody asks to retry. */
   retried: string | undefined;
   readonly #lastPasses = new Map<string, Pass>();
+  #listed: readonly ListedSnapshot[] = [];
   readonly #publishedMs = new Map<string, number>();
 
   constructor(nowMs: () => number, isVersioned: boolean) {
@@ -139,6 +140,13 @@ export class Model {
 
   snapshotsOf(path: string): Snapshot[] {
     return [...this.snapshots.values()].filter(({ root }) => isWithin(root, path));
+  }
+
+  /** The load that has last made or renewed each snapshot of the root, oldest first. */
+  publishersOf(root: string): { readonly spec: Spec; readonly current: boolean }[] {
+    return this.#listed
+      .filter((it) => it.root === root)
+      .map(({ jobId, current }) => ({ spec: this.#lastPasses.get(jobId)!.spec, current }));
   }
 
   passesOver(path: string): Pass[] {
@@ -355,6 +363,7 @@ export class Model {
   }
 
   #followSnapshots(listed: readonly ListedSnapshot[]): void {
+    this.#listed = listed;
     const made = listed.filter(({ id }) => !this.snapshots.has(id)).map((it) => this.#publish(it));
     for (const snapshot of this.snapshots.values()) {
       const { id, root, mayGo, holders } = snapshot;

@@ -30,6 +30,7 @@ import {
   refusalWarning,
   storeWaitWarning,
 } from '../../report/warnings.ts';
+import { departureWarningsOfJob, keptCountWarnings } from '../../report/snapshot-warnings.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { jobBefore } from '../job-queue.ts';
 import { selectionText } from '../../../../base/model/copies.ts';
@@ -97,6 +98,8 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     guestWarnings(guests),
     fullDiskWarnings(job, context.state),
     hiddenWarnings(job.spec as JobSpec, context.state),
+    departureWarningsOfJob(context.state, job),
+    keptCountWarnings(job),
     run && counters.listedFiles === 0 ? markerWarnings(job) : [],
   ].flat();
   return {

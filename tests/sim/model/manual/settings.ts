@@ -1,0 +1,45 @@
+/** Promise 3: what a load takes from the snapshots before it, and what it is told about them. */
+import type { Model } from './model.ts';
+import type { Spec } from './reports.ts';
+import type { Load } from './steps.ts';
+
+const DEFAULT_KEPT_COUNT = 2;
+const FILTERS = [
+  'fileFilterRegex',
+  'include',
+  'exclude',
+  'minSizeBytes',
+  'maxSizeBytes',
+  'modifiedAfterMs',
+  'modifiedBeforeMs',
+] as const;
+
+/** @param before the loads that have made the snapshots which the path had at the submit, oldest first */
+export function checkSettings(
+  model: Model,
+  load: Load,
+  spec: Spec,
+  before: ReturnType<Model['publishersOf']>,
+  warnings: readonly string[],
+): void {
+  const { path } = spec;
+  const says = (words: string): boolean => warnings.some((it) => it.includes(words));
+  const text = warnings.join('; ') || 'no warning';
+  if (load.keep && (spec.snapshot ?? before.length > 0))
+    model.require(says('ends no snapshot'), '3 a pin says that it ends no snapshot', path, text);
+  if (!spec.snapshot) return;
+  const own = before.findLast((it) => it.spec.owner === spec.owner)?.spec.keepSnapshots ?? 0;
+  const count = load['keepSnapshots'] ?? Math.max(DEFAULT_KEPT_COUNT, own);
+  const promise = '3 a load inherits its number of snapshots';
+  model.require(spec.keepSnapshots === count, promise, path, `it is ${spec.keepSnapshots}`);
+  const current = before.find((it) => it.current)?.spec ?? spec;
+  const differs = FILTERS.some((it) => JSON.stringify(current[it]) !== JSON.stringify(spec[it]));
+  model.require(says('was made with') === differs, '3 a load warns of other filters', path, text);
+  const omits = current.when !== undefined && spec.when === undefined;
+  model.require(
+    says('for the marker') === omits,
+    '3 a load warns of an omitted marker',
+    path,
+    text,
+  );
+}
