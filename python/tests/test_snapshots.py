@@ -66,6 +66,9 @@ def test_snapshots_are_made_read_rolled_back_and_removed(work: str, fs: Ringload
         assert [each.paused for each in ringload.schedules() if each.path == first.root] == [True]
         assert ringload.rollback(work, int(first.id.split("-")[0])).id == first.id
         assert fs.cat_file(f"{work}/file") == b"one"
+        fs.pipe_file(f"{work}/written", b"stays")
+        with pytest.warns(RuntimeWarning, match="does not undo .* 1 file, .*/written"):
+            ringload.rollback(work, first.id)
         with pytest.raises(ringload.RingloadError, match="it is the current one"):
             ringload.remove_snapshots(work, first.id)
         with pytest.raises(ringload.RingloadError, match="all"):

@@ -22,7 +22,6 @@ import {
   type ChangeDraft,
   type ChangeGroup,
   type ChangeLog,
-  type LaterWrite,
   type Writer,
 } from '../cluster/state/records/changes.ts';
 import { owedOf, withMarksAfter, withMarksOfOwed, withOwedAfter } from './old-loads.ts';
@@ -38,7 +37,7 @@ interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
 /** Brings marks of `stored-marks.ts` into the log. */
 export interface ImportCommand {
   readonly kind: 'changes.import';
-  readonly files: readonly LaterWrite[];
+  readonly files: readonly (readonly [path: string, afterSnapshot: number])[];
   readonly isLast: boolean;
 }
 
@@ -129,7 +128,8 @@ function switched(state: ClusterState): ClusterState {
 function imported(state: ClusterState, { files, isLast }: ImportCommand): Applied {
   const { isImporting, ...log } = state.changes as ImportingLog;
   if (!isImporting) return done(state, null);
-  const later = laterWritesOf(state, { laterFiles: files });
+  const writes = files.map(([path, afterSnapshot]) => ({ path, afterSnapshot, number: Infinity }));
+  const later = laterWritesOf(state, writes);
   return done({ ...state, changes: { ...log, ...later, ...(!isLast && { isImporting }) } }, null);
 }
 

@@ -76,6 +76,10 @@ export class StoredMarks implements LaterWrites {
     return (await this.#isMarked(...file)) || this.#options.writes.names(...file);
   }
 
+  leftAt(path: string): ReturnType<LaterWrites['leftAt']> {
+    return this.#options.writes.leftAt(path);
+  }
+
   async #isMarked(...[snapshot, path]: Parameters<LaterWrites['has']>): Promise<boolean> {
     const { state, catalog } = this.#options;
     if (!hasStoredMarks(state.current)) return false;

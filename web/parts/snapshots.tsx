@@ -1,9 +1,11 @@
 /** The snapshots that a directory is in, newest first, with who holds them and a button to go back. */
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
 import { ask, query } from '../state/api.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { ago } from '../words/time.ts';
+import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
 
@@ -20,6 +22,7 @@ export function Snapshots({
   const address = `v1/snapshots${query({ path })}`;
   const { value } = useAnswer<{ readonly snapshots: readonly SnapshotStatus[] }>(address, turn);
   const { run, isBusy, error } = useDeed();
+  const [shown, setShown] = useState<SnapshotStatus | undefined>(undefined);
   const all = value?.snapshots ?? [];
   if (!all[0]) return null;
   const { root } = all[0];
@@ -27,7 +30,8 @@ export function Snapshots({
     const effect = 'A running load of it stops, and its schedule pauses.';
     if (!confirm(`Show snapshot ${id} to all readers of ${root}? ${effect}`)) return;
     run(async () => {
-      await ask('v1/snapshots/rollback', { method: 'POST', body: { path: root, id } });
+      const body = { path: root, id };
+      setShown(await ask<SnapshotStatus>('v1/snapshots/rollback', { method: 'POST', body }));
       onChange();
     });
   };
@@ -66,6 +70,12 @@ export function Snapshots({
             </li>
           ))}
       </ul>
+      {shown?.warning && all.some(({ id, current }) => current && id === shown.id) && (
+        <div class="banner warn" role="status">
+          <Icon name="bad" />
+          <p class="words">{shown.warning}</p>
+        </div>
+      )}
       {error && <Problem error={error} />}
     </section>
   );

@@ -6,6 +6,7 @@ See docs/guide/snapshots.md.
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Sequence
 from datetime import datetime, timezone
 from typing import Any
@@ -62,10 +63,15 @@ def rollback(
 ) -> Snapshot:
     """Makes another snapshot the current one, and returns it. The schedule of the path pauses.
 
+    It warns if files stay as they were written or deleted through a peer.
+
     :param id: an id, or the number that it begins with; default: the one that readers had before
     """
     peers = Peers.of(peer, token, ca_file)
-    return Snapshot(peers.call("POST", "/v1/snapshots/rollback", body=_naming(path, id)))
+    status = peers.call("POST", "/v1/snapshots/rollback", body=_naming(path, id))
+    if "warning" in status:
+        warnings.warn(status["warning"], RuntimeWarning, stacklevel=2)
+    return Snapshot(status)
 
 
 def remove_snapshots(

@@ -15,6 +15,8 @@ import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
+import type { LaterWrites } from '../../read/snapshots/written-files.ts';
+import { stayingWritesOf, type StayingWrites } from './staying-writes.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { expiryWarnings, type Expiry } from '../../load/job/report/snapshot-warnings.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
@@ -23,6 +25,7 @@ import type { SnapshotStatus, SnapshotList } from '../../contract/values.ts';
 export interface SnapshotServiceOptions
   extends CatchUpOptions, Pick<ClusterParts, 'proposer' | 'state'> {
   readonly risks: Pick<Risks, 'count'>;
+  readonly laterWrites: Pick<LaterWrites, 'list'>;
   readonly coordinator: Coordinator;
   readonly newId: () => string;
   readonly steps: Pick<StepParts, 'take'>;
@@ -89,6 +92,15 @@ export class SnapshotService {
       id,
       atMs: this.#options.clock.wallMs(),
     });
+  }
+
+  /** What readers get on top of the snapshot. Undefined: nothing, or the snapshot is gone. */
+  async stayingWrites(status: SnapshotStatus): Promise<StayingWrites | undefined> {
+    const { state, laterWrites } = this.#options;
+    const { root, id } = status;
+    const snapshot = state.current.snapshots.get(root)?.snapshots.find((each) => each.id === id);
+    if (!snapshot) return undefined;
+    return stayingWritesOf(status, await laterWrites.list(snapshot, { root, limit: Infinity }));
   }
 
   /** @param id undefined: all, with the loads and the schedule that would make more @throws conflict */

@@ -152,6 +152,8 @@ type Change =
       readonly step?: string;
       /** Of a load that makes a snapshot: its files. */
       readonly listed?: Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
+      /** As in that snapshot. Formats before 10 ignore it. */
+      readonly afterChange?: number;
       /**
        * Number of the newest free that the verdict takes into account: SUCCEEDED is refused when a
        * later free names the job. Absent: the proposer's version does not look at frees.

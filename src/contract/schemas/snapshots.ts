@@ -32,6 +32,11 @@ export const snapshot = named('Snapshot', {
     object({ count, examples: listOf(path) }),
     'only with `check`: the files that the reachable peers do not have in whole',
   ),
+  written: optional(
+    object({ count, examples: listOf(path), directories: listOf(path) }),
+    'only from a rollback: the files that stay as they were written or deleted through a peer, and the directories of which all files do',
+  ),
+  warning: optional(text, 'only with `written`: the same in words, and the way back'),
 });
 
 export const snapshotList = named('SnapshotList', {

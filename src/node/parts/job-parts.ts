@@ -95,6 +95,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     cached: reads.names,
     caches,
     isPublished: (path) => reads.files.isPublished(path),
+    numberWrites: (spec) => order.writes.untilNumbered(spec).then(() => state.current.changes.last),
     owners: link,
     compare: link.compare,
     rooms,

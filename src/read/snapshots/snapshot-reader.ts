@@ -51,7 +51,7 @@ import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
-import { withTimeout } from '../../base/clock.ts';
+import { WrittenSources } from './written-sources.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
 import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
@@ -87,11 +87,17 @@ const NOTHING: NameLevel = { objects: [], groups: [], done: true };
 export class SnapshotReader extends FileReader {
   readonly #options: FileReaderOptions;
   readonly #parts: SnapshotParts;
+  readonly #written: WrittenSources;
   readonly #knowsSteps = (): boolean => this.#parts.steps.knownForMs() > 0;
 
   constructor(options: FileReaderOptions, parts: SnapshotParts) {
     super({
       ...options,
+      names: {
+        browse: (request) => options.names.browse(request),
+        ifKnown: (path, read) => options.names.ifKnown(path, read),
+        lacks: async (path) => this.#written.leftAt(path) === null || options.names.lacks(path),
+      },
       // Serving threads would go on with a plain record below a root after a step.
       onFound: (found, learned) => {
         if (!snapshotSetAt(parts.state(), found.path)) options.onFound(found, learned);
@@ -99,6 +105,12 @@ export class SnapshotReader extends FileReader {
     });
     this.#options = options;
     this.#parts = parts;
+    this.#written = new WrittenSources(options, parts, {
+      find: (path) => super.find(path),
+      listRecords: (request) => this.listRecords(request),
+      mayTrustCaches: (path) => this.mayTrustCaches(path),
+      fileOf: (object) => this.store.fileOf(object),
+    });
   }
 
   override find(path: string, by?: LookupBy): Promise<MarkedFile> {
@@ -337,42 +349,12 @@ export class SnapshotReader extends FileReader {
     return written.over((scan) => this.#listNames(snapshot, scan), later, request);
   }
 
-  #writtenInCaches(): WrittenFiles {
-    return new WrittenFiles({
-      find: async (path) =>
-        (await this.listRecords({ root: path, limit: 1 })).files.find((file) => file.path === path),
-      list: (request) =>
-        this.listRecords(request).then(({ files, next }) => ({ items: files, end: next })),
-    });
-  }
-
-  #writtenInStore(): WrittenFiles {
-    const { stores, renames, clock, statTimeoutMs } = this.#options;
-    return new WrittenFiles({
-      find: (path) =>
-        super.find(path).catch((thrown: unknown) => {
-          if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
-          throw thrown;
-        }),
-      list: async ({ root, after, limit }) => {
-        const from = after !== undefined && { after, isGuess: true };
-        const request = { root, limit: Math.min(limit, PAGE_MAX_COUNT), ...from };
-        const list = () =>
-          withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(root).list(request, signal));
-        const page = await renames.browse({ prefix: `${root}/`, delimiter: '', limit }, list);
-        if (page.hasOwnOrder) return undefined;
-        const items = page.objects.map((object) => this.store.fileOf(object));
-        return { items, end: page.done ? undefined : page.cursor };
-      },
-    });
-  }
-
   async #list(request: ScanRequest): Promise<FilePage> {
     const { root, limit } = request;
     const place = snapshotPlaceOf(root);
     const sets = this.#parts.state().snapshots;
     let unanswered: FilePage['unanswered'];
-    const cached = this.#writtenInCaches();
+    const cached = new WrittenFiles(this.#written.inCaches);
     const { items, end } = await filledRun(async (after) => {
       if (place) return this.#ownRun(place, { root, after, limit });
       const runOf = (set: SnapshotSet) => this.#liveRun(set, { root, after, limit }, cached);
@@ -399,7 +381,7 @@ export class SnapshotReader extends FileReader {
     if (place) return levelOf(await levelRunOf((scan) => this.#ownRun(place, scan), request));
     const sets = this.#parts.state().snapshots;
     const own = sets.at(directory);
-    const written = request.isLoadedOnly ? this.#writtenInCaches() : this.#writtenInStore();
+    const written = new WrittenFiles(this.#written.sourceFor(request));
     const gaps: ListingGap[] = [];
     let caveats: Caveats = {};
     for (let next = request; ;) {

@@ -7,6 +7,7 @@ import { RingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 import { groupOf } from '../../stores/browse.ts';
 import { groupShownBy, type Level, type LevelScan } from '../engine/records/level-scan.ts';
 import { mergeRuns, type Named, type Run } from './runs.ts';
@@ -18,11 +19,13 @@ export interface WrittenRun extends Run<Named> {
   readonly trees: readonly string[];
 }
 
-/** The files that clients have written or deleted through a peer since the load of a snapshot began. */
+/** The files that clients have written or deleted through a peer since the store was listed for a snapshot. */
 export interface LaterWrites {
   has(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
   /** Whether the log names this very file, and its write has ended. */
   names(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
+  /** What the store has confirmed to the last write of a file. Null: it is deleted. Undefined: nobody knows. */
+  leftAt(path: string): UfsObject | null | undefined;
   /** The next of them at and below a path. */
   list(snapshot: SnapshotRecord, request: ScanRequest): WrittenRun | Promise<WrittenRun>;
 }

@@ -7,6 +7,7 @@ import {
   type ChangeLog,
   type ChangeMark,
 } from '../../cluster/state/records/changes.ts';
+import { fileAfter } from '../../cluster/state/records/later-write.ts';
 import { touches, type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { comparePaths } from '../../stores/path.ts';
@@ -40,7 +41,7 @@ function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
   const changes = log.recent.filter((change) => isOfFiles(change) && roots.covers(change.path));
   const marks = log.marks.filter(({ path }) => touches(paths, path));
   const writes = [...groupBy(changes.filter(isLater), ({ path }) => [path])];
-  const written = new Map(writes.map(([path, ofPath]) => [path, fileAfter(ofPath)]));
+  const written = new Map(writes.map(([path, ofPath]) => [path, objectAfter(path, ofPath)]));
   const unrecorded = [
     ...(proof.leftOut ?? []).filter(({ path }) => !written.has(path)),
     ...[...written.values()].flatMap((file) => file ?? []),
@@ -54,12 +55,7 @@ function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
   };
 }
 
-/** The store may have taken overlapping writes in another order than the log, so they have to agree on the name. */
-function fileAfter(writes: readonly Change[]): UfsObject | null | undefined {
-  const last = writes.at(-1);
-  if (last?.result?.file === undefined) return undefined;
-  const { file, afterChange } = last.result;
-  const agrees = ({ number, result }: Change): boolean =>
-    number <= afterChange || (file ? !!result?.file : result?.file === null);
-  return writes.every(agrees) ? file && { path: last.path, ...file } : undefined;
+function objectAfter(path: string, writes: readonly Change[]): UfsObject | null | undefined {
+  const file = fileAfter(writes);
+  return file && { path, ...file };
 }

@@ -1,19 +1,22 @@
 /**
- * The files that clients have written or deleted through a peer since the load of a snapshot began, as the
- * changes have them. A write that has no number yet is later than every snapshot.
+ * The files that clients have written or deleted through a peer since the store was listed for a snapshot, as
+ * the changes have them. A write that has no number yet is later than every snapshot.
  */
 import type { ScanRequest } from '../../cache/file-catalog.ts';
-import type { ChangeLog, LaterWrite } from '../../cluster/state/records/changes.ts';
-import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { isWrite, type Change, type ChangeLog } from '../../cluster/state/records/changes.ts';
+import { fileAfter, isLaterThan, writeOf } from '../../cluster/state/records/later-write.ts';
+import type { LaterWrite, SnapshotTime } from '../../cluster/state/records/later-write.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 import type { LaterWrites, WrittenRun } from '../../read/snapshots/written-files.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { Logger } from '../../base/logger.ts';
 
-type Numbered = Pick<SnapshotRecord, 'number'>;
-
 export class SnapshotWrites implements LaterWrites {
   readonly #changes: ChangesInForce;
+  /** The recent writes by path. Only a store that fails makes anybody ask for them. */
+  readonly #byPath = new WeakMap<ChangeLog['recent'], ReadonlyMap<string, readonly Change[]>>();
 
   constructor(changes: ChangesInForce, logger: Logger) {
     this.#changes = changes;
@@ -30,48 +33,69 @@ export class SnapshotWrites implements LaterWrites {
     });
   }
 
-  has({ number }: Numbered, path: string): boolean {
+  has(snapshot: SnapshotTime, path: string): boolean {
     const changes = this.#changes;
     if (changes.isOpen(path) || changes.isUnordered(path)) return true;
-    return this.names({ number }, path) || isInTree(changes.log, number, path);
+    return this.names(snapshot, path) || isInTree(changes.log, snapshot, path);
   }
 
-  names({ number }: Numbered, path: string): boolean {
+  names(snapshot: SnapshotTime, path: string): boolean {
     const changes = this.#changes;
     if (changes.unordered.changed.has(path)) return true;
-    if (changes.numberOf(path) === 0) return isKept(changes.log, number, path);
+    if (changes.numberOf(path) === 0) return isKept(changes.log, snapshot, path);
     const { recent } = changes.log;
-    // The numbers of snapshots only grow, so the search ends at the first older write.
+    // The numbers only grow, so the search ends at the first older write.
     const found = recent.findLast(
-      ({ path: other, afterSnapshot }) =>
-        afterSnapshot !== undefined && (other === path || afterSnapshot < number),
+      (it) => it.afterSnapshot !== undefined && (it.path === path || !isLaterThan(snapshot, it)),
     );
-    return (found?.afterSnapshot ?? 0) >= number || isKept(changes.log, number, path);
+    return (!!found && isLaterThan(snapshot, found)) || isKept(changes.log, snapshot, path);
   }
 
-  list({ number }: Numbered, { root, after = '', limit }: ScanRequest): WrittenRun {
+  leftAt(path: string): UfsObject | null | undefined {
+    const changes = this.#changes;
+    if (changes.isOpen(path) || changes.isUnordered(path)) return undefined;
+    const { log } = changes;
+    const kept = keptAt(log, path);
+    const writes = [...(kept ? [writeOf(kept)] : []), ...this.#recentAt(log, path)];
+    const { number = 0 } = writes.at(-1) ?? {};
+    const isOvertaken = log.laterTrees.some(
+      (tree) => isAtOrBelow(tree[0], path) && writeOf(tree).number >= number,
+    );
+    const file = isOvertaken ? undefined : fileAfter(writes);
+    if (!file) return file;
+    // A load may have found since that the store has deleted it.
+    return changes.numberOf(path) > number ? undefined : { path, ...file };
+  }
+
+  #recentAt({ recent }: ChangeLog, path: string): readonly Change[] {
+    const byPath = this.#byPath.get(recent) ?? groupBy(recent.filter(isWrite), (it) => [it.path]);
+    this.#byPath.set(recent, byPath);
+    return byPath.get(path) ?? [];
+  }
+
+  list(snapshot: SnapshotTime, { root, after = '', limit }: ScanRequest): WrittenRun {
     const { log, unordered } = this.#changes;
     const drafts = [...unordered.changed.values()];
     const isMeant = (path: string): boolean =>
       isAtOrBelow(root, path) && comparePaths(path, after) > 0;
     const newest = [
-      ...log.recent.flatMap(({ path, afterSnapshot = 0 }) => (afterSnapshot >= number ? path : [])),
+      ...log.recent.flatMap((change) => (isLaterThan(snapshot, change) ? change.path : [])),
       ...drafts.flatMap(({ path, isDeep }) => (isDeep ? [] : path)),
       ...this.#changes.changingPaths(),
-      ...(isKept(log, number, root) ? [root] : []),
+      ...(isKept(log, snapshot, root) ? [root] : []),
     ];
     const paths = new Set(newest.filter(isMeant));
     const from = comparePaths(after, `${root}/`) > 0 ? after : `${root}/`;
     for (let at = placeOf(log.laterFiles, from), count = 0; count <= limit; at++) {
-      const [path, afterSnapshot = 0] = log.laterFiles[at] ?? [];
-      if (!path?.startsWith(`${root}/`)) break;
-      if (afterSnapshot < number || !isMeant(path)) continue;
-      paths.add(path);
+      const write = log.laterFiles[at];
+      if (!write?.[0].startsWith(`${root}/`)) break;
+      if (!isLaterThan(snapshot, writeOf(write)) || !isMeant(write[0])) continue;
+      paths.add(write[0]);
       count += 1;
     }
     const sorted = [...paths].sort(comparePaths);
     const trees = [
-      ...log.laterTrees.flatMap(([path, afterSnapshot]) => (afterSnapshot >= number ? path : [])),
+      ...log.laterTrees.flatMap((tree) => (isLaterThan(snapshot, writeOf(tree)) ? tree[0] : [])),
       ...drafts.flatMap(({ path, isDeep }) => (isDeep ? path : [])),
     ];
     return {
@@ -82,13 +106,18 @@ export class SnapshotWrites implements LaterWrites {
   }
 }
 
-function isKept({ laterFiles }: ChangeLog, number: number, path: string): boolean {
-  const [found, afterSnapshot = 0] = laterFiles[placeOf(laterFiles, path)] ?? [];
-  return found === path && afterSnapshot >= number;
+function keptAt({ laterFiles }: ChangeLog, path: string): LaterWrite | undefined {
+  const write = laterFiles[placeOf(laterFiles, path)];
+  return write?.[0] === path ? write : undefined;
 }
 
-function isInTree({ laterTrees }: ChangeLog, number: number, path: string): boolean {
-  return laterTrees.some(([tree, after]) => after >= number && isAtOrBelow(tree, path));
+function isKept(log: ChangeLog, snapshot: SnapshotTime, path: string): boolean {
+  const write = keptAt(log, path);
+  return write !== undefined && isLaterThan(snapshot, writeOf(write));
+}
+
+function isInTree({ laterTrees }: ChangeLog, snapshot: SnapshotTime, path: string): boolean {
+  return laterTrees.some((it) => isLaterThan(snapshot, writeOf(it)) && isAtOrBelow(it[0], path));
 }
 
 /** Of the first write whose path is not less than this one. */

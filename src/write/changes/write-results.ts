@@ -1,11 +1,13 @@
 /**
- * Finds out what a write into a loaded path has done to the names there. The log carries that, so that the
- * path can be listed without its store (`versions/loads/later-names.ts`). Other writes cost nothing here.
+ * Finds out what a write into a loaded path or a snapshot directory has done to the names there. The log carries
+ * that, so that the path can be listed without its store (`versions/loads/later-names.ts`, `snapshot-writes.ts`).
+ * Other writes cost nothing here.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { WriteResult } from '../../cluster/state/records/changes.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 
 /** What a writer knows of the file that the store has confirmed. Null: the store has deleted it. */
@@ -36,9 +38,10 @@ export function watchResults(
   { state, loadedAmong, objectAtStore, clock }: WriteResultsOptions,
   all: readonly string[],
 ): (afterChange: number, left: LeftFiles | undefined) => Promise<Map<string, WriteResult>> {
-  const paths = all.filter((path) => isTouchedByLoad(state.current, path));
+  const isLoaded = (path: string): boolean => isTouchedByLoad(state.current, path);
+  const paths = all.filter((path) => isLoaded(path) || snapshotSetAt(state.current, path));
   let loaded = new Set<string>();
-  loadedAmong(paths).then(
+  loadedAmong(paths.filter(isLoaded)).then(
     (found) => (loaded = new Set(found)),
     () => undefined,
   );

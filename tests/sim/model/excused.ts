@@ -103,21 +103,6 @@ export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
       (it) => model.bucket.has(it) !== ABSENT && !passes(pass!.spec, it, model.bucket.newest(it)),
     );
   },
-
-  'a file that is uploaded while a load waits for its marker escapes the snapshot': ({
-    promise,
-    path,
-    model,
-  }) => {
-    const current = model.snapshotsOf(path).find((it) => it.current);
-    const { touchedMs = -Infinity } = model.files.get(path) ?? {};
-    return (
-      promise.startsWith('1 ') &&
-      !!current &&
-      touchedMs >= current.pass.askedMs &&
-      touchedMs < current.pass.sinceMs
-    );
-  },
 };
 
 export function excuseOf(

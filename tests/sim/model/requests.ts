@@ -1,6 +1,13 @@
 /** What people ask of the cluster. Each request goes to a peer, and its result to the model. */
 import type { Happenings } from './happenings.ts';
-import { checkFreed, checkLoaded, checkOptions, checkRule, isOutside } from './manual/effects.ts';
+import {
+  checkFreed,
+  checkLoaded,
+  checkOptions,
+  checkRule,
+  checkStaying,
+  isOutside,
+} from './manual/effects.ts';
 import { checkSettings } from './manual/settings.ts';
 import type { Model, Snapshot } from './manual/model.ts';
 import {
@@ -217,6 +224,8 @@ export class Requests {
     );
     const isShown = model.snapshots.get(id ?? shown.id)?.current === true;
     model.require(isShown && !goesOn, '3 a rollback stays', path, `to ${shown.id}`);
+    const snapshot = model.snapshots.get(shown.id);
+    if (snapshot) checkStaying(model, snapshot, shown.written);
   }
 
   /** Only its maker or an admin may remove a snapshot, and only with force if it is held. */

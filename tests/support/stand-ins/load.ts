@@ -98,6 +98,7 @@ export const COORDINATOR_STAND_INS = {
   caches: EMPTY_CACHES,
   rooms: SILENT_ROOMS,
   isPublished: async () => false,
+  numberWrites: async () => 0,
   guests: ignore,
   limitsOf: ignore,
   onDisplaced: ignore,

@@ -56,6 +56,7 @@ export async function runSnapshotRollback(
       ? ["its schedule is paused: 'ringload load --snapshot --every' sets it again"]
       : []),
   ]);
+  if (snapshot.warning) context.terminal.error(`ringload: warning: ${printable(snapshot.warning)}`);
   return 0;
 }
 

@@ -12,7 +12,6 @@ import {
   type ChangeGroup,
   type ChangeLog,
   type ChangeMark,
-  type LaterWrite,
   type Writer,
 } from '../records/changes.ts';
 import { done, type Applied, type ClusterState } from '../cluster-state.ts';
@@ -83,8 +82,8 @@ export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[])
   if (folded.length > 0) recent = recent.slice(folded.length);
   const more = [...trees, ...folded.filter(isOfFiles)].map(markOf);
   if (more.length > 0) marks = bounded([...marks, ...more]);
-  const later = { laterFiles: laterOf(folded), laterTrees: laterOf(trees) };
-  const kept = later.laterFiles.length + later.laterTrees.length > 0 && laterWritesOf(state, later);
+  const later = [...folded, ...trees].filter(({ afterSnapshot }) => afterSnapshot);
+  const kept = later.length > 0 && laterWritesOf(state, later);
   const revision = changes.revision + 1;
   return { ...state, changes: { ...changes, ...kept, revision, last, recent, marks } };
 }
@@ -111,12 +110,6 @@ function newestLoadMs(jobs: ClusterState['jobs']): number {
   for (const { createdAtMs } of jobs.values()) loadMs = Math.max(loadMs, createdAtMs);
   newestLoads.set(jobs, loadMs);
   return loadMs;
-}
-
-function laterOf(changes: readonly Change[]): LaterWrite[] {
-  return changes.flatMap(({ path, afterSnapshot }) =>
-    afterSnapshot ? [[path, afterSnapshot] as const] : [],
-  );
 }
 
 function markOf({ path, number, lastWrite, loadMs, isDeep }: Change): ChangeMark {

@@ -22,7 +22,11 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
+import {
+  knowsDataSets,
+  sharesRecords,
+  skipsRepeats,
+} from '../cluster-format.ts';
 import { settingsOf } from '../load-fields.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
@@ -102,7 +106,7 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
 export function publish(
   state: ClusterState,
   job: JobRecord,
-  { checkpoint, atMs, listed }: CommandOf<'job.finish'>,
+  { checkpoint, atMs, listed, afterChange }: CommandOf<'job.finish'>,
 ): ClusterState {
   const { spec, snapshotNumber: number, id: jobId } = job;
   const space = spaceOfPass(job, checkpoint.pass);
@@ -114,6 +118,7 @@ export function publish(
     jobId,
     space,
     ...listed,
+    ...(knowsDataSets(state) && afterChange !== undefined && { afterChange }),
     ...copiesOf(spec),
     starts: startsDigestOf(state),
     madeBy,

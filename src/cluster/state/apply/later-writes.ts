@@ -6,8 +6,11 @@ import { groupBy } from '../../../base/collections/group-by.ts';
 import { MIB } from '../../../base/units.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ClusterState } from '../cluster-state.ts';
-import type { ChangeLog, LaterWrite } from '../records/changes.ts';
+import { knowsDataSets } from '../cluster-format.ts';
+import type { Change, ChangeLog } from '../records/changes.ts';
 import type { JobRecord } from '../records/job-record.ts';
+import { folded, isLaterThan, writeOf } from '../records/later-write.ts';
+import type { LaterWrite, SnapshotTime } from '../records/later-write.ts';
 import { setsAround, snapshotJobs, type SnapshotSet } from '../records/snapshot-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 
@@ -16,24 +19,30 @@ export const LATER_MAX_CHARS = 8 * MIB;
 
 export type LaterWrites = Pick<ChangeLog, 'laterFiles' | 'laterTrees'>;
 
+type Added = Omit<Change, 'kind'>;
+
 /** Those of the state and the added ones, without what every snapshot has. */
-export function laterWritesOf(state: ClusterState, added: Partial<LaterWrites> = {}): LaterWrites {
+export function laterWritesOf(state: ClusterState, added: readonly Added[] = []): LaterWrites {
   const loads = snapshotJobs(state);
-  const oldest = new Map<string, number>();
-  const oldestAt = (root: string): number => {
+  const oldest = new Map<string, SnapshotTime>();
+  const isLackedAt = (root: string, write: LaterWrite): boolean => {
     if (!oldest.has(root)) oldest.set(root, oldestOf(state.snapshots.get(root), loads, root));
-    return oldest.get(root) as number;
+    return isLaterThan(oldest.get(root) as SnapshotTime, writeOf(write));
   };
   const { laterFiles, laterTrees } = state.changes;
-  const byRoot = groupBy(newest([...laterFiles, ...(added.laterFiles ?? [])]), ([path, number]) =>
-    pathsUpwards(path).filter((above) => oldestAt(above) <= number),
+  const writes = knowsDataSets(state) ? added : added.map(withoutNumber);
+  const ofFiles = writes.filter(({ isDeep }) => !isDeep);
+  const byRoot = groupBy(newest(laterFiles, ofFiles), (write) =>
+    pathsUpwards(write[0]).filter((above) => isLackedAt(above, write)),
   );
-  const trees = [...laterTrees, ...(added.laterTrees ?? [])].filter(([path, number]) =>
+  const ofTrees = writes.filter(({ isDeep }) => isDeep);
+  const trees = newest(laterTrees, ofTrees).filter((tree) =>
     [
-      ...setsAround(state, path).map(({ root }) => root),
+      ...setsAround(state, tree[0]).map(({ root }) => root),
       ...loads.map(({ spec }) => spec.path),
     ].some(
-      (root) => (isAtOrBelow(root, path) || isAtOrBelow(path, root)) && oldestAt(root) <= number,
+      (root) =>
+        (isAtOrBelow(root, tree[0]) || isAtOrBelow(tree[0], root)) && isLackedAt(root, tree),
     ),
   );
   const kept: LaterWrite[][] = [];
@@ -43,30 +52,56 @@ export function laterWritesOf(state: ClusterState, added: Partial<LaterWrites> =
     if (chars <= LATER_MAX_CHARS) kept.push(files);
     else trees.push(treeOf(files));
   }
-  return { laterFiles: kept.flat().sort(byPath), laterTrees: newest(trees).sort(byPath) };
+  const byTree = [...groupBy(trees, ([path]) => [path])];
+  return {
+    laterFiles: kept.flat().sort(byPath),
+    laterTrees: byTree.map(([path, all]) => standingFor(path, all)).sort(byPath),
+  };
 }
 
-/** The lowest number of a snapshot that the root has or is getting. */
-function oldestOf(set: SnapshotSet | undefined, loads: readonly JobRecord[], root: string): number {
+function withoutNumber(write: Added): Added {
+  return { ...write, number: Infinity };
+}
+
+/** The lowest numbers of the snapshots that the root has or is getting. */
+function oldestOf(
+  set: SnapshotSet | undefined,
+  loads: readonly JobRecord[],
+  root: string,
+): SnapshotTime {
   const own = loads.filter(({ spec }) => spec.path === root);
-  return Math.min(
-    ...(set?.snapshots.map(({ number }) => number) ?? []),
-    ...own.map(({ snapshotNumber = Infinity }) => snapshotNumber),
-  );
+  const all: SnapshotTime[] = [
+    ...(set?.snapshots ?? []),
+    ...own.map(({ snapshotNumber = Infinity }) => ({ number: snapshotNumber })),
+  ];
+  return {
+    number: Math.min(...all.map(({ number }) => number)),
+    afterChange: Math.min(...all.map(({ afterChange = 0 }) => afterChange)),
+  };
 }
 
-function newest(writes: readonly LaterWrite[]): LaterWrite[] {
-  const numbers = new Map<string, number>();
-  for (const [path, number] of writes) numbers.set(path, Math.max(number, numbers.get(path) ?? 0));
-  return [...numbers];
+/** One entry for each path. */
+function newest(known: readonly LaterWrite[], added: readonly Added[]): LaterWrite[] {
+  const entries = new Map(known.map((write) => [write[0], write]));
+  for (const [path, writes] of groupBy(added, (write) => [write.path])) {
+    const before = entries.get(path);
+    entries.set(path, folded(path, before ? [writeOf(before), ...writes] : writes));
+  }
+  return [...entries.values()];
 }
 
 /** The deepest directory that has all these files. */
 function treeOf(files: readonly LaterWrite[]): LaterWrite {
   const [[first] = ['']] = files;
   const holdsAll = (above: string): boolean => files.every(([path]) => isAtOrBelow(above, path));
-  const number = files.reduce((most, [, each]) => Math.max(most, each), 0);
-  return [pathsUpwards(first).find(holdsAll) ?? first, number];
+  return standingFor(pathsUpwards(first).find(holdsAll) ?? first, files);
+}
+
+/** The entry of a directory that is as late as each of these writes. */
+function standingFor(path: string, writes: readonly LaterWrite[]): LaterWrite {
+  const afterSnapshot = writes.reduce((most, [, each]) => Math.max(most, each), 0);
+  const number = writes.reduce((most, each) => Math.max(most, writeOf(each).number), 0);
+  return folded(path, [{ afterSnapshot, number }]);
 }
 
 function charsOf(files: readonly LaterWrite[]): number {

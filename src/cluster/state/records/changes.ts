@@ -9,6 +9,7 @@
 import type { PeerId } from '../../../base/ids.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { pathsUpwards } from '../rule-book.ts';
+import type { LaterWrite } from './later-write.ts';
 import type { LoadMark } from './load-marks.ts';
 
 /** The first cluster format with this log. */
@@ -35,7 +36,7 @@ export interface ChangeDraft {
   readonly version?: string;
   /** Of a removal: its only cause is that the ring has lost bytes or metadata. Guests keep their copies. */
   readonly isLoss?: true;
-  /** Of a write into a loaded path. Every format keeps it: `apply` copies a draft as it is. */
+  /** Of a write into a loaded path or a snapshot directory. Every format keeps it: `apply` copies a draft as it is. */
   readonly result?: WriteResult;
 }
 
@@ -96,9 +97,6 @@ export interface Writer {
   /** The mounts on which it takes writes. */
   readonly mounts: readonly string[];
 }
-
-/** A path, and the `afterSnapshot` of its newest write. */
-export type LaterWrite = readonly [path: string, afterSnapshot: number];
 
 export interface ChangeLog {
   /** Grows with each change and each group. */

@@ -29,6 +29,8 @@ export interface SnapshotRecord extends Copies {
   readonly id: string;
   /** Writes that ended before this number was taken are in the snapshot. */
   readonly number: number;
+  /** So are the writes up to this change number: its listing has seen them. From format 10 on. */
+  readonly afterChange?: number;
   readonly jobId: JobId;
   readonly space: string;
   readonly createdAtMs: number;

@@ -61,7 +61,10 @@ export const SNAPSHOT_ROUTES = [
       id: omissible(id).describe('default: the snapshot that readers were on before'),
     }),
     output: { 200: json(schemas.snapshot, 'the current snapshot') },
-    run: ({ body: { path, id } }, call) => call.attempt.once(() => rollBack(call, path, id)),
+    run: async ({ body: { path, id } }, call): Promise<SnapshotStatus> => {
+      const shown = await call.attempt.once(() => rollBack(call, path, id));
+      return { ...shown, ...(await call.services.snapshots.stayingWrites(shown)) };
+    },
   }),
 
   route('POST /v1/snapshots/remove', {

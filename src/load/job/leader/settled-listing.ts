@@ -4,6 +4,8 @@
  * store had all of them at once, between the two. Otherwise another pass loads what has changed.
  *
  * Such an instant may still be in the middle of a publisher's work. A marker tells that it is not.
+ *
+ * The snapshot has the writes through peers that were acknowledged before the second listing began.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError, type WireError } from '../../../base/errors.ts';
@@ -19,6 +21,12 @@ import type { JobLister } from './job-lister.ts';
 
 export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
 
+/** What a verdict tells of a snapshot. */
+export interface Settled {
+  readonly listed: Listed;
+  readonly afterChange: number;
+}
+
 interface Parts {
   readonly spec: JobSpec;
   readonly accepts: FileFilter;
@@ -27,6 +35,7 @@ interface Parts {
   readonly attempts: Attempts;
   readonly signals: TaskSignals;
   readonly clock: Clock;
+  readonly numberWrites: (spec: JobSpec) => Promise<number>;
 }
 
 /** The load fails when the store has outdated so many of its passes. */
@@ -77,12 +86,13 @@ async function hasMarker({ spec, stores, attempts, signals }: Parts): Promise<bo
 export async function listAgain(
   parts: Parts,
   whole: ExpectedInventory,
-): Promise<Listed | undefined> {
+): Promise<Settled | undefined> {
   // Before the listing too, since the instant that both listings prove lies between them.
   if (!(await hasMarker(parts))) return undefined;
+  const afterChange = await parts.numberWrites(parts.spec);
   const listed = await sumListing(parts);
   return listed && listed.digest === whole.recordDigest && (await hasMarker(parts))
-    ? listed
+    ? { listed, afterChange }
     : undefined;
 }
 

@@ -22,7 +22,7 @@ import type { ChangeParts } from '../write/change-parts.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly order: Pick<ChangeParts, 'writes' | 'steps'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'laterWrites'>;
   readonly readLink: ReadLink;
   readonly repair: Pick<RepairParts, 'risks'>;
   readonly rules: RulesInForce;
@@ -163,6 +163,7 @@ export function openLoadServices(context: Context): LoadServices {
     coordinator,
     newId,
     steps: order.steps,
+    laterWrites: order.laterWrites,
     clock,
     calls,
     leader,

@@ -10,6 +10,7 @@ import { parseState, serializeState } from '../../../../src/cluster/state/cluste
 import type { Command } from '../../../../src/cluster/state/commands.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { World } from '../support.ts';
+import { DATA_SETS_FORMAT } from '../../../../src/cluster/state/cluster-format.ts';
 import { SnapshotWrites } from '../../../../src/write/changes/snapshot-writes.ts';
 import { LATER_MAX_CHARS } from '../../../../src/cluster/state/apply/later-writes.ts';
 import type { SnapshotRecord } from '../../../../src/cluster/state/records/snapshot-record.ts';
@@ -190,6 +191,34 @@ test('changes: a fold keeps exactly the files that were written below a snapshot
   });
   world.value({ kind: 'snapshot.remove', root: 's3://b/d', force: false, atMs: 1 });
   t.deepEqual(changes.log.laterFiles, []);
+});
+
+test('changes: a folded write keeps its place before or after the listing of a snapshot, and its delete', (t) => {
+  const { world, changes } = open();
+  world.state = { ...world.state, format: DATA_SETS_FORMAT };
+  withSnapshot(world, 's3://b/d');
+  const writes = new SnapshotWrites(changes, silentLogger);
+  const [lock, raced] = ['s3://b/d/lock', 's3://b/d/raced'];
+  const add = (...drafts: ChangeDraft[]): number => {
+    world.value(group(world.state.changes.last + 1, { changes: drafts }));
+    return world.state.changes.last;
+  };
+  const listed = { number: 1, afterChange: add(...written(A, lock)) };
+  const result = { afterChange: listed.afterChange, file: null };
+  add(...written(raced));
+  add({ kind: 'delete', path: lock, result }, { kind: 'delete', path: raced, result });
+  const seen = () => ({
+    onTop: [A, lock, raced].filter((path) => writes.has(listed, path)),
+    listed: writes.list(listed, { root: 's3://b/d', limit: 9 }).items.map(({ path }) => path),
+    left: [lock, raced].map((path) => writes.leftAt(path)),
+  });
+  const expected = { onTop: [lock, raced], listed: [lock, raced], left: [null, undefined] };
+  t.deepEqual(seen(), expected);
+  flood(world, (n) => `s3://b/other/${n}`, 2 * RECENT_MAX_COUNT);
+  t.is(changes.log.laterFiles.length, 3);
+  t.deepEqual(seen(), expected);
+  add(...written(lock));
+  t.is(writes.leftAt(lock), undefined);
 });
 
 test('changes: beyond their limit, one directory stands for the written files of the fullest root', (t) => {

@@ -56,6 +56,8 @@ export interface Snapshot {
   readonly files: ReadonlyMap<string, Held>;
   readonly holders: Set<string>;
   current: boolean;
+  /** When a load has last made or renewed it. It has no later write. */
+  madeMs: number;
   /** A request or a newer snapshot allows that it goes. */
   mayGo?: 'now' | 'unless held' | undefined;
 }
@@ -196,6 +198,9 @@ export class Model {
     }
     for (const [job, pass] of ended) this.#end(job, pass);
     this.#followSnapshots(snapshots);
+    for (const [{ spec, state }] of ended)
+      for (const it of this.snapshotsOf(spec.path))
+        if (it.current && spec.snapshot && state === 'SUCCEEDED') it.madeMs = this.nowMs();
     this.weigh();
     return ended;
   }
@@ -408,7 +413,15 @@ export class Model {
       return { versions, ...this.#fresh(pass) };
     };
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
-    const snapshot = { id, root, pass, files, holders: new Set<string>(), current: true };
+    const snapshot = {
+      id,
+      root,
+      pass,
+      files,
+      holders: new Set<string>(),
+      current: true,
+      madeMs: this.nowMs(),
+    };
     this.snapshots.set(id, snapshot);
     this.#publishedMs.set(root, this.nowMs());
     return [snapshot, this.#ownSnapshots(spec).length];

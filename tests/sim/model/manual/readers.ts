@@ -57,7 +57,15 @@ export function beginListing(
     const isCalm = model.isCalm(sinceMs - 15_000);
     if (typeof got === 'string') {
       const mayLackNames = filesIn(root).some((path) => model.shownOf(path).held?.risk === 'name');
-      model.require(!isCalm || mayLackNames, '1 a directory can be listed', root, got);
+      const needsStore =
+        model.snapshotsOf(root).length === 0 ||
+        filesIn(root).some((path) => !isListedWithoutStore(model, path, sinceMs));
+      model.require(
+        (!isCalm && needsStore) || mayLackNames,
+        '1 a directory can be listed',
+        root,
+        got,
+      );
       return;
     }
     if (got.isCutOff) return;
@@ -82,6 +90,19 @@ export function beginListing(
       model.require(allowed.includes(listed), '1 a listing has the promised version', path, text);
     }
   };
+}
+
+/** A snapshot directory needs the store only for a write whose result the cluster does not know. */
+function isListedWithoutStore(model: Model, path: string, sinceMs: number): boolean {
+  const current = model.snapshotsOf(path).find((it) => it.current);
+  if (!current || model.faultCount > 0 || model.unsettledUntilMs >= current.pass.askedMs)
+    return false;
+  const { touchedMs, writtenMs } = model.files.get(path)!;
+  if (touchedMs < current.pass.sinceMs) return true;
+  const times = model.bucket.since(path, current.pass.sinceMs).map((it) => it.sinceMs);
+  const mayOverlap = [...times, sinceMs].some((ms, at, all) => at > 0 && ms - all[at - 1]! < 1000);
+  const isImmutable = (model.rules.of(path, 'freshness') ?? 'immutable') === 'immutable';
+  return touchedMs === writtenMs && times.at(-1)! > writtenMs - 1000 && !mayOverlap && isImmutable;
 }
 
 /** A versioned path shows exactly its snapshot, or fails. */

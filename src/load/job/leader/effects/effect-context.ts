@@ -69,6 +69,8 @@ export interface DriverOptions {
   readonly caches: Caches;
   /** Whether a current snapshot has the file. */
   readonly isPublished: (path: string) => Promise<boolean>;
+  /** Resolves with the newest change number, once the acknowledged writes of these files have theirs. Never rejects. */
+  readonly numberWrites: (spec: RunStart['spec']) => Promise<number>;
   readonly rooms: Rooms;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
   readonly claim: () => ((listedBytes: number) => Command) | undefined;

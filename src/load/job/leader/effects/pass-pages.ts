@@ -110,7 +110,7 @@ export class PassPages {
     try {
       this.#context.dispatch({
         kind: 'listed-again',
-        listed: await listAgain(this.#listing(), whole),
+        settled: await listAgain(this.#listing(), whole),
       });
     } catch (thrown) {
       listFailed(this.#context, thrown);

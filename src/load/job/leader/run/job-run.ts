@@ -25,7 +25,7 @@ import type { PassRef } from '../../protocol.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
 import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';
 import { InventorySum } from '../progress/counters.ts';
-import { changingError, CHANGED_PASS_MAX_COUNT, type Listed } from '../settled-listing.ts';
+import { changingError, CHANGED_PASS_MAX_COUNT, type Settled } from '../settled-listing.ts';
 import { RunCheckpoints } from './checkpoint.ts';
 import { PassProof, type Finding } from './pass-proof.ts';
 import type { RunStart, RunView } from './run-contract.ts';
@@ -58,7 +58,7 @@ export class JobRun implements RunView {
   #nowMs = 0;
   #enoughPeersMs = -1;
   /** Of a snapshot: its files, and how many passes the store has outdated. */
-  #listed: Listed | undefined;
+  #settled: Settled | undefined;
   #changedCount = 0;
   #effects: RunEffect[] = [];
 
@@ -213,7 +213,7 @@ export class JobRun implements RunView {
         this.#beginComparison();
         return;
       case 'listed-again':
-        this.#takeListing(event.listed);
+        this.#takeListing(event.settled);
         return;
       case 'frozen':
         this.#afterFreeze(this.#freeze.take(event.expected, event.error));
@@ -318,11 +318,11 @@ export class JobRun implements RunView {
     return whole === undefined;
   }
 
-  #takeListing(listed: Listed | undefined): void {
-    this.#listed = listed;
-    const empty = listed && lackOfFiles(this.#start.spec, this.#passes.window.settled);
+  #takeListing(settled: Settled | undefined): void {
+    this.#settled = settled;
+    const empty = settled && lackOfFiles(this.#start.spec, this.#passes.window.settled);
     if (empty) this.#fail(empty);
-    else if (listed) this.#beginRemoval();
+    else if (settled) this.#beginRemoval();
     else if (++this.#changedCount < CHANGED_PASS_MAX_COUNT) this.#nextPass();
     else this.#fail(changingError(this.#start.spec));
   }
@@ -395,9 +395,8 @@ export class JobRun implements RunView {
     if (this.#start.freezes && !this.#freeze.ensure(expected)) return;
     const combined = new InventorySum();
     for (const sum of Object.values(expected)) combined.addAll(new InventorySum(sum));
-    const listed = this.#listed;
     this.#finish(
-      { state: 'SUCCEEDED', digest: combined.toJSON().digest, ...(listed && { listed }) },
+      { state: 'SUCCEEDED', digest: combined.toJSON().digest, ...this.#settled },
       expected,
     );
   }

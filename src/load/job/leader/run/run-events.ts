@@ -30,7 +30,7 @@ import type {
   RoomRivals,
 } from '../../protocol.ts';
 import type { SkippedFiles } from '../pass/file-window.ts';
-import type { Listed } from '../settled-listing.ts';
+import type { Listed, Settled } from '../settled-listing.ts';
 import type { Inventories } from './pass-freeze.ts';
 
 /** By path: the indexes of the units that some owner lacks, in order. */
@@ -98,8 +98,8 @@ export type RunEvent =
   /** The last event of a run whose job loses its place. */
   | { readonly kind: 'give-way' }
   | { readonly kind: 'removal-ended'; readonly kept: KeptFiles | undefined }
-  /** Without `listed`, the store does not have exactly the files of the pass any more. */
-  | { readonly kind: 'listed-again'; readonly listed: Listed | undefined }
+  /** Without `settled`, the store does not have exactly the files of the pass any more. */
+  | { readonly kind: 'listed-again'; readonly settled: Settled | undefined }
   | { readonly kind: 'frozen'; readonly expected: Inventories; readonly error?: WireError }
   /** The cluster agreed on frees up to this number. `touches`: they may cover files of the job. */
   | { readonly kind: 'freed'; readonly number: number; readonly touches: boolean }
@@ -157,6 +157,7 @@ export type RunEffect =
       readonly failure?: WireError;
       readonly digest?: string;
       readonly listed?: Listed;
+      readonly afterChange?: number;
       /** Number of the newest free that the run knew. */
       readonly afterFree: number;
     };
