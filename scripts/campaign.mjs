@@ -72,6 +72,11 @@ const OTHER_PROGRAMS = {
       'versions-seaweedfs',
     ],
   },
+  MinIO: {
+    seconds: 60,
+    programs: ['minio', 'fuse'],
+    files: ['fuse-minio', 'load-minio', 'under-store-minio'],
+  },
   'the emulator of Google Cloud Storage': {
     seconds: 90,
     programs: ['fake-gcs'],

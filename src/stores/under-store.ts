@@ -70,8 +70,8 @@ export interface ListRequest extends LinkLimit, GapRequest {
   /** Most objects in the page, 1 to 1,000. */
   readonly limit: number;
   /**
-   * True if `after` is not the cursor of a page but a guessed path. If the store has its own order, the
-   * page has no objects: a guess has no place in that order.
+   * True if `after` is not the cursor of a page but a guessed path. A page with `hasOwnOrder` then has no
+   * objects: the guess has no place in that order.
    */
   readonly isGuess?: boolean;
   /**

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
 import type { JobSpec } from '../../src/load/job/spec/spec.ts';
+import { byBlocks, byDirectory } from '../support/own-order.ts';
 import { costsOf } from './support/costs.ts';
 import { PATHS, ROOT, Story } from './support/story.ts';
 import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
@@ -69,6 +70,29 @@ for (const [name, spec] of Object.entries<Partial<JobSpec>>({
     await story.expect(t);
   });
 }
+
+test.serial('unchanged files: no task at a store that lists directory by directory', async (t) => {
+  const story = await Story.open(t);
+  const spec = { ...TWO, path: `${ROOT}-tree` };
+  const names = Array.from({ length: 50 }, (_, at) => [
+    ...[`${at}/image`, `${at}-copy/image`, `${at}.json`],
+    ...[`train/${at}`, `train/${at}.bin`, `train-2/${at}`],
+  ]).flat();
+  const put = (name: string, text: string) =>
+    story.ufs.put(`${spec.path}/${name}`, Buffer.from(text));
+  for (const name of [...names, 'train.csv']) put(name, 'old');
+  story.arrange = byDirectory;
+  await story.load(spec);
+  t.like(await countersOf(story, spec), { pass: 1, taskCount: 0, skippedFiles: 301 });
+  for (const name of ['7.json', '8/new', 'train/9']) put(name, 'newer');
+  for (const name of ['train.csv', '3/image']) story.ufs.delete(`${spec.path}/${name}`);
+  const changed = { loadedFiles: 3, removedFiles: 2, skippedFiles: 297 };
+  t.like(await countersOf(story, spec), { pass: 1, taskCount: 6, ...changed });
+  const filtered = await countersOf(story, { ...spec, exclude: ['*.bin'] });
+  t.like(filtered, { pass: 1, taskCount: 0, skippedFiles: 250, filteredFiles: 50 });
+  story.arrange = byBlocks(30);
+  t.like(await countersOf(story, spec), { pass: 1, skippedFiles: 300, removedFiles: 0 });
+});
 
 test.serial('unchanged files: whatever a task would change gets one', async (t) => {
   const story = await Story.open(t);

@@ -24,7 +24,10 @@ import {
 import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
-  readonly client: Pick<RingloadClient, 'checkWrite' | 'submit' | 'stat' | 'tellAppend'>;
+  readonly client: Pick<
+    RingloadClient,
+    'checkWrite' | 'children' | 'submit' | 'stat' | 'tellAppend'
+  >;
   readonly counters: Counters;
   readonly readFiles: ReadFiles;
 }
@@ -53,6 +56,8 @@ const MIB = 1024 * 1024;
 const COPY_PART_BYTES = 64 * MIB;
 /** What stores say of an upload whose parts they have dropped. */
 const LOST_PARTS: readonly ErrorCode[] = ['ufs_not_found', 'invalid_argument'];
+/** What is said of a condition that does not hold, or that the store does not take. */
+const UNMET_OR_UNKNOWN: readonly ErrorCode[] = ['ufs_changed', 'method_not_allowed'];
 /** So long a version counts as just written. */
 const WRITTEN_MS = 10 * 60_000;
 const WRITTEN_MAX_COUNT = 16_384;
@@ -164,9 +169,20 @@ export class Uploads {
     return etag ?? '*';
   }
 
+  /**
+   * Resolves when the store has the marker, whoever has written it. Every rank of a job may make the same
+   * directory, and Google and R2 take one write a second for a name.
+   */
   async makeDirectory(path: string): Promise<void> {
     const query = { path: `${path}/` };
-    await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
+    const step = { method: 'PUT', route: '', query, bytes: Buffer.alloc(0) } as const;
+    try {
+      await this.#run(() => ({ ...step, headers: { 'if-none-match': '*' } }));
+    } catch (thrown) {
+      if (!UNMET_OR_UNKNOWN.includes(toRingloadError(thrown).code)) throw thrown;
+      const { hasMarker } = await this.#options.client.children({ path, limit: 1, check: true });
+      if (hasMarker !== true) await this.#run(() => step);
+    }
   }
 
   /**

@@ -2,8 +2,8 @@
  * A container of Azure Blob Storage as an under store. ADLS Gen2 is reached by the same API.
  *
  * A flat account lists in the order of names, and `startFrom` begins a page at any name. An account with
- * a hierarchical namespace lists directory by directory, with the directories as entries. Azure does not
- * document where `startFrom` begins in that order, so only markers continue such a listing.
+ * a hierarchical namespace lists directory by directory, with the directories as entries. There `startFrom`
+ * is used only among the names of one directory. Markers continue a listing of all depths.
  */
 import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { XmlElement } from '../../base/text/xml-text.ts';
@@ -99,8 +99,6 @@ export class AzureStore extends KeyStore {
     }
     const container = prefix.split('/', 4).join('/');
     const keyOf = (path = ''): string | undefined => path.slice(container.length + 1) || undefined;
-    // `dir0` is the first name behind all of `dir/`.
-    const first = query.level ? start?.replace(/\/\u{10ffff}$/u, '0') : start;
     const parameters = queryOf({
       restype: 'container',
       comp: 'list',
@@ -109,7 +107,7 @@ export class AzureStore extends KeyStore {
       prefix: keyOf(prefix),
       delimiter,
       marker: token,
-      startFrom: this.#isHierarchical === true ? undefined : keyOf(first),
+      startFrom: keyOf(this.#firstOf(query)),
       maxresults: token === undefined ? limit : PAGE_COUNT,
     });
     const request = this.#protocol.to(container, 'GET', {}, parameters);
@@ -123,6 +121,20 @@ export class AzureStore extends KeyStore {
       if (isEmpty) return { entries: [], isLast: true, token: undefined };
       throw thrown;
     }
+  }
+
+  protected override beginsLevelsAnywhere(): boolean {
+    return this.#isHierarchical === true;
+  }
+
+  /** The path for `startFrom`. */
+  #firstOf({ prefix, delimiter, start, level }: KeyQuery): string | undefined {
+    // `dir0` is the first name behind all of `dir/`.
+    if (this.#isHierarchical !== true) return level ? start?.replace(/\/\u{10ffff}$/u, '0') : start;
+    // A directory may be sorted by its name without the slash, so a bound begins at the name before it.
+    const stem = start?.replace(/.?\u{10ffff}$/su, '') ?? '';
+    const isName = stem.length > prefix.length && !stem.includes('/', prefix.length);
+    return delimiter === '/' && isName ? stem : undefined;
   }
 
   #versions(path: string, marker: string | undefined): Promise<StorePage<ListedVersion>> {

@@ -196,6 +196,7 @@ function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
         'the blob has snapshots, which Ringload never deletes: delete them in Azure first',
       ),
       BlobAlreadyExists: CHANGED,
+      PathAlreadyExists: CHANGED,
       InvalidMetadata: INVALID,
       InvalidUri: INVALID,
       OutOfRangeInput: INVALID,

@@ -263,6 +263,12 @@ export function unlessMissing(thrown: unknown): undefined {
   throw thrown;
 }
 
+/** For `catch`, where a request that the policy denies only leaves a question open. */
+export function unlessForbidden(thrown: unknown): undefined {
+  if (thrown instanceof RingloadError && thrown.code === 'ufs_forbidden') return undefined;
+  throw thrown;
+}
+
 export function badResponse(action: string, finding: string): RingloadError {
   return new RingloadError('ufs_bad_response', `cannot ${action}: ${finding}`);
 }

@@ -291,6 +291,11 @@ export abstract class HttpStore implements UnderStore {
     return Promise.resolve();
   }
 
+  /** What the refusal of a request for an object means, where the store's words hide that. */
+  protected explained(thrown: unknown, _path: string, _signal: AbortSignal): Promise<unknown> {
+    return Promise.resolve(thrown);
+  }
+
   /** The range by the id of its version, after the store has refused it. @throws if that cannot help */
   async #byId(thrown: unknown, range: RangeRequest, signal: StopSignal): Promise<RangeRequest> {
     const { path, version } = range;
@@ -304,9 +309,10 @@ export abstract class HttpStore implements UnderStore {
         { cause: thrown },
       );
     }
-    const code = thrown instanceof RingloadError ? thrown.code : undefined;
-    if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw thrown;
-    const refusal = await this.#rethrow(thrown, range).catch(toRingloadError);
+    const meant = await this.explained(thrown, path, this.closing);
+    const code = meant instanceof RingloadError ? meant.code : undefined;
+    if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw meant;
+    const refusal = await this.#rethrow(meant, range).catch(toRingloadError);
     const mayBeLoaded = range.mayBeReplaced === true && refusal.code === 'ufs_changed';
     const search = this.findVersionId?.({ path, version, mayBeLoaded });
     const versionId = search && (await new Scope(`read ${path}`, [signal]).last(search));

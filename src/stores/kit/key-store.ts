@@ -160,6 +160,20 @@ export abstract class KeyStore extends HttpStore {
     }
   }
 
+  /** Whether the listing of this very name shows that it is no object. */
+  protected async isLeftOutOfListing(path: string, signal: AbortSignal): Promise<boolean> {
+    const { entries, isLast } = await firstFilled(path, (token) =>
+      this.#keys({ prefix: path, limit: 2, token }, signal),
+    );
+    // In the order of bytes the object is the first key with this prefix.
+    return entries.every((entry) => entry.path !== path) && (isLast || !this.#order.hasOwnOrder);
+  }
+
+  /** Whether a store with its own order is meant to begin the listing of a directory at any of its names. */
+  protected beginsLevelsAnywhere(): boolean {
+    return false;
+  }
+
   /** Whether the path is a whole bucket, so that it names no object. */
   protected isBucket(path: string): boolean {
     return parsePath(path).key === '';
@@ -191,7 +205,8 @@ export abstract class KeyStore extends HttpStore {
     if (page.entries.some(({ path }) => !path.startsWith(prefix))) {
       throw badListing(prefix, 'a key lies outside the prefix');
     }
-    return hasCursor
+    // In an order of its own, only the cursor's entry shows where the listing goes on.
+    return hasCursor && page.hasOwnOrder !== true
       ? { ...page, entries: page.entries.filter(({ path }) => path !== after) }
       : page;
   }
@@ -205,6 +220,7 @@ export abstract class KeyStore extends HttpStore {
       after: isStart ? undefined : after,
       limit,
       isGuess: request.isGuess,
+      canSeek: () => isNameOfDirectory(request) && this.beginsLevelsAnywhere(),
       fetch: (from) => this.#level(request, from, signal),
     });
     const cursor = entries.at(-1)?.path;
@@ -216,6 +232,11 @@ export abstract class KeyStore extends HttpStore {
       ...(cursor !== undefined && { cursor }),
     };
   }
+}
+
+/** Whether `after` is in the listed directory itself, and not further down. */
+function isNameOfDirectory({ prefix, delimiter, after = '' }: BrowseRequest): boolean {
+  return delimiter === '/' && !after.slice(prefix.length, -1).includes('/');
 }
 
 function isForbidden(thrown: unknown): boolean {

@@ -9,7 +9,8 @@
  *
  * The cursor is a key in both cases: everything that the store lists up to this key, in its own order,
  * has been listed. So another peer can continue a listing. Without a token for the cursor, the peer
- * lists from the beginning until it finds the key.
+ * lists from the beginning until it finds the key. Some stores can *seek*: they begin the listing of a
+ * directory at any of its names. That is used once the store has shown it.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -46,6 +47,8 @@ export interface Listing<T extends Entry> {
   readonly limit: number;
   /** See `ListRequest.isGuess`. */
   readonly isGuess?: boolean | undefined;
+  /** True if `fetch` is meant to begin at `after`, or shortly before it, also in the store's own order. */
+  readonly canSeek?: () => boolean;
   /** Requests one page. */
   readonly fetch: (from: PageStart) => Promise<StorePage<T>>;
 }
@@ -76,6 +79,7 @@ export class ListingOrder {
   readonly #onOwnOrder: () => void;
   #hasOwnOrder = false;
   #knowsStartAfter = false;
+  #hasSought = false;
   /** The first entry of the last listing that began at its start. */
   #begin: { readonly name: string; readonly path: string } | undefined;
   /** By listing and cursor. Only for a store with its own order. */
@@ -97,8 +101,10 @@ export class ListingOrder {
       if (response && (await this.#isAfterCursor(listing, response))) return response;
       this.#leaveKeyOrder();
     }
-    if (listing.isGuess === true) return { entries: [], done: false, hasOwnOrder: true };
-    return this.#nextByToken(listing);
+    if (listing.isGuess !== true) return this.#nextByToken(listing);
+    if (!(await this.#seeks(listing))) return { entries: [], done: false, hasOwnOrder: true };
+    // The page has every name from the guess to its end.
+    return { ...(await this.#nextByToken(listing)), hasOwnOrder: false };
   }
 
   /** Other listings may have noticed the store's order meanwhile. */
@@ -133,6 +139,18 @@ export class ListingOrder {
     return true;
   }
 
+  /** One page that begins with the entry that it was asked for proves the store. */
+  async #seeks<T extends Entry>(listing: Listing<T>): Promise<boolean> {
+    if (listing.canSeek?.() !== true) return false;
+    if (this.#hasSought) return true;
+    const first = await forward(listing, START);
+    const further = await forward(listing, { ...first, entries: first.entries.slice(1) });
+    const after = further.entries.at(-1)?.path;
+    if (after === undefined) return false;
+    const { entries } = await listing.fetch({ after });
+    return (this.#hasSought ||= entries[0]?.path === after);
+  }
+
   async #nextByToken<T extends Entry>(listing: Listing<T>): Promise<ListResponse<T>> {
     const { limit } = listing;
     const place = await this.#placeAfter(listing);
@@ -151,7 +169,10 @@ export class ListingOrder {
     if (after === undefined) return forward(listing, START);
     const key = keyOf(listing, after);
     const known = this.#places.get(key);
-    if (!known) return forward(listing, await find(listing, after));
+    if (!known) {
+      const sought = (await this.#seeks(listing)) ? await seek(listing, after) : undefined;
+      return forward(listing, sought ?? (await find(listing, after)));
+    }
     try {
       return await forward(listing, known);
     } catch (thrown) {
@@ -263,9 +284,32 @@ async function forward<T extends Entry>(listing: Listing<T>, from: Place): Promi
   return place;
 }
 
-async function turn<T extends Entry>({ name, fetch }: Listing<T>, at: TokenChain): Promise<Place> {
-  const page = await fetch({ token: at.token });
+async function turn<T extends Entry>(
+  { name, fetch }: Listing<T>,
+  at: TokenChain,
+  after?: string,
+): Promise<Place> {
+  const page = await fetch({ token: at.token, after });
   return { entries: page.entries, rest: page.isLast ? undefined : at.follow(name, page) };
+}
+
+/**
+ * The place behind `after`, by a page that begins there. Undefined for a group that is gone: `a-b` may have
+ * stood before `a/` or behind it.
+ */
+async function seek<T extends Entry>(
+  listing: Listing<T>,
+  after: string,
+): Promise<Place | undefined> {
+  let place = await turn(listing, new TokenChain(), after);
+  for (;;) {
+    const at = place.entries.findIndex(({ path }) => comparePaths(path, after) >= 0);
+    const { entries, rest } = place;
+    if (entries[at]?.path === after) return { entries: entries.slice(at + 1), rest };
+    if (at < 0 && rest) place = await turn(listing, rest);
+    else if (after.endsWith('/')) return undefined;
+    else return at < 0 ? END : { entries: entries.slice(at), rest };
+  }
 }
 
 /**

@@ -13,6 +13,8 @@ import type { ListedVersion } from '../kit/version-ids.ts';
 
 /** The greatest size, because SeaweedFS can skip versions of a key when a page is full. */
 const VERSION_PAGE_COUNT = 1000;
+/** Asked for one key, MinIO and SeaweedFS end the listing behind an object whose key is the prefix. */
+const FIRST_PAGE_MIN_COUNT = 2;
 
 export function listingQuery({ prefix, delimiter, start, token, limit, level }: KeyQuery): string {
   return queryOf({
@@ -21,7 +23,7 @@ export function listingQuery({ prefix, delimiter, start, token, limit, level }: 
     'encoding-type': 'url',
     'fetch-owner': level?.withOwner === true ? 'true' : undefined,
     'list-type': 2,
-    'max-keys': limit,
+    'max-keys': (start ?? token) === undefined ? Math.max(limit, FIRST_PAGE_MIN_COUNT) : limit,
     prefix: parsePath(prefix).key,
     'start-after': start && parsePath(start).key,
   });

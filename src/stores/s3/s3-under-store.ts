@@ -1,5 +1,5 @@
 /** S3 and S3-compatible stores as under stores: listings, and descriptions of objects. */
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/model/object-attributes.ts';
 import { MIB } from '../../base/units.ts';
 import type { Scope } from '../cancel.ts';
@@ -9,16 +9,17 @@ import type { ObjectChecksum } from '../object-sums.ts';
 import type { ObjectPart, UfsObject } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { conditionHeader, versionFrom } from '../kit/etags.ts';
-import { statusOf } from '../kit/failures.ts';
+import { statusOf, unlessForbidden } from '../kit/failures.ts';
 import type { StoreDocument, Upload } from '../kit/http-store.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import type { StorePage } from '../kit/listing-order.ts';
 import { factsIn, type Headers, type StoreRequest } from '../kit/protocol.ts';
 import { hasPageType } from '../kit/web-pages.ts';
 import { worthAt, WriteConditions } from '../kit/writing/conditions.ts';
-import { xmlOf } from '../kit/xml.ts';
+import { textIn, xmlOf } from '../kit/xml.ts';
 import { objectChecksumIn } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
+import { EmptyGroups, isMinio } from './empty-groups.ts';
 import { taggingOf } from '../kit/tags.ts';
 import type { DescribedObject } from '../under-store.ts';
 import { propertiesIn } from './encryption.ts';
@@ -44,6 +45,10 @@ export class S3UnderStore extends KeyStore {
   readonly writer?: S3Writer;
   protected readonly includesStart = false;
   readonly #protocol: S3Protocol;
+  readonly #emptyGroups = new EmptyGroups({
+    page: (query, signal) => this.#sentPage(query, signal),
+    hasHadVersioning: (signal) => this.#hasHadVersioning(signal),
+  });
 
   /** @throws config_invalid */
   constructor(config: S3Mount, dependencies: UnderStoreDependencies) {
@@ -141,35 +146,70 @@ export class S3UnderStore extends KeyStore {
     return super.close();
   }
 
-  protected page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+  protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+    const { isOfMinio, ...page } = await this.#sentPage(query, signal);
+    return isOfMinio && query.delimiter ? this.#emptyGroups.leaveOut(page, query, signal) : page;
+  }
+
+  /**
+   * Where a policy allows listings only for some prefixes, Ceph denies a request for a missing key, and AWS
+   * responds with 404. So a listing of that name decides.
+   */
+  protected override async explained(
+    thrown: unknown,
+    path: string,
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    if (!(thrown instanceof RingloadError) || thrown.details['s3Code'] !== 'AccessDenied')
+      return thrown;
+    const isMissing = await this.isLeftOutOfListing(path, signal).catch(unlessForbidden);
+    if (isMissing !== true) return thrown;
+    return new RingloadError('ufs_not_found', `the under store has no object ${path}`);
+  }
+
+  #sentPage(
+    query: KeyQuery,
+    signal: AbortSignal,
+  ): Promise<StorePage<KeyEntry> & { readonly isOfMinio: boolean }> {
     const { prefix, level } = query;
     const origin = `s3://${parsePath(prefix).authority}`;
     const request = { origin, target: `/${listingQuery(query)}`, maxBytes: PAGE_MAX_BYTES };
-    return this.document(`${level ? 'browse' : 'list'} ${prefix}`, request, signal, (document) =>
-      pageIn(xmlOf(document), query, this.mount.responseChecksums === 'thorough'),
+    return this.document(`${level ? 'browse' : 'list'} ${prefix}`, request, signal, (document) => ({
+      ...pageIn(xmlOf(document), query, this.mount.responseChecksums === 'thorough'),
+      isOfMinio: isMinio(document.headers),
+    }));
+  }
+
+  #hasHadVersioning(signal: AbortSignal): Promise<boolean> {
+    const [origin] = this.#protocol.origins;
+    const request = { origin, target: '/?versioning' };
+    return this.document(`ask for the versioning of ${origin}`, request, signal, (document) =>
+      Boolean(textIn(xmlOf(document), 'Status')),
     );
   }
 
   /** An object may be a page too. But a proxy that sends its own page sends it for a listing as well. */
   async #checkSender(path: string, signal: AbortSignal): Promise<void> {
-    await this.page({ prefix: path, limit: 1 }, signal).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code !== 'ufs_forbidden') throw thrown;
-    });
+    await this.page({ prefix: path, limit: 1 }, signal).catch(unlessForbidden);
   }
 
-  #describe(
+  async #describe(
     verb: string,
     path: string,
     asked: Headers,
     signal: AbortSignal,
     query?: string,
   ): Promise<Headers> {
-    return this.calls.document(`${verb} ${path}`, signal, async (scope) => {
-      const request = this.#protocol.toObject(path, asked, query);
-      const { headers } = await this.#explainedHead(request, scope);
-      this.#protocol.checkStored(headers, path);
-      return headers;
-    });
+    try {
+      return await this.calls.document(`${verb} ${path}`, signal, async (scope) => {
+        const request = this.#protocol.toObject(path, asked, query);
+        const { headers } = await this.#explainedHead(request, scope);
+        this.#protocol.checkStored(headers, path);
+        return headers;
+      });
+    } catch (thrown) {
+      throw await this.explained(thrown, path, signal);
+    }
   }
 
   /**

@@ -5,7 +5,7 @@ import { withoutSecrets } from '../../../src/admin/obs/redact.ts';
 import { AZURE } from '../../../src/stores/azure/kind.ts';
 import { respelled } from '../../../src/stores/table.ts';
 import { parsePath } from '../../../src/stores/path.ts';
-import type { ListPage, UnderStore } from '../../../src/stores/under-store.ts';
+import type { BrowsePage, ListPage, UnderStore } from '../../../src/stores/under-store.ts';
 import { listAll, read } from '../../conformance/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { containerSas, KEY, MOUNT } from '../../support/stores/azure-account.ts';
@@ -109,6 +109,51 @@ test('azure: another peer continues a hierarchical listing by markers alone', as
   }
   t.deepEqual(found, keys);
   t.false(queries.some((query) => query.has('startFrom')));
+});
+
+const LEVEL = { prefix: `${MOUNT}/`, delimiter: '/' };
+const namesOf = ({ objects, groups }: BrowsePage): string[] =>
+  [...objects.map(({ path }) => path), ...groups].map((path) => path.slice(MOUNT.length + 1));
+
+for (const sortsLevelsByBytes of [false, true]) {
+  const order = sortsLevelsByBytes ? 'with its slash' : 'by its name';
+  test(`azure: a hierarchical directory is listed from any name, if a directory sorts ${order}`, async (t) => {
+    await using fake = await startAzure({ isHierarchical: true, sortsLevelsByBytes });
+    const files = Array.from({ length: 30 }, (_, at) => `f${at + 10}.jpg`);
+    for (const key of ['a/1', 'a-b/1', 'a.c', 'ab', ...files, 'z/1', 'z.csv'])
+      await fake.put(key, BYTE);
+    fake.pageMaxCount = 3;
+    const found: string[] = [];
+    for (let page: BrowsePage | undefined; page?.done !== true;) {
+      await using peer = await open(fake.mount, fake.env);
+      page = await peer.browse!({ ...LEVEL, limit: 1, after: page?.cursor }, never);
+      found.push(...namesOf(page));
+    }
+    t.deepEqual(found.sort(), ['a-b/', 'a.c', 'a/', 'ab', ...files, 'z.csv', 'z/']);
+
+    await using store = await open(fake.mount, fake.env);
+    const behind = (name: string, more?: object) =>
+      store.browse!({ ...LEVEL, limit: 1, after: `${MOUNT}/${name}`, ...more }, never);
+    await behind('f20.txt');
+    const queries = queriesTo(fake);
+    t.deepEqual(namesOf(await behind('f35.txt')), ['f36.jpg']);
+    t.deepEqual(namesOf(await behind('z.\u{10ffff}')), ['z/'], 'as a mount looks for a directory');
+    const guessed = await behind('f37.txs\u{10ffff}', { isGuess: true, limit: 2 });
+    t.deepEqual([namesOf(guessed), guessed.hasOwnOrder], [['f38.jpg', 'f39.jpg'], undefined]);
+    t.is(queries.length, 3);
+  });
+}
+
+test('azure: a hierarchical directory is listed whole if startFrom gives nothing', async (t) => {
+  await using fake = await startAzure({ isHierarchical: true });
+  for (const key of ['a', 'b', 'c', 'd']) await fake.put(key, BYTE);
+  const body = '<EnumerationResults><Blobs/><NextMarker/></EnumerationResults>';
+  fake.intercept = ({ url = '' }) =>
+    url.includes('startFrom') ? { status: 200, body } : undefined;
+  await using store = await open(fake.mount, fake.env);
+  const request = { ...LEVEL, limit: 9, after: `${MOUNT}/b2` };
+  t.deepEqual(namesOf(await store.browse!(request, never)), ['c', 'd']);
+  t.true((await store.browse!({ ...request, isGuess: true }, never)).hasOwnOrder);
 });
 
 test('azure: directories are no files, however many stand in a row', async (t) => {

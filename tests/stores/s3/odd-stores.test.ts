@@ -107,6 +107,27 @@ test('odd stores: an object is found where nothing may be listed', async (t) => 
   }
 });
 
+for (const way of WAYS) {
+  test(`odd stores: a key that is denied because it is missing counts as missing (${way})`, async (t) => {
+    const sizes = { 'team/gone': 1, 'team/gone.bak': 1, 'team/new/1': 1, 'team/secret': 1 };
+    await using fixture = await S3Fixture.open(sizes, {}, { way });
+    const { origin } = fixture;
+    const [gone, secret] = [await fixture.stat('team/gone'), await fixture.stat('team/secret')];
+    origin.objects.delete('team/gone');
+    origin.script({
+      when: ({ operation, query }) => operation !== 'list' || !/^team\//.test(query.get('prefix')!),
+      action: { kind: 'status', status: 403, code: 'AccessDenied' },
+    });
+    const codeOf = async (call: Promise<unknown>) => (await failureOf(call)).code;
+    for (const key of ['team/gone', 'team/new', 'team/never'])
+      t.is(await codeOf(fixture.stat(key)), 'ufs_not_found', key);
+    for (const key of ['team/secret', 'other/never'])
+      t.is(await codeOf(fixture.stat(key)), 'ufs_forbidden', key);
+    t.is(await codeOf(fixture.read(gone)), 'ufs_not_found');
+    t.is(await codeOf(fixture.read(secret)), 'ufs_forbidden');
+  });
+}
+
 test('roots: one request lists a root that has nothing, or its object alone', async (t) => {
   await using fixture = await S3Fixture.open({
     a: 1,

@@ -33,6 +33,8 @@ interface Reply {
 
 export interface AzureOptions {
   readonly isHierarchical?: boolean;
+  /** In the listing of one directory of a hierarchical namespace, `a/` stands behind `a-b`. */
+  readonly sortsLevelsByBytes?: boolean;
   /** False: as if all blobs were uploaded in blocks. */
   readonly hasMd5?: boolean;
   /** Of all keys: empty, or with a slash at its end. */
@@ -367,24 +369,27 @@ export class FakeAzure implements StoreServer {
   }
 
   #list(query: URLSearchParams): Reply {
-    const { isHierarchical = false } = this.#options;
+    const { isHierarchical = false, sortsLevelsByBytes = false } = this.#options;
     const prefix = query.get('prefix') ?? '';
     const delimiter = query.get('delimiter') ?? '';
     if (this.#isInFile(prefix)) return refuse(409, 'PathConflict');
     if (isHierarchical && !['', '/'].includes(delimiter)) {
       return refuse(400, 'InvalidQueryParameterValue');
     }
-    const rank = (name: string): string => (isHierarchical ? name.replaceAll('/', '\0') : name);
-    const names = (this.#sorted ??= [...this.blobs.keys()].sort((a, b) =>
-      compareUtf8(rank(a), rank(b)),
-    ));
+    const isByBytes = sortsLevelsByBytes && delimiter !== '';
+    const rank = (name: string): string =>
+      isHierarchical && !isByBytes ? name.replaceAll('/', '\0') : name;
+    const sorted = (all: string[]): string[] => all.sort((a, b) => compareUtf8(rank(a), rank(b)));
+    const names = isByBytes
+      ? sorted([...this.blobs].map(([name, { isDirectory }]) => (isDirectory ? `${name}/` : name)))
+      : (this.#sorted ??= sorted([...this.blobs.keys()]));
     const marker = Buffer.from(query.get('marker')?.slice(2) ?? '', 'base64').toString();
     const starts = [prefix, marker, query.get('startFrom') ?? ''].map(rank);
     let at = firstAt(names, (name) => starts.every((start) => compareUtf8(rank(name), start) >= 0));
     let room = Math.min(this.pageMaxCount, Number(query.get('maxresults') ?? Infinity));
     let xml = '';
     for (; room > 0 && names[at]?.startsWith(prefix); room--) {
-      const name = names[at]!;
+      const name = isByBytes ? names[at]!.replace(/\/$/, '') : names[at]!;
       const blob = this.blobs.get(name)!;
       const shown = blob.isDirectory && delimiter ? `${name}/` : name;
       const cut = delimiter ? shown.indexOf(delimiter, prefix.length) : -1;

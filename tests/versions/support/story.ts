@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import type { RingloadError } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import type { ListPage } from '../../../src/stores/under-store.ts';
+import type { ListPage, ListRequest } from '../../../src/stores/under-store.ts';
 import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../sim/fleet/fleet.ts';
@@ -15,6 +15,7 @@ export const PATHS = Array.from(
   { length: 12 },
   (_, at) => `${ROOT}/sub/${at}.${at % 2 ? 'bin' : 'txt'}`,
 );
+const OWN_PAGE_COUNT = 70;
 const MISSING = 'ufs_not_found';
 
 export class Story {
@@ -24,6 +25,8 @@ export class Story {
   second!: FleetPeer;
   third!: FleetPeer;
   aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
+  /** Brings paths into the order in which the store lists them. Absent: it lists by their bytes. */
+  arrange?: (paths: readonly string[]) => readonly string[];
   checksumOf = (_path: string): ObjectChecksum | undefined => undefined;
   /** Whether a load without `replicaCount` omits its copies. */
   inherits = false;
@@ -40,7 +43,12 @@ export class Story {
     ufs.storesFor = (peer, life) => {
       const stores = storesFor(peer, life);
       const store = stores.storeOf(MOUNT);
-      const list = store.list.bind(store);
+      const sorted = store.list.bind(store);
+      const list: typeof sorted = async (request, signal) => {
+        if (!story.arrange) return sorted(request, signal);
+        const all = await sorted({ root: request.root, limit: 1000 }, signal);
+        return pageInOwnOrder(all, request, story.arrange);
+      };
       store.list = (request, signal) =>
         request.limit > 1
           ? story.aroundPage(request.root, () => list(request, signal))
@@ -121,4 +129,17 @@ export class Story {
     await this.fleet.until('its check', () => this.state.loadMarks.length === 0);
     await this.fleet.pass(3000);
   }
+}
+
+function pageInOwnOrder(
+  all: ListPage,
+  { after = '', limit }: ListRequest,
+  arrange: NonNullable<Story['arrange']>,
+): ListPage {
+  const byPath = new Map(all.objects.map((object) => [object.path, object]));
+  const paths = arrange([...byPath.keys()]);
+  const rest = paths.slice(paths.indexOf(after) + 1);
+  const objects = rest.slice(0, Math.min(limit, OWN_PAGE_COUNT)).map((path) => byPath.get(path)!);
+  const cursor = objects.at(-1)?.path ?? after;
+  return { objects, cursor, done: objects.length === rest.length, hasOwnOrder: true };
 }

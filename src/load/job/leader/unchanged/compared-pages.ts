@@ -4,12 +4,13 @@
  */
 import type { Placement } from '../../../../base/model/placement.ts';
 import { catalogRange } from '../../../../cache/file-catalog.ts';
-import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
+import type { ListPage } from '../../../../stores/under-store.ts';
 import { rootOf } from '../../listing/roots.ts';
 import type { FileFilter } from '../../spec/file-filter.ts';
 import type { JobLister } from '../job-lister.ts';
 import { Differences, type DifferencesOptions } from './differences.ts';
 import { rangesOf, type RangeRules } from './listed-ranges.ts';
+import { OwnOrderPage } from './own-order.ts';
 import type { EqualFiles } from './range-questions.ts';
 import { skippedOf } from './skipped-files.ts';
 import type { SkippedFiles } from '../pass/file-window.ts';
@@ -44,7 +45,7 @@ export class ComparedPages {
   async next(after: string | undefined, limit: number): Promise<ListPage> {
     const { lister } = this.#options;
     let page = await lister.next(after, limit);
-    for (let count = 1; count < this.#joinedCount && !page.done && !page.hasOwnOrder; count++) {
+    for (let count = 1; count < this.#joinedCount && !page.done; count++) {
       const next = await lister.next(page.cursor ?? after, limit);
       const unlisted = [...(page.unlisted ?? []), ...(next.unlisted ?? [])];
       page = { ...page, ...next, objects: page.objects.concat(next.objects), unlisted };
@@ -61,15 +62,16 @@ export class ComparedPages {
   /** The same files, not counted. */
   async holdEqual(page: ListPage, after: string | undefined): Promise<EqualFiles[]> {
     const { accepts, placement } = this.#options;
-    const objects: readonly UfsObject[] = page.hasOwnOrder ? [] : page.objects.filter(accepts);
+    const objects = page.objects.filter(accepts);
+    const own = page.hasOwnOrder ? new OwnOrderPage(objects) : undefined;
     const rules = { ...this.#options, placement: placement(), rootOf: await this.#rootFinder() };
     let equal: EqualFiles[] = [];
-    for (const ranges of rangesOf(objects, after, rules))
+    for (const ranges of own?.ranges(after, rules) ?? rangesOf(objects, after, rules))
       equal = equal.concat(await this.#differences.holdEqual(ranges));
     const changedCount = equal.reduce((left, { files }) => left - files.length, objects.length);
     const isQuiet = JOINED_MAX_COUNT * changedCount < objects.length;
     this.#joinedCount = isQuiet ? Math.min(JOINED_MAX_COUNT, 2 * this.#joinedCount) : 1;
-    return equal;
+    return own?.inListedOrder(equal) ?? equal;
   }
 
   async #rootFinder(): Promise<RangeRules['rootOf']> {
