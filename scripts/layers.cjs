@@ -102,7 +102,7 @@ const WINGS = {
   cluster: ['*', 'state', 'links', 'membership'],
   load: ['*', 'fill', 'job'],
   read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
-  repair: ['*', 'verify', 'snapshots'],
+  repair: ['*', 'verify', 'spares', 'snapshots'],
   write: ['changes', '*', 'hidden', 'renames'],
   http: ['s3', '*'],
   admin: ['*', 'config', 'obs', 'mounts', 'doctor', 'services'],

@@ -246,6 +246,27 @@ export interface HashedSegments {
   isProtected(hash: Uint32Array, holder: JobId): boolean;
 }
 
+export interface KeptCopy {
+  readonly isPinned: boolean;
+  readonly isLeased: boolean;
+  /** False: it was read through. */
+  readonly isLoaded: boolean;
+}
+
+/** What protects the copies in a cache. */
+export interface KeptCopies {
+  /** False while the index, the rules or the leases are incomplete. Nothing else counts then. */
+  isKnown(): boolean;
+  /** See {@link SegmentCache.confirmFiles}. */
+  confirm(): Promise<void>;
+  /** Undefined for a segment that is not resident, or is retired. */
+  find(key: SegmentKey): KeptCopy | undefined;
+  /** The segments that nothing but a pin protects. @param roots as for {@link SegmentCache.segments} */
+  pinned(roots: readonly string[]): AsyncIterable<SegmentKey>;
+  /** Drops the segment in this turn, unless it is leased. */
+  drop(key: SegmentKey): Promise<boolean>;
+}
+
 /** For `inventory`: names the segments that the job had leased and that are still resident. */
 export function endedLease(job: JobId): JobId {
   return `~${job}` as JobId;

@@ -52,6 +52,7 @@ import type { JobState, JobStatus } from '../load/job/report/job-status.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from '../repair/repair-network.ts';
 import type { Amount } from '../repair/repair-progress.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
+import type { KeptReply, KeptRequest } from '../repair/spares/spare-judge.ts';
 import type { Restored } from '../repair/verify/verify-network.ts';
 import { MEMBER_CALLS } from '../cluster/membership/member-calls.ts';
 import type { Rename } from '../cluster/state/records/renames.ts';
@@ -196,6 +197,8 @@ export const PEER_CALLS = {
     'repair.keepSegments',
     10_000,
   ),
+  /** Which of these segments the peer keeps. The caller may then drop its spare copies of them. */
+  repairKept: call<KeptRequest, KeptReply>('repair.kept', 10_000),
   /** The deadline is enough to read the segments from a slow disk that is in use. */
   verifyCheck: call<readonly FileSegments[], readonly SegmentCheck[]>('verify.check', 300_000),
   verifyRestore: call<readonly CopyOrder[], Results<Restored>>('verify.restoreAll', 300_000),

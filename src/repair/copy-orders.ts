@@ -60,7 +60,7 @@ export async function takeOrders<Result>(
 ): Promise<Results<Result>> {
   const results = orders.map((): Result | null => null);
   const requests = orders.map(
-    ({ record, index, sources, isFurther = false, isFetch, risk, job }, at) => ({
+    ({ record, index, sources, isFurther = false, isSparing, isFetch, risk, job }, at) => ({
       record,
       at,
       key: segmentKeyOf(record, index),
@@ -71,6 +71,7 @@ export async function takeOrders<Result>(
       isRepair: true,
       ...(job && { job }),
       isFurther,
+      isSparing,
       share: isFetch ? FETCHES : risk && SHARES[risk],
     }),
   );

@@ -22,6 +22,8 @@ export interface DutyOptions {
 
 export interface Duty {
   readonly request: () => void;
+  /** The same, and resolves when that round has ended, with any result. After a close it may never settle. */
+  readonly run: () => Promise<void>;
   /** No round runs or is requested, and the last one has found all in order. */
   readonly isAtRest: () => boolean;
 }
@@ -31,6 +33,8 @@ interface Entry extends DutyOptions {
   isRequested: boolean;
   failureCount: number;
   running?: Promise<void> | undefined;
+  /** The end of the round that is requested. */
+  next?: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
 }
 
 const RETRY_MIN_MS = 1000;
@@ -58,10 +62,16 @@ export class RepairLoop {
     const entry: Entry = { ...options, dueMs, isRequested: false, failureCount: 0 };
     this.#entries.push(entry);
     this.#turn();
+    const request = (): void => {
+      entry.isRequested = true;
+      if (!entry.running) this.#turn();
+    };
     return {
-      request: () => {
-        entry.isRequested = true;
-        if (!entry.running) this.#turn();
+      request,
+      run: () => {
+        const { ended } = (entry.next ??= nextEnd());
+        request();
+        return ended;
       },
       isAtRest: () => !entry.running && !entry.isRequested && entry.failureCount === 0,
     };
@@ -94,7 +104,8 @@ export class RepairLoop {
   async #run(entry: Entry): Promise<void> {
     const beganMs = this.#clock.nowMs();
     if (entry.isRequested) entry.failureCount = 0;
-    entry.isRequested = false;
+    const { next } = entry;
+    [entry.isRequested, entry.next] = [false, undefined];
     const isInOrder = await entry.round(entry.failureCount, this.#stop).catch((thrown: unknown) => {
       if (!this.#stop.aborted) this.#logger.warn('repair round not finished', errorFields(thrown));
       return false;
@@ -103,8 +114,15 @@ export class RepairLoop {
     entry.failureCount = isInOrder ? 0 : entry.failureCount + 1;
     entry.dueMs = nowMs + pauseOf(entry, nowMs - beganMs);
     entry.running = undefined;
+    next?.end();
     this.#turn();
   }
+}
+
+function nextEnd(): NonNullable<Entry['next']> {
+  let end = (): void => undefined;
+  const ended = new Promise<void>((resolve) => (end = resolve));
+  return { ended, end };
 }
 
 function pauseOf({ isRoutine, failureCount }: Entry, tookMs: number): number {

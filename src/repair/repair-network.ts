@@ -21,6 +21,8 @@ export interface CopyOrder extends Pick<FileSegments, 'record'> {
   readonly sources: readonly PeerId[];
   /** Another owner has the segment or gets it, so a copy that finds no room is left out. */
   readonly isFurther?: boolean;
+  /** With `isFurther`, which is all that peers of 0.6.0 know: it evicts no loaded data at all. */
+  readonly isSparing?: true;
   /** The copy counts as loaded by this job, and so not toward a pin. */
   readonly job?: JobId;
   /** No peer has it, so it comes from the store, in the version of the record. */

@@ -53,6 +53,8 @@ export interface RepairerOptions extends PageOptions {
   readonly hasSnapshots: (path: string) => boolean;
   /** Called when it has seen to differences. */
   readonly onCompared: () => void;
+  /** Gives the room of the copies back that this has made spare. Until then repair is not idle. Never rejects. */
+  readonly letGo: (root: string) => Promise<void>;
   /** Called when files that other peers have named lack segments everywhere. */
   readonly onMissing: () => void;
   /** Called when repair has done what it can for the moment. */
@@ -120,6 +122,7 @@ export class Repairer {
   readonly #progress = new RepairProgress();
   #lacks = new Lacks();
   #handedOverFileCount = 0;
+  #lettingGoCount = 0;
 
   constructor(options: RepairerOptions) {
     this.#options = options;
@@ -129,7 +132,7 @@ export class Repairer {
   get status(): RepairStatus {
     return {
       epoch: this.#walkedEpoch,
-      idle: this.#duty.isAtRest(),
+      idle: this.#duty.isAtRest() && this.#lettingGoCount === 0,
       isMoving: (this.#movedEpoch ?? Infinity) < this.#options.placement().epoch,
       requestCount: this.#requestCount,
       ...this.#progress.work(this.#options.clock.nowMs()),
@@ -354,8 +357,11 @@ export class Repairer {
       return tasks;
     });
     const isDone = peersOn(now).every((peer) => peers.includes(peer));
-    if (isDone && care === 'restore') onCompared();
-    return isDone;
+    if (!isDone || care !== 'restore') return isDone;
+    onCompared();
+    this.#lettingGoCount += 1;
+    void this.#options.letGo(root).then(() => (this.#lettingGoCount -= 1));
+    return true;
   }
 
   /** Ends early when the ring has changed. @param tasksIn by default all files are checked */

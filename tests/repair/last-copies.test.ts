@@ -34,9 +34,10 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
         ranges: noSums,
         state: new ReplicatedState(),
         ring: { repairPlacement: () => world.placementOf(self) },
-        away: { isAway: () => false },
+        away: { isAway: () => false, isDown: () => false },
         stopping: { isStopping: () => false },
-        keeper: { release: (findSpare) => findSpare().then(() => undefined) },
+        keeper: { release: (findSpare) => findSpare().then(() => []) },
+        spares: { released: () => undefined },
         network: {
           holds: (_peer, keys) => Promise.resolve(keys.map(() => true)),
           keep: (_peer, files) => Promise.resolve(files.map(() => copied)),

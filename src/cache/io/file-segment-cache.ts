@@ -19,6 +19,7 @@ import type {
   Extent,
   HashedSegments,
   Inventory,
+  KeptCopies,
   Reservation,
   ResidentSegment,
   SegmentCheck,
@@ -51,6 +52,7 @@ import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 import { hashedSegmentsOf } from './hashed-segments.ts';
+import { keptCopiesOf } from './kept-copies.ts';
 import { Reservations } from './reservations.ts';
 
 interface Wiring {
@@ -69,6 +71,7 @@ interface Wiring {
 export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
   readonly reservations: Reservations;
+  readonly copies: KeptCopies;
   readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
@@ -96,6 +99,11 @@ export class FileSegmentCache implements SegmentCache {
       places,
       disks,
       admissions: this.#admissions,
+    });
+    this.copies = keptCopiesOf(wiring.parts, {
+      find: (key) => (this.#isClosed ? NO_ENTRY : this.#find(key)),
+      drop: (id) => this.#dropEntry(id),
+      confirm: () => this.confirmFiles(),
     });
   }
 

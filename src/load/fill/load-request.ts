@@ -39,7 +39,7 @@ export interface LoadRequest {
    * that readers read through.
    */
   readonly isWanted?: boolean;
-  /** The job may not evict other loaded data for it. */
+  /** No other loaded data may be evicted for it. */
   readonly isSparing?: boolean | undefined;
   /** A copy that restores placement. No reader waits for it. */
   readonly isRepair?: boolean;
@@ -110,8 +110,8 @@ export type FillObserver = (fill: {
 
 export function admissionOf(request: LoadRequest): Admission {
   const { job, isWanted, isRepair, isSparing, isFurther } = request;
-  if (isFurther) return 'further';
   if (isSparing) return 'sparing';
+  if (isFurther) return 'further';
   return job !== undefined || isWanted === true || isRepair === true ? 'wanted' : 'trial';
 }
 

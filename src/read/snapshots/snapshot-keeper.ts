@@ -19,7 +19,6 @@ import {
 import {
   segmentKeyOf,
   segmentKeysOf,
-  segmentName,
   type SegmentKey,
   type SegmentCache,
 } from '../../cache/segment-cache.ts';
@@ -39,6 +38,7 @@ import {
   spacesIn,
 } from '../../cache/sharing/shared-spaces.ts';
 import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
+import { PromisedSegments } from '../../cache/sharing/promised-segments.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 
@@ -67,8 +67,7 @@ export class SnapshotKeeper {
   readonly #unsubscribe: () => void;
   /** The work on the catalogue, one step after the other. */
   #work: Promise<void> = Promise.resolve();
-  /** For each release that is under way, the segments that were kept since it began. */
-  readonly #promised = new Set<Set<string>>();
+  readonly #promised = new PromisedSegments();
   #isSweepQueued = false;
   /** The roots of the snapshots and of their running loads, by space and by number. */
   #living = new Map<string | number, string>();
@@ -108,22 +107,22 @@ export class SnapshotKeeper {
 
   /**
    * Ends the leases of the segments that `findSpare` finds kept by other peers. One that this peer is asked
-   * to keep meanwhile stays: peers with different rings might else let go of it in trust of each other.
+   * to keep meanwhile stays.
+   * @returns those whose leases have ended
    */
-  async release(
-    findSpare: () => Promise<readonly { record: FileRecord; index: number }[]>,
-  ): Promise<void> {
-    const promised = new Set<string>();
-    this.#promised.add(promised);
-    try {
-      for (const { record, index } of await findSpare()) {
-        const key = segmentKeyOf(record, index);
-        if (promised.has(segmentName(key))) continue;
-        for (const space of spacesOf(record)) this.#options.cache.endLease(key, space as JobId);
-      }
-    } finally {
-      this.#promised.delete(promised);
-    }
+  release<Segment extends { readonly record: FileRecord; readonly index: number }>(
+    findSpare: () => Promise<readonly Segment[]>,
+  ): Promise<Segment[]> {
+    return this.#promised.during(async (isPromised) => {
+      const spare = await findSpare();
+      const released = spare.filter(
+        ({ record, index }) => !isPromised(segmentKeyOf(record, index)),
+      );
+      for (const { record, index } of released)
+        for (const space of spacesOf(record))
+          this.#options.cache.endLease(segmentKeyOf(record, index), space as JobId);
+      return released;
+    });
   }
 
   async close(): Promise<void> {
@@ -200,7 +199,7 @@ export class SnapshotKeeper {
       if (first === undefined) continue;
       for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
         segmentKeysOf(record)) {
-        for (const names of this.#promised) names.add(segmentName(key));
+        this.#promised.promise(key);
         // After a start a look-up brings the segment into the index.
         if (cache.lease(key, first) || ((await cache.lookup(key)) && cache.lease(key, first)))
           keys.push(key);

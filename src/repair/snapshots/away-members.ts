@@ -2,7 +2,7 @@
  * Tells which members are away, while the cluster has snapshots.
  *
  * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
- * this peer has not reached it for the time after which it would be suspect.
+ * this peer has not reached it for the time after which it would be suspect. The same holds for *down*.
  */
 import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -18,8 +18,9 @@ export interface AwayMembersOptions {
   /** Start generation of this process. */
   readonly generation: number;
   readonly suspectAfterMs: number;
+  readonly downAfterMs: number;
   /**
-   * `copies`: a member has gone away or come back, or this one has started again. `starts`: another one has, and
+   * `copies`: a member has gone away, gone down or come back, or this one has started again. `starts`: another one has, and
    * tells of its losses itself (`own-start.ts`). `ring`: a join or a drain, which costs no copy.
    */
   readonly onChange: (what: (typeof CHANGES)[number]) => void;
@@ -62,6 +63,14 @@ export class AwayMembers {
     return (this.#silentCounts.get(peer) ?? 0) * TICK_MS > suspectAfterMs;
   }
 
+  /** It is not expected back. */
+  isDown(peer: PeerId): boolean {
+    const { state, downAfterMs } = this.#options;
+    const standing = state.current.members.get(peer)?.state ?? 'left';
+    if (standing === 'down' || standing === 'left') return true;
+    return (this.#silentCounts.get(peer) ?? 0) * TICK_MS > downAfterMs;
+  }
+
   close(): void {
     this.#unsubscribe();
     this.#timer?.cancel();
@@ -80,7 +89,7 @@ export class AwayMembers {
     );
     const starts = present.flatMap((it) => (it.generation > 1 ? it.generation : [])).join();
     const copies = [
-      ...away.map(({ id }) => id),
+      ...away.map(({ id }) => (this.isDown(id) ? `${id} down` : id)),
       // A new snapshot has all its copies, unless one of their peers has just gone.
       ...(away.some(isOnRing) ? Array.from(snapshots.values(), ({ current }) => current) : []),
       // Before format 9 a member that starts does not tell of its losses.

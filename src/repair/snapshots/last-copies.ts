@@ -3,8 +3,9 @@
  * that keeps it. Records come first, because one that is lost fails every listing of its snapshot.
  *
  * Where there is none, the next peer on the ring that is not away *stands in*. It becomes an owner if the
- * missing one goes down, so the copy is not made twice, and readers and repair find it near the owners. When
- * all owners keep a segment again, a peer that is none of them lets its own copy be evicted.
+ * missing one goes down, so the copy is not made twice, and readers and repair find it near the owners. Until
+ * that owner is down, the copy takes only room that no loaded file has, unless this peer stops. When all owners keep
+ * a segment again, a peer that is none of them lets go of its own copy (`spare-rule.ts`).
  *
  * A peer counts only by its own word that it keeps the copy: by its sum of an equal range, or else by name. One
  * that fails to respond is not asked again in this round.
@@ -14,7 +15,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { ownersOfCopies, hasSecondCopy } from '../../base/model/copies.ts';
+import { hasSecondCopy } from '../../base/model/copies.ts';
 import type { FileSegment } from '../../base/model/placement.ts';
 import { unlessAborted, type StopSignal } from '../../base/stop-signal.ts';
 import {
@@ -29,7 +30,7 @@ import {
 import { segmentKeyOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import { sendOrders } from '../copy-orders.ts';
 import { batchesOf, byFile } from '../copy-plan.ts';
-import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.ts';
+import type { CopyOrder, CopyResult, RecordSegment, RepairNetwork } from '../repair-network.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { pagesOf, type Pages, within } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
@@ -50,6 +51,8 @@ import type { SegmentNotes } from '../../cache/sharing/segment-notes.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { StoppingPeers } from '../../cluster/membership/stopping.ts';
 import type { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';
+import { isSpare, type Ownership, ownershipOf } from '../spares/spare-rule.ts';
+import type { SpareSweep } from '../spares/spare-sweep.ts';
 import type { AwayMembers } from './away-members.ts';
 
 export interface RescueOptions extends DifferenceParts {
@@ -57,9 +60,10 @@ export interface RescueOptions extends DifferenceParts {
   readonly loop: RepairLoop;
   readonly ring: Pick<RingView, 'repairPlacement'>;
   /** Their copies do not count, though they may be on the ring. */
-  readonly away: Pick<AwayMembers, 'isAway'>;
+  readonly away: Pick<AwayMembers, 'isAway' | 'isDown'>;
   readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly keeper: Pick<SnapshotKeeper, 'release'>;
+  readonly spares: Pick<SpareSweep, 'released'>;
   readonly catalog: FileCatalog;
   readonly notes: Pick<SegmentNotes, 'joints'>;
   readonly network: Required<Omit<RepairNetwork, 'move'>> & {
@@ -89,16 +93,17 @@ export interface Tally {
   /** Segments and records that no other peer is known to keep. */
   leftCount: number;
   leftRecordCount: number;
+  /** Of those segments, the ones that wait for their owner, because no other peer has room to spare. */
+  deferredCount: number;
+  /** Segments that are spare here as soon as their owners have them. */
+  strayCount: number;
   /** It has looked at all that this peer holds. */
   isChecked: boolean;
 }
 
 /** A segment on this peer; or with index 0 the record of its file, whose homes are the same peers. */
-interface Held extends RecordSegment {
+interface Held extends RecordSegment, Ownership {
   readonly place: FileSegment;
-  readonly isOwn: boolean;
-  /** The first other owners. */
-  readonly owners: readonly PeerId[];
   /** Other peers that keep it. */
   readonly keepers: Set<PeerId>;
 }
@@ -109,12 +114,13 @@ interface Compared extends SnapshotGroup {
   readonly peers: ReadonlySet<PeerId>;
   readonly epoch: number;
   readonly takenCount: number;
+  /** They have no room to spare, and are offered no further sparing copy. */
+  readonly fullPeers: Set<PeerId>;
 }
 
 /** Peers after the owners that may have stood in before. As many are offered a copy, one after the other. */
 const NEAR_COUNT = 3;
-/** Selected peers that are asked beside the owners on the ring. */
-const SELECTED_MAX_COUNT = 2;
+const SPARING = { isFurther: true, isSparing: true } as const;
 
 export class LastCopies {
   readonly tallies = new Map<KeptSnapshot, Tally>();
@@ -133,7 +139,8 @@ export class LastCopies {
   /** Ends early when no other peer is left to ask. */
   async run(snapshots: readonly KeptSnapshot[]): Promise<void> {
     for (const snapshot of snapshots) {
-      const tally = { savedCount: 0, leftCount: 0, leftRecordCount: 0, isChecked: false };
+      const left = { leftCount: 0, leftRecordCount: 0, deferredCount: 0, strayCount: 0 };
+      const tally = { ...left, savedCount: 0, isChecked: false };
       this.tallies.set(snapshot, tally);
       this.#bySpace.set(snapshot.space, tally);
     }
@@ -184,7 +191,7 @@ export class LastCopies {
       this.#manner.signal.throwIfAborted();
       if (range.sum?.snapshots.some(isDue) ?? true) open.put(range);
     }
-    return { ...group, open, peers: new Set(peers), epoch, takenCount };
+    return { ...group, open, peers: new Set(peers), epoch, takenCount, fullPeers: new Set() };
   }
 
   #pagesIn(group: Compared, space = group.space): Pages {
@@ -275,65 +282,85 @@ export class LastCopies {
   }
 
   async #saveSegments(batch: readonly Held[], group: Compared): Promise<void> {
-    const { self, network, keeper } = this.#options;
-    await keeper.release(async () => {
+    const { self, network, keeper, spares, away } = this.#options;
+    const released = await keeper.release(async () => {
       await this.#askToKeep(batch, ({ owners, keepers }) =>
         owners.filter((it) => !keepers.has(it)),
       );
-      let spare = batch.filter(isSpare);
+      let spare = batch.filter(isSpareHere);
       // Since its sum, an owner with a later ring may have let go in trust of this peer.
       if (group.takenCount !== this.#manner.takenCount()) {
         spare = spare.map((held) => ({ ...held, keepers: new Set() }));
         await this.#askToKeep(spare, ({ owners }) => owners, refOf);
       }
       return this.#options.ring.repairPlacement().epoch === this.#ring.epoch
-        ? spare.filter(isSpare)
+        ? spare.filter(isSpareHere)
         : [];
     });
-    await network.keep(self, byFile(batch.filter((held) => !isSpare(held))));
+    spares.released(released);
+    const kept = batch.filter((held) => !isSpareHere(held));
+    await network.keep(self, byFile(kept));
+    const strays = batch.filter((it) => !it.isOwn && !it.owners.some((peer) => away.isAway(peer)));
+    const gone = new Set(released.map(({ place }) => place));
+    this.#count(
+      'strayCount',
+      strays.filter(({ place }) => !gone.has(place)),
+    );
     await this.#askToKeep(batch.filter(this.#needsCopy), (held) => [
       ...this.#near(held),
       ...this.#ring.formerOwnersOf(held.place, held.record.replicaCount),
     ]);
     const last = batch.filter(this.#needsCopy);
-    await this.#copyAway(last);
+    await this.#copyAway(last, group);
     this.#count(
       'savedCount',
       last.filter(({ keepers }) => keepers.size > 0),
     );
+    const isRefused = (held: Held): boolean => {
+      const near = this.#near(held);
+      const isFull = (peer: PeerId) => group.fullPeers.has(peer) && this.#isSparing(held, peer);
+      return near.length > 0 && near.every(isFull);
+    };
     this.#count('leftCount', batch.filter(this.#isLast));
+    this.#count('deferredCount', last.filter(this.#isLast).filter(isRefused));
   }
 
   /** A peer that has no room leaves the segment to the next one. */
-  async #copyAway(segments: readonly Held[]): Promise<void> {
+  async #copyAway(segments: readonly Held[], { fullPeers }: Compared): Promise<void> {
     const tried = new Map(segments.map((held) => [held, new Set<PeerId>()]));
     while (!this.#manner.copying.aborted) {
       const targets = new Map<Held, PeerId>();
       for (const [held, peers] of tried) {
-        const target = this.#needsCopy(held) && this.#near(held).find((peer) => !peers.has(peer));
+        const mayTake = (peer: PeerId): boolean =>
+          !peers.has(peer) && !(fullPeers.has(peer) && this.#isSparing(held, peer));
+        const target = this.#needsCopy(held) && this.#near(held).find(mayTake);
         if (!target) continue;
         peers.add(target);
         targets.set(held, target);
       }
       if (targets.size === 0) return;
-      await this.#copy(targets);
+      await this.#copy(targets, fullPeers);
       await this.#askToKeep([...targets.keys()], (held) => [targets.get(held) as PeerId]);
     }
   }
 
-  async #copy(targets: ReadonlyMap<Held, PeerId>): Promise<void> {
+  async #copy(targets: ReadonlyMap<Held, PeerId>, fullPeers: Set<PeerId>): Promise<void> {
     const { self, network } = this.#options;
     const { copying } = this.#manner;
     const byPeer = groupBy(targets.keys(), (held) => [targets.get(held) as PeerId]);
     await this.#askEach(byPeer, async (to, segments) => {
-      const orders = segments.map(
-        ({ record, index }) => ({ record, index, sources: [self], risk: 'last' }) as const,
-      );
+      const orders = segments.map((held): CopyOrder => {
+        const order = { record: held.record, index: held.index, sources: [self] };
+        return { ...order, risk: 'last', ...(this.#isSparing(held, to) && SPARING) };
+      });
+      const onResult = ({ isSparing }: CopyOrder, result: CopyResult): void => {
+        if (isSparing && (result === 'no-room' || result === 'disk-full')) fullPeers.add(to);
+      };
       const ask = async (open: readonly CopyOrder[]) =>
         this.#mayAsk(to)
           ? unlessAborted(network.copy(to, open), copying)
-          : open.map(() => 'failed');
-      await sendOrders(orders, ask).catch((thrown: unknown) => {
+          : open.map(() => 'failed' as const);
+      await sendOrders(orders, ask, onResult).catch((thrown: unknown) => {
         if (!copying.aborted) throw thrown;
       });
     });
@@ -378,14 +405,12 @@ export class LastCopies {
   #heldOf(record: FileRecord, index: number, group: Compared): Held {
     const { self } = this.#options;
     const place = { path: record.path, index, segmented: record.segmented };
-    const all = ownersOfCopies(this.#ring, place, record);
-    const others = all.filter((peer) => peer !== self);
-    const owners = others.slice(0, record.replicaCount + SELECTED_MAX_COUNT);
+    const ownership = ownershipOf(self, this.#ring, place, record);
     const isEqual = this.#isEqual(group, record);
     const keepers = new Set(
-      owners.filter((it) => isEqual && group.peers.has(it) && this.#mayAsk(it)),
+      ownership.owners.filter((it) => isEqual && group.peers.has(it) && this.#mayAsk(it)),
     );
-    return { record, index, place, isOwn: others.length < all.length, owners, keepers };
+    return { ...ownership, record, index, place, keepers };
   }
 
   #isEqual({ epoch, open }: Compared, { path }: FileRecord): boolean {
@@ -396,6 +421,13 @@ export class LastCopies {
   #near({ place, owners }: Held): PeerId[] {
     const next = firstOnRing(this.#ring, place, NEAR_COUNT, this.#mayAsk);
     return [...new Set([...owners.filter(this.#mayAsk), ...next])];
+  }
+
+  /** Whether the peer would only stand in for an owner that is expected back. */
+  #isSparing({ owners }: Held, to: PeerId): boolean {
+    if (this.#manner.isLeaving || owners.includes(to)) return false;
+    const absent = owners.filter((peer) => !this.#mayAsk(peer));
+    return absent.length > 0 && !absent.some((peer) => this.#options.away.isDown(peer));
   }
 
   readonly #mayAsk = (peer: PeerId): boolean => {
@@ -420,9 +452,8 @@ function isOfAny(spaces: readonly string[]): (record: FileRecord) => boolean {
   return (record) => spacesOf(record).some((space) => meant.has(space));
 }
 
-function isSpare({ record, isOwn, owners, keepers }: Held): boolean {
-  const isWhole = owners.length >= record.replicaCount;
-  return !isOwn && isWhole && owners.every((peer) => keepers.has(peer));
+function isSpareHere(held: Held): boolean {
+  return isSpare(held, held.keepers);
 }
 
 function keyOf({ record, index }: RecordSegment): SegmentKey {

@@ -14,6 +14,7 @@ import { errorFields, RingloadError } from '../../base/errors.ts';
 import { StopController, unlessAborted } from '../../base/stop-signal.ts';
 import { type KeptSnapshot, keptSnapshots } from '../differences.ts';
 import type { Duty } from '../repair-loop.ts';
+import type { OwnerWait } from '../spares/owner-wait.ts';
 import { LastCopies, type RescueOptions, type Tally } from './last-copies.ts';
 
 /** So many rounds wait for an owner that does not respond and is not suspect: it may be restarting. */
@@ -27,25 +28,19 @@ export class Rescue {
   readonly #stopping = new StopController();
   #takenCount = 0;
 
-  constructor(options: RescueOptions) {
+  constructor(options: RescueOptions & { readonly wait: OwnerWait }) {
     this.#options = options;
     this.duty = options.loop.add({
       isUrgent: true,
       isRoutine: true,
       round: async (failureCount) => {
-        const [signal, isPatient] = [this.#stopping, failureCount < PATIENT_ROUND_COUNT];
-        const takenCount = (): number => this.#takenCount;
-        const round = new LastCopies(options, { isPatient, signal, copying: signal, takenCount });
-        await round
-          .run(signal.aborted ? [] : keptSnapshots(options.state.current))
-          .catch((thrown: unknown) => {
-            if (!signal.aborted) throw thrown;
-          });
-        for (const [{ root, id }, { savedCount }] of round.tallies) {
-          const fields = { path: root, snapshot: id, segments: savedCount };
-          if (savedCount > 0) options.logger.info('last copies of a snapshot doubled', fields);
-        }
-        return [...round.tallies.values()].every(isSafe);
+        let tallies: readonly Tally[] = [];
+        const isOver = await options.wait.isOverAfter(async () => {
+          tallies = await this.#look(failureCount < PATIENT_ROUND_COUNT);
+          return tallies.some(({ strayCount }) => strayCount > 0);
+        });
+        // A deferred copy has its next turn when its owner is down.
+        return isOver && tallies.every((tally) => isSafe(tally, tally.deferredCount));
       },
     });
   }
@@ -107,6 +102,26 @@ export class Rescue {
     return [...round.tallies].flatMap(([snapshot, tally]) => (isSafe(tally) ? [] : [snapshot]));
   }
 
+  async #look(isPatient: boolean): Promise<Tally[]> {
+    const { state, logger } = this.#options;
+    const [signal, takenCount] = [this.#stopping, (): number => this.#takenCount];
+    const round = new LastCopies(this.#options, { isPatient, signal, copying: signal, takenCount });
+    await round.run(signal.aborted ? [] : keptSnapshots(state.current)).catch((thrown: unknown) => {
+      if (!signal.aborted) throw thrown;
+    });
+    for (const [{ root, id }, { savedCount, deferredCount }] of round.tallies) {
+      const fields = { path: root, snapshot: id };
+      if (savedCount > 0)
+        logger.info('last copies of a snapshot doubled', { ...fields, segments: savedCount });
+      if (deferredCount > 0)
+        logger.info('a snapshot has one copy until a member is back or down: the caches are full', {
+          ...fields,
+          segments: deferredCount,
+        });
+    }
+    return [...round.tallies.values()];
+  }
+
   #tell({ root, id }: KeptSnapshot, tally: Tally, reason: string): void {
     const { logger } = this.#options;
     const fields = { path: root, snapshot: id, segments: tally.savedCount };
@@ -128,6 +143,6 @@ export class Rescue {
   }
 }
 
-function isSafe({ isChecked, leftCount, leftRecordCount }: Tally): boolean {
-  return isChecked && leftCount + leftRecordCount === 0;
+function isSafe({ isChecked, leftCount, leftRecordCount }: Tally, excusedCount = 0): boolean {
+  return isChecked && leftCount + leftRecordCount === excusedCount;
 }

@@ -94,6 +94,7 @@ export class RepairWorld {
       hasSnapshots: () => false,
       witnesses: { repair: async () => undefined },
       onCompared: () => undefined,
+      letGo: async () => undefined,
       onMissing: () => undefined,
       onPause: () => undefined,
       self: id,

@@ -29,6 +29,7 @@ interface Look {
   readonly book: RuleBook;
   readonly lastFree: number;
   readonly dropCount: number;
+  readonly evictedCount: number;
 }
 
 export class RuleWatch {
@@ -130,7 +131,7 @@ export class RuleWatch {
     const { frees, lastFree } = cluster.state.current;
     // What it has not let go of yet may go at any moment.
     const isWaitedFor = frees.some(({ waitsFor }) => waitsFor.includes(peer.id));
-    const { corruptSegmentCount, directories } = running.cache.usage();
+    const { corruptSegmentCount, evictedSegmentCount, directories } = running.cache.usage();
     const failed = directories.filter(({ state }) => state === 'failed').length;
     const look = {
       life: running.life,
@@ -138,6 +139,7 @@ export class RuleWatch {
       book: rules.book,
       lastFree: isWaitedFor ? Number.NaN : lastFree,
       dropCount: corruptSegmentCount + 1000 * failed,
+      evictedCount: evictedSegmentCount,
     };
     return [[peer, look]];
   }
@@ -151,11 +153,16 @@ export class RuleWatch {
         before.lastFree === now.lastFree &&
         before.dropCount === now.dropCount;
       if (!isSame) continue;
+      // A spare copy is dropped, and never evicted.
+      const others = [...this.#looks, ...looks].filter(([other]) => other !== peer);
+      const maySpare = (name: string): boolean =>
+        before.evictedCount === now.evictedCount && others.some(([, it]) => it.names.has(name));
       const lost = [...before.names].find(
         (name) =>
           !now.names.has(name) &&
           now.book.effective(pathIn(name)).pinned === true &&
-          !this.#isReplaced(name),
+          !this.#isReplaced(name) &&
+          !maySpare(name),
       );
       this.#world.check('rules', lost === undefined, () => {
         return `${peer.address} let go of ${String(lost)}, which is pinned`;

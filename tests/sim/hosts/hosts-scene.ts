@@ -49,9 +49,9 @@ export class HostsScene extends SimCluster {
     await this.formed();
     await this.advance(5000);
     this.#plain = this.#put(PLAIN);
-    await this.#load({ path: PLAIN, replicaCount: 2 });
+    await this.loaded({ path: PLAIN, replicaCount: 2 });
     this.#kept = this.#put(ROOT);
-    await this.#load({ path: ROOT, replicaCount, snapshot: true, keepSnapshots: 2, owner: '' });
+    await this.loaded({ path: ROOT, replicaCount, snapshot: true, keepSnapshots: 2, owner: '' });
     this.#ownPath = snapshotPathOf(ROOT, this.world.history.state.snapshots.get(ROOT)!.current);
     this.#put(ROOT);
     await this.advance(this.chance.between(0, 3000));
@@ -137,7 +137,7 @@ export class HostsScene extends SimCluster {
     });
   }
 
-  async #load(fields: Pick<JobSpec, 'path'> & Partial<JobSpec>): Promise<void> {
+  async loaded(fields: Pick<JobSpec, 'path'> & Partial<JobSpec>): Promise<void> {
     const spec = { ...JOB_DEFAULTS, segmentSizeBytes: SEGMENT_BYTES, ...fields };
     const { jobId } = await this.finish(this.leader()!.services!.jobs.submit(spec), 'a submit');
     const state = () => this.world.history.state.jobs.get(jobId)!.state;

@@ -79,18 +79,20 @@ export const STORIES = {
     await scene.begin(4, 2);
     const counts = [await scene.copyCount('snapshot'), await scene.copyCount('plain')];
     for (const awayMs of [0, 10_000]) {
+      let hasCopied = false;
       for (const peer of scene.peers) {
         await scene.terminate([peer]);
         await scene.advance(awayMs);
+        hasCopied ||= scene.living.some((it) => it.services!.repair.copiedSegmentCount() > 0);
         peer.start();
         await scene.untilUp(peer);
         await scene.advance(scene.chance.between(500, 2000));
       }
       await scene.advance(RESCUE_MS);
-      const hasCopied = (await scene.copyCount('snapshot')) > counts[0]!;
       scene.expect(hasCopied === awayMs > 0, `away for ${awayMs} ms, copied: ${hasCopied}`);
     }
     scene.expect((await scene.copyCount('plain')) === counts[1], 'plain files were copied');
+    scene.expect((await scene.copyCount('snapshot')) === counts[0], 'spare copies are left');
     const leases = scene.leaseCounts();
     scene.expect(
       leases.every((count) => count === 2),

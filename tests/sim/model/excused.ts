@@ -12,23 +12,7 @@ interface Case extends Broken {
   readonly played: readonly Step[];
 }
 
-/** Steps after which a file may have other owners. */
-const MOVING = new Set<Step['kind']>([
-  'join',
-  'die',
-  'drain',
-  'placement',
-  'stall',
-  'restart',
-  'crash',
-  'wipe',
-]);
-
 export const EXCUSED: Readonly<Record<string, (it: Case) => boolean>> = {
-  'copies stay pinned at their former owners': ({ promise, played }) =>
-    promise === '5 pins protect no more than was asked for' &&
-    played.some(({ kind }) => MOVING.has(kind)),
-
   'a snapshot that follows a deletion raises a false loss': (it) =>
     /^4 a path is short|^4 a remedy/.test(it.promise) &&
     /files are lost/.test(it.text) &&

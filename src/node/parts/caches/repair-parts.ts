@@ -16,6 +16,9 @@ import type { PeerId } from '../../../base/ids.ts';
 import { differencesOf } from '../../../repair/differences.ts';
 import { LossNews } from '../../../repair/loss-news.ts';
 import { RepairLoop } from '../../../repair/repair-loop.ts';
+import { OwnerWait } from '../../../repair/spares/owner-wait.ts';
+import { SpareJudge } from '../../../repair/spares/spare-judge.ts';
+import { SpareSweep } from '../../../repair/spares/spare-sweep.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
 import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
@@ -50,7 +53,12 @@ export function openRepairParts(context: Context): RepairParts {
   const { local, cluster, loaded, closer, logger } = context.wiring;
   const { self, state, ring, calls, consensus, changes, jobOrder } = cluster;
   const loop = new RepairLoop(local.clock, logger);
-  const care = openSnapshotCare(context, loop);
+  const pins = pinsOf(() => state.current);
+  const { copies } = local.cache;
+  const judge = new SpareJudge({ self, copies, catalog: local.catalog, calls, ring, state });
+  const wait = new OwnerWait({ calls, ring });
+  const spares = new SpareSweep({ loop, judge, wait, copies, pins, state, logger });
+  const care = openSnapshotCare(context, loop, spares);
   const { keeper, rescue, risks, proofs, network } = care;
   let copiedSegmentCount = 0;
   const copying = {
@@ -114,7 +122,7 @@ export function openRepairParts(context: Context): RepairParts {
     jobOrder,
     isFreed: (record) => offered.isFreed(record),
     isBehind: (record) => changes.isBehind(record),
-    pins: pinsOf(() => state.current),
+    pins,
     logger,
   };
   const repairer = new Repairer({
@@ -130,6 +138,10 @@ export function openRepairParts(context: Context): RepairParts {
       return peers.filter((peer) => responses.get(peer)?.isMoving);
     },
     onCompared: risks.duty.request,
+    letGo: async (root) => {
+      if (root === '') await rescue.duty.run();
+      await spares.walk(root);
+    },
     onPause: () => void sums.readAhead(),
     hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
     onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),
@@ -206,6 +218,7 @@ export function openRepairParts(context: Context): RepairParts {
     repairer.requestMoves(from);
     return kept;
   });
+  calls.repairKept.handle((request) => rescue.vouch(() => judge.kept(request)));
   calls.repairCopy.handle((orders) => rescue.take(() => copySegments(copying, orders)));
   return {
     repairer,

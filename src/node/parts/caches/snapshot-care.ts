@@ -10,6 +10,8 @@ import { keptSnapshots } from '../../../repair/differences.ts';
 import type { RepairLoop } from '../../../repair/repair-loop.ts';
 import { folded } from '../../../repair/ring-moves.ts';
 import { type CopyCountParts, countCopies } from '../../../repair/snapshots/copy-counts.ts';
+import { OwnerWait } from '../../../repair/spares/owner-wait.ts';
+import type { SpareSweep } from '../../../repair/spares/spare-sweep.ts';
 import { Risks } from '../../../repair/snapshots/risks.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { AwayMembers, type AwayMembersOptions } from '../../../repair/snapshots/away-members.ts';
@@ -36,10 +38,14 @@ export interface SnapshotCare {
   readonly network: RepairNetwork;
 }
 
-export function openSnapshotCare(context: CareContext, loop: RepairLoop): SnapshotCare {
+export function openSnapshotCare(
+  context: CareContext,
+  loop: RepairLoop,
+  spares: SpareSweep,
+): SnapshotCare {
   const { readLink } = context;
   const { local, cluster, loaded, closer, logger } = context.wiring;
-  const { suspectAfterMs } = loaded.config.liveness;
+  const { suspectAfterMs, downAfterMs } = loaded.config.liveness;
   const { self, state, ring, calls, changes } = cluster;
   const { clock, catalog } = local;
   const keeper = closer.own(
@@ -50,11 +56,11 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
       snapshotRecords: local.snapshotRecords,
       state,
       // A free that has yet to be carried out drops its segments itself.
-      onGivenUp: (records) =>
-        calls.versionsReplaced.ask(
-          self,
-          records.filter(({ path }) => changes.mayStore({ path })),
-        ),
+      onGivenUp: (records) => {
+        const unfreed = records.filter(({ path }) => changes.mayStore({ path }));
+        spares.givenUp(unfreed);
+        return calls.versionsReplaced.ask(self, unfreed);
+      },
       logger,
     }),
   );
@@ -82,6 +88,7 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
     network: cluster.network,
     generation,
     suspectAfterMs,
+    downAfterMs,
     onChange,
     clock,
   });
@@ -106,6 +113,8 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
     ring,
     stopping: cluster.stopping,
     keeper,
+    spares,
+    wait: new OwnerWait({ calls, ring }),
   });
   const network = networkWith(WHOLE_CACHE_MS);
   const counting: CopyCountParts = {

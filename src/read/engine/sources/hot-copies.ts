@@ -54,6 +54,7 @@ interface Copy {
   readonly slice: SegmentSlice;
   readonly bytes: number;
   readMs: number;
+  isMade: boolean;
 }
 
 export class HotCopies {
@@ -80,6 +81,7 @@ export class HotCopies {
     const name = segmentName(keyOf(slice));
     const copy = this.#copies.get(name);
     if (copy) copy.readMs = this.#options.clock.nowMs();
+    if (from === 'peer' && copy?.isMade) void this.#forgetIfGone(name, copy);
     if (from === 'peer' && !copy && this.#isHot(name, slice, bytes)) void this.#copy(name, slice);
   }
 
@@ -116,10 +118,12 @@ export class HotCopies {
     this.#reads.delete(name);
     this.#copyingCount += 1;
     this.#bytes += bytes;
-    this.#copies.set(name, { slice, bytes, readMs: clock.nowMs() });
+    const made = { slice, bytes, readMs: clock.nowMs(), isMade: false };
+    this.#copies.set(name, made);
     this.#scheduleSweep();
     try {
       await copy(slice);
+      made.isMade = true;
     } catch (thrown) {
       this.#forget(name);
       const { code, message } = toRingloadError(thrown);
@@ -127,6 +131,12 @@ export class HotCopies {
     } finally {
       this.#copyingCount -= 1;
     }
+  }
+
+  /** A copy that was evicted, or dropped as spare, is made again when the segment is hot. */
+  async #forgetIfGone(name: string, copy: Copy): Promise<void> {
+    const found = await this.#options.cache.lookup(keyOf(copy.slice)).catch(() => undefined);
+    if (!found && this.#copies.get(name) === copy) this.#forget(name);
   }
 
   /** Frees the least recently read copies, but none that was read in the last minute. */

@@ -30,7 +30,8 @@ class World {
     const nameOf = (key: { path: string; index: number }): string => `${key.path}#${key.index}`;
     this.hot = new HotCopies({
       cache: {
-        lookup: () => Promise.resolve(undefined),
+        lookup: async (key) =>
+          this.here.has(nameOf(key)) ? { key, lengthBytes: SEGMENT, crc32c: 0 } : undefined,
         free: (key) => Promise.resolve(this.here.delete(nameOf(key)) ? 'freed' : 'missing'),
       },
       copy: (copied) => {
@@ -62,6 +63,14 @@ class World {
     );
   }
 }
+
+test('hot copies: one that the cache has lost is made again', async (t) => {
+  const world = new World();
+  await world.read('a', 4);
+  world.here.clear();
+  await world.read('a', 5);
+  t.deepEqual([world.copyCount, world.hot.bytes, world.bytesHere()], [2, SEGMENT, SEGMENT]);
+});
 
 test('hot copies: what is read four times over within a minute is copied here, once', async (t) => {
   const world = new World();

@@ -4,8 +4,8 @@ import { only, passes, type File, type Held, type Model } from './model.ts';
 import type { AtRest, Finding, PathState } from './reports.ts';
 import { ABSENT, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
 
-/** Further copies of a snapshot stay protected for about ten minutes after the owners are back. */
-const FURTHER_COPIES_MS = 11 * 60_000;
+/** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
+const FURTHER_COPIES_MS = 20_000;
 
 export function checkAtRest(model: Model, seen: AtRest): void {
   for (const file of model.files.values()) checkFile(model, seen, file);
