@@ -1,5 +1,7 @@
-# A job that trains on loaded data: its init container loads the path, or waits for a load that runs,
-# and ends when all of it is cached. It meets the Pod Security level `restricted`.
+# A job that trains on loaded data: its init container ends when all of the path is cached. It loads
+# the path only if the cluster does not have it, so it changes nothing for other jobs. The S3 port shows
+# each new snapshot; to stay on one, read from a volume with `snapshot: current`.
+# It meets the Pod Security level `restricted`.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -18,7 +20,7 @@ spec:
         - name: data
           image: registry.example/ringload:latest
           imagePullPolicy: IfNotPresent
-          args: [load, s3://datasets/train, --snapshot, --replicas=2]
+          args: [load, s3://datasets/train, --snapshot, --replicas=2, --if-missing]
           securityContext:
             # The user of the image.
             runAsUser: 10001

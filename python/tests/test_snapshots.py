@@ -49,6 +49,27 @@ def test_a_load_warns_if_it_has_other_filters_than_the_snapshot(work: str) -> No
         ringload.remove_snapshots(work, all=True)
 
 
+def test_a_job_starts_on_the_snapshot_that_the_cluster_has(work: str) -> None:
+    put(f"{work}/sub/file", b"one")
+    try:
+        publisher = ringload.load(work, snapshot=True, when="_SUCCESS")
+        part = ringload.load(f"{work}/sub", snapshot=True, if_missing=True)
+        with pytest.warns(RuntimeWarning, match="waits for _SUCCESS"):
+            whole = ringload.load(work, snapshot=True, if_missing=True)
+        assert (whole.id, part.status()["state"], part.stop()) == (publisher.id, "WAITING", False)
+        with pytest.raises(TimeoutError, match="is loading"):
+            part.wait(timeout=0)
+        put(f"{work}/_SUCCESS")
+        for job in (whole, part):
+            assert job.wait(timeout=60, progress=False)["state"] == "SUCCEEDED"
+        put(f"{work}/sub/file", b"two")
+        later = ringload.load(work, snapshot=True, if_missing=True)
+        assert [each.id for each in ringload.snapshots(work)] == [later.snapshot]
+        assert whole.snapshot == part.snapshot == later.snapshot
+    finally:
+        ringload.remove_snapshots(work, all=True)
+
+
 def test_snapshots_are_made_read_rolled_back_and_removed(work: str, fs: RingloadFileSystem) -> None:
     put(f"{work}/_SUCCESS")
     for text, every in [(b"one", None), (b"second", None), (b"the third", "1h")]:

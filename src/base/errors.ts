@@ -22,6 +22,12 @@ export const ERROR_TABLE = {
   not_found: t(404, 3, false, 'nothing exists under that name'),
   method_not_allowed: t(405, 2, false, 'the resource does not support this method'),
   conflict: t(409, 1, false, 'the state of the resource does not allow this'),
+  pending: t(
+    409,
+    75,
+    false,
+    'the path of a load with `ifMissing` is on its way: send a new request in a second',
+  ),
   limit_exceeded: t(409, 1, false, 'the principal has reached one of its limits'),
   payload_too_large: t(413, 2, false, 'the body or a field is over its limit'),
   range_not_satisfiable: t(416, 2, false, 'the byte range lies outside the file'),

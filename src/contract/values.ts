@@ -18,9 +18,12 @@ import type { RunFailure, ScheduleSettings } from '../cluster/state/records/sche
 
 export type { JobRef, MountRecord };
 
-export type SubmitOutcome = SubmitResult['outcome'];
+export type SubmitOutcome = SubmitResult['outcome'] | 'present';
 
-export interface Submitted extends SubmitResult {
+export interface Submitted extends Omit<SubmitResult, 'outcome'> {
+  readonly outcome: SubmitOutcome;
+  /** With `present`: the id of the snapshot that has the path. */
+  readonly snapshot?: string;
   /** What the active job that was joined does not do of this load. */
   readonly shortfall?: string;
   readonly warnings?: readonly string[];

@@ -6,22 +6,15 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { formatSize } from '../base/units.ts';
-import type { RingloadClient } from '../client/client.ts';
 import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
-import type { PodEvent } from './kubernetes.ts';
-import type { Volume } from './volume.ts';
+import { ASK_MIN_MS, submit, type LoadCall } from './submit.ts';
 import type { SubmitAnswer } from '../client/responses.ts';
 
 const PROGRESS_MS = 15_000;
-/** Peers that do not know `wait` respond at once. */
-const ASK_MIN_MS = 250;
 /** The cause of a failure may have passed by then. */
 const RESUBMIT_MS = 5 * 60_000;
 /** Kubelet does not unpublish a volume whose last call has failed for good. */
 const FORGET_MS = 60 * 60_000;
-
-/** The count of a large path takes longer than one request. */
-const COUNT_ASK_COUNT = 10;
 
 interface Wait {
   readonly path: string;
@@ -30,18 +23,6 @@ interface Wait {
   answer: SubmitAnswer | undefined;
   askedAtMs: number;
   failedAtMs?: number;
-}
-
-export interface LoadCall {
-  readonly target: string;
-  readonly load: NonNullable<Volume['load']>;
-  /** An earlier load is enough unless bytes of it are missing. Default false. */
-  readonly ifMissing?: boolean;
-  /** With the volume's token. */
-  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf' | 'snapshots'>;
-  /** By `performance.now()`. */
-  readonly untilMs: number;
-  readonly report: (event: PodEvent) => void;
 }
 
 export class Loads {
@@ -53,9 +34,10 @@ export class Loads {
     for (const [other, { askedAtMs }] of this.#waits) {
       if (performance.now() - askedAtMs > FORGET_MS) this.forget(other);
     }
-    if (call.ifMissing && !this.#waits.has(target) && (await isCached(call))) return;
     for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
-      const job = await this.#job(call, waitMs);
+      const wait = await this.#waitOf(call);
+      if (!wait) return;
+      const job = await this.#job(call, wait, waitMs);
       if (await this.#isLoaded(call, job)) {
         const message = job ? progressOf('loaded', job) : `loaded ${call.load.path}`;
         report({ type: 'Normal', reason: 'Loaded', message });
@@ -101,12 +83,21 @@ export class Loads {
     return record?.isWhole ?? (!!job && !!answer && (!!answer.followUpJobId || !answer.shortfall));
   }
 
+  /** Undefined: the cluster has the path. */
+  async #waitOf(call: LoadCall): Promise<Wait | undefined> {
+    const { path } = call.load;
+    const known = this.#waits.get(call.target);
+    if (known?.path === path) return known;
+    const answer = await submit(call);
+    return answer && { path, jobId: answer.followUpJobId ?? answer.jobId, answer, askedAtMs: 0 };
+  }
+
   /** Undefined: the job has left the list, or has failed long ago. */
-  async #job(call: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
-    const { target, load, client } = call;
-    const known = this.#waits.get(target);
-    const { path } = load;
-    const wait: Wait = known?.path === path ? known : await submit(call);
+  async #job(
+    { target, load: { path }, client }: LoadCall,
+    wait: Wait,
+    waitMs: number,
+  ): Promise<JobStatus | undefined> {
     wait.askedAtMs = performance.now();
     this.#waits.set(target, wait);
     try {
@@ -125,43 +116,6 @@ export class Loads {
       if (toRingloadError(thrown).code === 'not_found') return undefined;
       throw thrown;
     }
-  }
-}
-
-/**
- * A load would change versions under the running pods, so a path that cannot be counted passes.
- * @throws a retryable error while the cluster restores the path
- */
-async function isCached({ load: { path }, client, untilMs, report }: LoadCall): Promise<boolean> {
-  // Readers of a snapshot would get nothing of a plain load.
-  if ((await client.snapshots.list(path)).snapshots.some(({ current }) => current)) return true;
-  for (let count = 1; ; count++) {
-    const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
-    const { pathState = 'short', reason } = loads[0] ?? {};
-    if (loads.some(({ hasAllBytes }) => hasAllBytes)) return true;
-    if (pathState === 'short') return false;
-    const isLast = count >= COUNT_ASK_COUNT || performance.now() + ASK_MIN_MS >= untilMs;
-    if (isLast && pathState === 'unproved') return true;
-    if (isLast) {
-      const message = `restoring ${path}: ${reason}`;
-      report({ type: 'Normal', reason: 'Loading', message });
-      throw new RingloadError('deadline_exceeded', message);
-    }
-    await delay(ASK_MIN_MS);
-  }
-}
-
-async function submit({ client, load, report }: LoadCall): Promise<Wait> {
-  try {
-    const answer = await client.submit(load);
-    const message = answer.warnings?.join('; ');
-    if (message) report({ type: 'Warning', reason: 'LoadWarning', message });
-    return { path: load.path, jobId: answer.followUpJobId ?? answer.jobId, answer, askedAtMs: 0 };
-  } catch (cause) {
-    const { code, message } = toRingloadError(cause);
-    // For kubelet, a conflict is one of targets.
-    const kind = code === 'conflict' ? 'overloaded' : code;
-    throw new RingloadError(kind, `load ${load.path}: ${message}`, { cause });
   }
 }
 

@@ -2,7 +2,7 @@
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
 import { riskText } from '../base/model/snapshot-risk.ts';
-import type { CheckResult, ClusterView, MemberView, ScheduleStatus } from '../contract/values.ts';
+import type { CheckResult, ClusterView, MemberView } from '../contract/values.ts';
 import { CLUSTER, hint, note, ok, startOrRemove, wrong, AFTER_FAILURE } from './check.ts';
 import { kindOf } from '../stores/table.ts';
 import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
@@ -20,7 +20,6 @@ export type ClockOffsets = ReadonlyMap<string, number>;
 const CLOCK = 'clock';
 const CONFIG = 'config';
 const GUESTS = 'guests';
-const SCHEDULE = 'schedule';
 const SNAPSHOT = 'snapshot';
 const ZONES = 'zones';
 const NAMED_MAX_COUNT = 8;
@@ -310,17 +309,6 @@ function checkZones({ placement, members }: ClusterView): readonly CheckResult[]
   const smallest = zones[weights.indexOf(least)]?.[0] ?? '';
   const text = `the largest zone has ${(most / least).toFixed(1)} times the weight of zone ${smallest}: with a copy for each zone, the caches there fill first`;
   return [...results, hint(ZONES, text, `add peers to zone ${smallest}`)];
-}
-
-export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
-  const results = schedules.flatMap(({ spec: { path }, behind, failure }) => {
-    const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
-    const remedy = 'see its last success in ringload job list';
-    if (behind) return { ...wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy), path };
-    return failure ? { ...note(SCHEDULE, `${path}: ${reason}`, remedy), path } : [];
-  });
-  if (results.length > 0 || schedules.length === 0) return results;
-  return [ok(SCHEDULE, 'no schedule is behind')];
 }
 
 /** Empty if the clock is right. */

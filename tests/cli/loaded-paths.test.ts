@@ -1,5 +1,6 @@
 /** Clients that ask what is loaded. */
 import test from 'ava';
+import { RingloadError } from '../../src/base/errors.ts';
 import { RingloadClient } from '../../src/client/client.ts';
 import { Loads } from '../../src/csi/loads.ts';
 import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
@@ -133,8 +134,11 @@ test('loaded paths: commands and volumes pass on the warnings of a submit', asyn
   t.like(events[0], { type: 'Warning', message: 'other filters' });
 });
 
-test('loaded paths: a volume that loads what is missing submits only for a path that is short', async (t) => {
+test('loaded paths: with peers of 0.6.0, a volume that loads what is missing submits only for a path that is short', async (t) => {
   const world = new World();
+  world.ifMissing = () => {
+    throw new RingloadError('invalid_argument', "field 'ifMissing' is unknown");
+  };
   await using peer = await TestPeer.start(world);
   await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
   const load = {
@@ -163,4 +167,65 @@ test('loaded paths: a volume that loads what is missing submits only for a path 
     seen.push(`${starts} ${world.submitted.length}`);
   }
   t.deepEqual(seen, ['true 0', 'true 0', 'false 0', 'false 1']);
+});
+
+test('loaded paths: a volume that loads what is missing follows the peers, and starts after their refusal if it can', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  const call = { target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined };
+  const wait = () => new Loads().wait({ ...call, ifMissing: true });
+  const refuse = (...error: ConstructorParameters<typeof RingloadError>): void => {
+    world.ifMissing = () => {
+      throw new RingloadError(...error);
+    };
+  };
+  world.ifMissing = () => ({ jobId: LOAD.jobId, outcome: 'present' });
+  await wait();
+  refuse('pending', 'another job runs');
+  await t.throwsAsync(wait, { code: 'deadline_exceeded', message: /another job runs/ });
+  refuse('forbidden', 'the role is read');
+  await t.throwsAsync(wait, { code: 'forbidden' });
+  world.loads = [{ ...LOAD, state: 'SUCCEEDED', isWhole: true, hasAllBytes: true }];
+  await wait();
+  t.deepEqual(world.submitted, []);
+  world.loads = [];
+  refuse('conflict', 'this needs a newer version of Ringload on c:1');
+  await t.throwsAsync(wait, { code: 'deadline_exceeded' });
+  t.like(world.submitted, [{ path: PATH, ifMissing: undefined }]);
+});
+
+test('loaded paths: load --if-missing waits, and prints nothing but the id of the snapshot', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  const run = (...flags: string[]) =>
+    runInside(['load', PATH, '--if-missing', ...flags, '--peer', peer.address]);
+  const present = { jobId: LOAD.jobId, outcome: 'present', warnings: ['it has filters'] } as const;
+  const pending = (): never => {
+    throw new RingloadError('pending', 'a schedule comes first');
+  };
+  world.ifMissing = pending;
+  t.like(await run('--no-wait'), { exitCode: 75, stdout: '' });
+  t.like(await run('--max-wait', '1ms'), { exitCode: 6, stdout: '' });
+  const answers = [pending, () => undefined, () => ({ ...present, snapshot: '7-abc' })];
+  world.ifMissing = () => answers.shift()!();
+  const command = run('--snapshot');
+  await waitFor(() => world.jobs.length === 1, { what: 'its job' });
+  world.update(world.jobs[0]!.id, { state: 'SUCCEEDED' });
+  const { exitCode, stdout, stderr } = await command;
+  t.deepEqual([exitCode, stdout], [0, '7-abc\n']);
+  t.regex(stderr, /waiting: a schedule comes first[^]*warning: it has filters/);
+
+  world.ifMissing = () => present;
+  t.like(await run('--snapshot'), { exitCode: 0, stdout: '' });
+  const alluxio = ['job', 'load', PATH, '--wait', '--if-missing', '--peer', peer.address];
+  t.like(await runInside(alluxio), { exitCode: 0, stdout: `Path '${PATH}' is loaded already.\n` });
+  for (const flags of [['--every', '1h'], ['--plan'], ['--reload']])
+    t.like(await run(...flags), { exitCode: 2 });
+
+  world.ifMissing = () => undefined;
+  const failing = run();
+  await waitFor(() => world.jobs.length === 2, { what: 'its job' });
+  world.update(world.jobs[0]!.id, { state: 'FAILED' });
+  t.like(await failing, { exitCode: 1, stdout: '' });
 });

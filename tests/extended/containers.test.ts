@@ -255,7 +255,8 @@ requires(missing)('chart: its pods found a cluster, and its jobs wait for the da
     t.regex(await report, /SUCCEEDED .*40\/40 files/);
     const train = manifests.find('Job', /^train$/).spec!.template.spec;
     const [data] = train.initContainers!;
-    t.regex(await hosts.run('job', podLines({ containers: [data!] }, known)), /40 skipped/);
+    const start = `exec 2>&1\n${podLines({ containers: [data!] }, known)}`;
+    t.regex(await hosts.run('job', start), /the cluster has s3:\/\/datasets\/train/);
   } catch (error) {
     for (const host of pods) t.log(await hosts.run(host, 'tail -n 20 /var/log/peer'));
     throw error;

@@ -26,7 +26,7 @@ export function Schedules(): JSX.Element | null {
 }
 
 function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
-  const { id, spec, everyMs, jobId, behind, paused, failure, lastSuccessAtMs } = schedule;
+  const { id, spec, everyMs, jobId, behind, paused, frozen, failure, lastSuccessAtMs } = schedule;
   const { run, isBusy, error } = useDeed();
   const more = spec.paths ? ` and ${plural(spec.paths.length - 1, 'more path')}` : '';
   const end = (): void => {
@@ -48,6 +48,11 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
       </span>
       {paused && (
         <strong title="ringload load --snapshot --every sets it again">paused by a rollback</strong>
+      )}
+      {frozen && (
+        <strong class="is-bad" title={schedule.warning}>
+          readers stay on a snapshot
+        </strong>
       )}
       <span
         class={behind ? 'is-bad' : 'soft'}

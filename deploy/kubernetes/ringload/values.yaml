@@ -111,9 +111,11 @@ setup:
 # `replicas`.
 setupToken: ''
 
-# Paths to load, each by a job of its own: { name, path, options }.
+# Paths to load, each by a job of its own: { name, path, options }. A job runs again when an upgrade changes
+# it, and then publishes the store's files. With --if-missing, it leaves that to the path's publisher.
 loads: []
-#  - { name: train, path: s3://datasets/train, options: [--snapshot, --replicas=2] }
+#  - { name: model, path: s3://datasets/model, options: [--snapshot, --replicas=2] }
+#  - { name: train, path: s3://datasets/train, options: [--snapshot, --replicas=2, --if-missing] }
 
 # Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
 loadToken: ''

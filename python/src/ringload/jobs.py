@@ -9,13 +9,14 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from ringload.errors import LoadError
+from ringload.errors import LoadError, RingloadError
 from ringload.paths import full_path
 from ringload.peers import Peers
 from ringload.progress import Progress
 
 #: How long a peer may wait for the end of a job before it answers.
 LOOK_MS = 500
+PENDING_PAUSE_S = 1.0
 ENDED = frozenset({"SUCCEEDED", "FAILED", "STOPPED"})
 #: A route and its body.
 _Submit = tuple[str, dict[str, object]]
@@ -23,6 +24,9 @@ _Submit = tuple[str, dict[str, object]]
 
 class Job:
     """A load that the cluster has accepted. It goes on without this process."""
+
+    #: With ``if_missing``, after :meth:`wait`: the id of the path's snapshot. None: it has none.
+    snapshot: str | None = None
 
     def __init__(self, peers: Peers, job_id: str, rest: _Submit | None = None) -> None:
         self.id = job_id
@@ -70,6 +74,53 @@ class Job:
         return f"Job({self.id!r})"
 
 
+class _Start(Job):
+    """A load with ``if_missing``. It has no job while the path is present or on its way."""
+
+    def __init__(self, peers: Peers, request: dict[str, object]) -> None:
+        super().__init__(peers, "")
+        self._request = request
+        # What stands for the status while there is no job.
+        self._standing: dict[str, Any] | None = None
+        self._ask(stacklevel=3)
+
+    def _ask(self, stacklevel: int = 2) -> None:
+        try:
+            accepted = _post(self._peers, "/v1/jobs", self._request, stacklevel + 2)
+        except RingloadError as error:
+            if error.code != "pending":
+                raise
+            self._standing = {"state": "WAITING", "warning": str(error)}
+            return
+        self.id, self.snapshot = accepted["jobId"], accepted.get("snapshot")
+        is_present = accepted["outcome"] == "present"
+        self._standing = {"id": self.id, "state": "SUCCEEDED"} if is_present else None
+
+    def status(self, wait_ms: int = 0) -> dict[str, Any]:
+        if self._standing and self._standing["state"] == "WAITING":
+            time.sleep(wait_ms / 1000)
+            self._ask()
+        return self._standing or super().status(wait_ms)
+
+    def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
+        deadline = None if timeout is None else time.monotonic() + timeout
+        while self._standing is None or self._standing["state"] == "WAITING":
+            left = None if deadline is None else deadline - time.monotonic()
+            if self._standing is None:
+                status = super().wait(left, progress)
+                if not status["spec"].get("snapshot"):
+                    return status
+            elif left is not None and left <= 0:
+                raise TimeoutError(f"after {timeout} s: {self._standing['warning']}")
+            else:
+                time.sleep(min(PENDING_PAUSE_S, left or PENDING_PAUSE_S))
+            self._ask()
+        return self._standing
+
+    def stop(self) -> bool:
+        return self._standing is None and super().stop()
+
+
 def load(
     path: str | Sequence[str],
     *,
@@ -80,6 +131,7 @@ def load(
     snapshot: bool = False,
     keep_snapshots: int | None = None,
     when: str | None = None,
+    if_missing: bool = False,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -102,6 +154,8 @@ def load(
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2, or the higher number
         of the caller's last snapshot
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
+    :param if_missing: loads only if the cluster does not have the path, and changes nothing for
+        other readers. A status without a job has no counters. See :attr:`Job.snapshot`
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
@@ -129,15 +183,24 @@ def load(
         every = f"{every // timedelta(milliseconds=1)}ms"
     if every is not None:
         request["every"] = every
+    if if_missing:
+        request["ifMissing"] = True
+    if if_missing and every is None:
+        return _Start(peers, request)
     target = "/v1/jobs" if every is None else "/v1/schedules"
     return Job(peers, *_submit(peers, target, request))
 
 
-def _submit(peers: Peers, target: str, request: dict[str, object]) -> tuple[str, _Submit | None]:
-    """The id of the job, and the submit if that job does not do all of it."""
+def _post(peers: Peers, target: str, request: dict[str, object], stacklevel: int) -> Any:
     accepted = peers.call("POST", target, body=request)
     for text in accepted.get("warnings", ()):
-        warnings.warn(text, RuntimeWarning, stacklevel=3)
+        warnings.warn(text, RuntimeWarning, stacklevel=stacklevel)
+    return accepted
+
+
+def _submit(peers: Peers, target: str, request: dict[str, object]) -> tuple[str, _Submit | None]:
+    """The id of the job, and the submit if that job does not do all of it."""
+    accepted = _post(peers, target, request, stacklevel=4)
     if "followUpJobId" in accepted:
         return accepted["followUpJobId"], None
     return accepted["jobId"], (target, request) if "shortfall" in accepted else None

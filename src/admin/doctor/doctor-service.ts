@@ -11,7 +11,8 @@ import type {
   ClusterView,
 } from '../../contract/values.ts';
 import { inTime } from '../../findings/check.ts';
-import { checkCluster, checkSchedules, leastOffset } from '../../findings/cluster-checks.ts';
+import { checkCluster, leastOffset } from '../../findings/cluster-checks.ts';
+import { checkSchedules } from '../../findings/schedule-checks.ts';
 import { checkQuorum } from '../../findings/quorum-check.ts';
 import { withHostCheck } from './host-checks.ts';
 import { checkReach, type PortProbe } from './peer-checks.ts';

@@ -8,7 +8,7 @@ import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
-import type { SubmitResult } from '../../cluster/state/commands.ts';
+import type { CommandOf, SubmitResult } from '../../cluster/state/commands.ts';
 import { refText, type JobRecord, isActiveState } from '../../cluster/state/records/job-record.ts';
 import type { JobRef, Submitted } from '../../contract/values.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
@@ -22,6 +22,7 @@ import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
+import { IfMissing } from './if-missing.ts';
 import type { VerifyService } from './verify-service.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import {
@@ -63,16 +64,23 @@ export interface JobServiceOptions
   readonly failureListOf: (jobId: JobId) => string;
 }
 
+interface Start extends Pick<CommandOf<'job.submit'>, 'ifMissing'> {
+  readonly mayLoad: ((path: string) => void) | undefined;
+  readonly attempt: Attempt;
+}
+
 /** In a full cache, most of the older loads are short. */
 const LACK_MAX_COUNT = 8;
 
 export class JobService {
   readonly #options: JobServiceOptions;
   readonly #preflight: JobPreflight;
+  readonly #ifMissing: IfMissing;
 
   constructor(options: JobServiceOptions) {
     this.#options = options;
     this.#preflight = new JobPreflight(options);
+    this.#ifMissing = new IfMissing(options);
     options.calls.jobStatus.handle((ref) => this.#statusAsLeader(ref));
     options.calls.jobList.handle(async (filter) =>
       this.#listed(filter, !(await this.#isCurrent())),
@@ -82,15 +90,19 @@ export class JobService {
   /**
    * Resolves when the job is committed. If an active job loads the same, returns that job.
    * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
-   * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
+   * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded; as {@link IfMissing}
    */
-  async submit(
-    spec: JobSpec,
-    mayLoad?: (path: string) => void,
-    attempt = NO_CLIENT,
-  ): Promise<Submitted> {
+  submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
+    if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
+    return this.#ifMissing.submit(spec, attempt, (missing, lackingUpTo) =>
+      this.#start(missing, { mayLoad, attempt, ifMissing: { lackingUpTo } }),
+    );
+  }
+
+  async #start(spec: JobSpec, start: Start): Promise<Submitted> {
+    const { attempt } = start;
     const { keepMs } = spec;
-    const result = await attempt.once(() => this.#submit(spec, mayLoad, attempt));
+    const result = await attempt.once(() => this.#submit(spec, start));
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
@@ -99,18 +111,14 @@ export class JobService {
     return answerOf(this.#options, result, spec, async (id) => (await this.status({ id }))?.spec);
   }
 
-  async #submit(
-    spec: JobSpec,
-    mayLoad: ((path: string) => void) | undefined,
-    attempt: Attempt,
-  ): Promise<SubmitResult> {
+  async #submit(spec: JobSpec, { mayLoad, attempt, ifMissing }: Start): Promise<SubmitResult> {
     this.#options.expectLoad();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
-    const { keepMs, joinsOnly, omitsKeptCount, ...submitted } = checked;
+    const { keepMs, joinsOnly, omitsKeptCount, ifMissing: _, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
     await this.#options.untilNumbered(submitted);
@@ -120,6 +128,7 @@ export class JobService {
       spec: submitted,
       activeMaxCount,
       ...(joinsOnly && { joinsOnly }),
+      ...(ifMissing && { ifMissing }),
       ...(omitsKeptCount && { omitsKeptCount }),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),

@@ -14,6 +14,8 @@ import {
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 
+export type Answer = SubmitResult & Pick<Submitted, 'shortfall' | 'warnings'>;
+
 export interface AnswerParts extends CatchUpOptions {
   readonly state: () => ClusterState;
 }
@@ -24,7 +26,7 @@ export async function answerOf(
   result: SubmitResult,
   asked: JobSpec,
   specOf: (id: JobId) => Promise<RecordedSpec | undefined>,
-): Promise<Submitted> {
+): Promise<Answer> {
   const { jobId, followUpJobId, outcome } = result;
   const servingId = followUpJobId ?? jobId;
   if (asked.snapshot) await catchUp(parts);

@@ -7,14 +7,19 @@ import { isBehind, type ScheduleRecord } from '../../cluster/state/records/sched
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
-import { answerOf } from './load-answer.ts';
+import { answerOf, type Answer } from './load-answer.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
-import type { JobRecord, RecordedSpec } from '../../cluster/state/records/job-record.ts';
+import {
+  rootsOf,
+  type JobRecord,
+  type RecordedSpec,
+} from '../../cluster/state/records/job-record.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
 import type { CheckedListing } from '../../load/job/leader/checked-listing.ts';
-import type { ScheduleRequest, ScheduleStatus, Submitted } from '../../contract/values.ts';
+import type { ScheduleRequest, ScheduleStatus } from '../../contract/values.ts';
 
 export interface ScheduleServiceOptions
   extends
@@ -59,7 +64,7 @@ export class ScheduleService {
   async set(
     settings: ScheduleRequest,
     attempt = NO_CLIENT,
-  ): Promise<Submitted & { readonly schedule: ScheduleStatus }> {
+  ): Promise<Answer & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
     let { spec } = settings;
     const { schedule, job } = (await attempt.once(async () => {
@@ -117,6 +122,7 @@ export class ScheduleService {
   #statusOf(schedule: ScheduleRecord): ScheduleStatus {
     const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = schedule;
     const [warning] = hiddenWarnings(spec as JobSpec, this.#options.state());
+    const isInSnapshot = (path: string): boolean => !!snapshotSetAt(this.#options.state(), path);
     return {
       id,
       spec: spec as JobSpec,
@@ -126,6 +132,7 @@ export class ScheduleService {
       behind: isBehind(schedule, this.#options.clock.wallMs()),
       ...(schedule.isPaused && { paused: true }),
       ...(warning !== undefined && { warning }),
+      ...(warning !== undefined && rootsOf(spec).every(isInSnapshot) && { frozen: true }),
       ...(jobId !== undefined && { jobId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),
       ...(lastRun?.failure && { failure: lastRun.failure }),

@@ -13,7 +13,7 @@ import {
 } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
-import { commonCause, failureLine } from '../commands/loads/load-run.ts';
+import { commonCause, failureLine } from '../commands/loads/job-end.ts';
 import { printable } from '../text/format.ts';
 import { hubEndpointOf } from '../text/reader-addresses.ts';
 import { Processes, type Started, textOf } from '../processes.ts';

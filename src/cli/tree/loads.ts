@@ -42,6 +42,10 @@ export const load: CommandSpec = {
       line: 'load s3://bucket/data --snapshot --replicas 2',
       does: 'keep one version on two peers',
     },
+    {
+      line: 'load s3://bucket/data --snapshot --replicas 2 --if-missing',
+      does: 'start a job on it',
+    },
     { line: 'load s3://bucket/data -d', does: 'print the id of the job, do not wait' },
     { line: 'load s3://bucket/data --every 10m', does: 'and keep it current' },
     { line: 'load s3://bucket/data --plan', does: 'only show what it would do' },

@@ -106,6 +106,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (command.kind === 'job.submit' && command.ifMissing) return DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
   if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
   if (makesSnapshots(command) || loadsPart(command)) return 6;

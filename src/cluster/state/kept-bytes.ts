@@ -5,7 +5,7 @@ import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts';
 import { isOnRing } from './records/member.ts';
 import type { PinRecord } from './records/pin-record.ts';
-import { skipsRepeats } from './cluster-format.ts';
+import { knowsDataSets, skipsRepeats } from './cluster-format.ts';
 import { inOrderOfKeeping, type SnapshotRecord } from './records/snapshot-record.ts';
 import { SnapshotSets } from './records/snapshot-sets.ts';
 
@@ -33,13 +33,17 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
   return items.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** Each snapshot counts in full, but snapshots of the same files count once. */
+/**
+ * Each snapshot counts in full, but snapshots of the same files count once. A hold costs nothing while the current
+ * snapshot has its files, because the maker of that one keeps them.
+ */
 export function snapshotItems(state: ClusterState, owner: string): KeptItem[] {
-  return state.snapshots.usedBy(owner).flatMap(({ root, snapshots }) => {
+  return state.snapshots.usedBy(owner).flatMap(({ root, current, snapshots }) => {
     const byContent = new Map<string, KeptItem>();
+    const shown = knowsDataSets(state) && snapshots.find(({ id }) => id === current);
     for (const each of snapshots) {
       const isOwn = each.madeBy === owner && !each.isSurplus;
-      if (!isOwn && !isHeldBy(each, owner)) continue;
+      if (!isOwn && (!isHeldBy(each, owner) || (shown && shown.digest === each.digest))) continue;
       const bytes = each.bytes * copyCountOf(state, each);
       if (bytes < (byContent.get(each.digest)?.bytes ?? 0)) continue;
       byContent.set(each.digest, { kind: isOwn ? 'snapshot' : 'held snapshot', path: root, bytes });

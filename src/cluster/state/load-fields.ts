@@ -214,6 +214,8 @@ const ROWS = {
   indexWithin: NO_OPTION,
   owner: NO_OPTION,
   joinsOnly: NO_OPTION,
+  // Such a request changes no job, and gets no follow-up: see `presence.ts`.
+  ifMissing: NO_OPTION,
   // It pins the paths, whichever job loads them.
   keepMs: NO_OPTION,
 } satisfies Record<string, Row>;

@@ -45,7 +45,8 @@ export const jobName = named(
   ONE_SOURCE,
 );
 
-export const outcome = choice(['created', 'already-running', 'resumed']);
+const OUTCOMES = ['created', 'already-running', 'resumed'] as const;
+export const outcome = choice(OUTCOMES);
 
 export const shortfall = optional(
   text,
@@ -64,7 +65,11 @@ export const loadWarnings = optional(
 
 export const jobAccepted = named('JobAccepted', {
   jobId,
-  outcome: optional(outcome),
+  outcome: optional(
+    choice([...OUTCOMES, 'present']),
+    '`present`, only with `ifMissing`: there is no job to wait for. `jobId` has loaded the path, and may have left the list',
+  ),
+  snapshot: optional(text, 'with `present`: the id of the snapshot that has the path'),
   shortfall,
   followUpJobId,
   warnings: loadWarnings,

@@ -25,6 +25,7 @@ export const schedule = named('Schedule', {
   behind: described(flag, 'true if two runs should have succeeded since the last success'),
   paused: optional(flag, 'true after the rollback of a snapshot, until the schedule is set again'),
   warning: optional(text, 'present if readers stay on a snapshot, whatever the runs load'),
+  frozen: optional(flag, 'true if that is so for all its paths: readers get nothing of its runs'),
   jobId: optional(jobId, 'the newest job; a run that finds no change needs none'),
   lastRunAtMs: optional(count, 'when the last run ended'),
   failure: optional(object({ code: text, message: text }), 'why the last run did not succeed'),

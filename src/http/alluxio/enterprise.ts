@@ -159,7 +159,8 @@ export const RESOURCE_ROUTES = [
     const spec = parseJobSpec(resourceSpecOf(ctx, body), deps.services.limits, 'alluxio');
     const isSync = isTrue(optionsOf(body)['sync']);
     const { jobId: id, outcome, told } = await submitLoad(ctx, spec);
-    if (isSync) await deps.services.waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
+    if (isSync && outcome !== 'present')
+      await deps.services.waits.untilEnded(id, SYNC_MAX_MS, clientGone(ctx.res));
     replyJson(
       ctx,
       { id, alias: spec.alias ?? id, ...told },

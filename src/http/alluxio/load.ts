@@ -162,6 +162,7 @@ async function submit(
 
 /** The message of the command line and the worker dialect, with its newline. */
 export function submitMessage(path: string, jobId: string, outcome: SubmitOutcome): string {
+  if (outcome === 'present') return `Path '${path}' is loaded already.\n`;
   return outcome === 'created'
     ? `Load '${path}' is successfully submitted. JobId: ${jobId}\n`
     : `Load already running for path '${path}' \n`;

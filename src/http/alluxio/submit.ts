@@ -13,15 +13,16 @@ const HEADER_MAX_LENGTH = 2000;
 export async function submitLoad(
   ctx: HttpContext,
   spec: JobSpec,
-): Promise<Submitted & { readonly told: Pick<Submitted, 'warnings'> }> {
+): Promise<Submitted & { readonly told: Pick<Submitted, 'warnings' | 'snapshot'> }> {
   const answer = await ctx.state.services.jobs.submit(spec);
-  const { jobId, shortfall } = answer;
+  const { jobId, shortfall, snapshot } = answer;
+  const found = snapshot === undefined ? {} : { snapshot };
   const warnings = [
     ...(shortfall ? [`the load has joined job ${jobId}, but ${shortfall}`] : []),
     ...(answer.warnings ?? []),
   ];
-  if (warnings.length === 0) return { ...answer, told: {} };
+  if (warnings.length === 0) return { ...answer, told: found };
   const text = warnings.join('; ').replace(/[^ -~]/g, '?');
   ctx.set('X-Ringload-Warning', text.slice(0, HEADER_MAX_LENGTH));
-  return { ...answer, told: { warnings } };
+  return { ...answer, told: { ...found, warnings } };
 }

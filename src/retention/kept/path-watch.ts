@@ -136,12 +136,12 @@ export class PathWatch {
     };
   }
 
-  /** Of loads that have succeeded. A count that takes longer than a moment goes on for the next caller. */
+  /** Of loads that have succeeded, and of snapshots. A count that takes longer than a moment goes on for the next caller. */
   async conditionsOf(jobIds: readonly JobId[]): Promise<PathCondition[]> {
     const { clock } = this.#options;
     this.#follow();
     const whole = [...this.#entries.values()].filter(({ watched }) => !watched.isPart);
-    const byJob = new Map(whole.map((entry) => [entry.watched.load?.jobId, entry]));
+    const byJob = new Map(whole.map((entry) => [jobOf(entry.watched), entry]));
     const entries = jobIds.map((id) => byJob.get(id));
     const untilMs = clock.nowMs() + PATIENCE_MS;
     const isStale = (it: Entry): boolean => !isKept(it) && it.freshUntilMs <= clock.nowMs();

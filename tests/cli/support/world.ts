@@ -23,6 +23,7 @@ import type {
   FullDiskView,
   RepairView,
   SegmentPlacement,
+  Submitted,
 } from '../../../src/contract/values.ts';
 import {
   isActive,
@@ -238,7 +239,12 @@ export class World {
   /** Of a submit that makes a job. */
   warnings: string[] | undefined;
 
+  /** Responds to a load with `ifMissing`. Undefined: the path is missing. */
+  ifMissing: () => Submitted | undefined = () => undefined;
+
   #submit(spec: JobSpec) {
+    const found = spec.ifMissing && this.ifMissing();
+    if (found) return found;
     this.submitted.push(spec);
     const newest = this.#find({ path: spec.path });
     if (newest && isActive(newest.state)) {

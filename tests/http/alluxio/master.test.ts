@@ -113,3 +113,21 @@ test('all dialects: a shortfall and the warnings of a submit are in the response
     t.deepEqual(((await response.body.json()) as { warnings?: unknown }).warnings, warnings);
   }
 });
+
+test('all dialects: a submit with ifMissing succeeds at once with the snapshot, also with sync', async (t) => {
+  await using server = await TestServer.start();
+  server.services.jobs.submit = ({ ifMissing }) =>
+    Promise.resolve({ jobId: ID, outcome: 'present', ...(ifMissing && { snapshot: '7-abc' }) });
+  const [path, options] = ['s3://b/d', { ifMissing: 'true', sync: true }];
+  for (const [target, body] of [
+    ['/api/v1/master/submit_job/load', { path, options }],
+    ['/api/v1/load', { paths: [path], options }],
+    ['/v1/load?opType=submit&dialect=worker&if-missing=true', { path }],
+  ] as const) {
+    const response = await request(server.url + target, {
+      method: 'POST',
+      body: JSON.stringify(body),
+    });
+    t.like([response.statusCode, await response.body.json()], [200, { snapshot: '7-abc' }], target);
+  }
+});

@@ -63,6 +63,7 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
   const [, root, id] = /ringload snapshot remove (\S+) (\S+)/.exec(remedy) ?? [];
   if (loaded) return load({ path: loaded, ...(snapshot && { snapshot: true }) });
   if (root && id) return { ...request, kind: 'remove', path: root, which: id, force: false };
+  if (/ringload job unschedule/.test(remedy)) return { ...request, kind: 'unschedule' };
   if (/ringload cluster remove \S+ --force/.test(remedy))
     return { ...request, path: BUCKET, kind: 'forget' };
   return path && /^load (?:it|the path) again/.test(remedy) ? load({ path }) : undefined;

@@ -82,6 +82,7 @@ export const LOAD_VALUES: Record<SpecField | 'every', readonly unknown[]> = {
   snapshot: [true],
   keepSnapshots: [1, 3],
   when: [MARKER],
+  ifMissing: [true],
   bandwidth: [400],
   batchSize: [1],
 };

@@ -37,6 +37,7 @@ const EXCLUSIVE = [
   ['modifiedAfter', 'modifiedBefore'],
   ['every', 'keep'],
   ['index', 'keep'],
+  ...['every', 'index', 'reload', 'skipIfExists'].map((it) => ['ifMissing', it] as const),
   ...['fit', 'metadataOnly', 'keepDeleted', 'index', 'paths'].map(
     (it) => ['snapshot', it] as const,
   ),
@@ -201,7 +202,13 @@ class Drawer {
       apply: [
         1,
         () => {
-          const { keep: _keep, paths: _paths, index: _index, ...options } = this.#load();
+          const {
+            keep: _keep,
+            paths: _paths,
+            index: _index,
+            ifMissing: _if,
+            ...options
+          } = this.#load();
           const path = this.#directory();
           const rule = this.#pick<RuleChange>([
             { pinned: true },
@@ -285,9 +292,11 @@ class Drawer {
     return this.#pick(this.#chance.hit(0.03) ? all : allowed);
   }
 
-  /** Some loads repeat the last one, with another priority. */
+  /** Some loads are the command with which a job starts, and some repeat the last one with another priority. */
   #load(): Load {
     const last = this.#loads.at(-1);
+    if (last && this.#chance.hit(0.2))
+      return { path: this.#directory(), snapshot: true, ifMissing: true };
     if (last && this.#chance.hit(last.isDetached ? 0.5 : 0.05))
       return { ...last.load, priority: this.#pick(LOAD_VALUES.priority) };
     const load: Record<string, unknown> = {};

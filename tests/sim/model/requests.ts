@@ -10,6 +10,7 @@ import {
 } from './manual/effects.ts';
 import { checkSettings } from './manual/settings.ts';
 import type { Model, Snapshot } from './manual/model.ts';
+import { beforeStart } from './manual/starts.ts';
 import {
   BUCKET,
   isWithin,
@@ -135,6 +136,7 @@ export class Requests {
   async #load(request: StepOf<'load'>): Promise<void> {
     const [stage, model, { load, by }] = [this.#stage, this.#model, request];
     const sinceMs = stage.nowMs();
+    if (load['ifMissing']) return this.#start(request);
     if (load.every) {
       const { schedule } = await stage.ask(request, 'POST /v1/schedules', {}, load);
       checkOptions(model, load, schedule.spec);
@@ -177,6 +179,33 @@ export class Requests {
     const disks = await stage.disks();
     const isAlone = model.passes.size === 0 && model.isCalm(sinceMs);
     if (job.state === 'SUCCEEDED' && isAlone) checkLoaded(model, job, sinceMs, job.counters, disks);
+  }
+
+  async #start(request: StepOf<'load'>): Promise<void> {
+    const [stage, model, { load, by }] = [this.#stage, this.#model, request];
+    const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
+    const judge = beforeStart(model, load, schedules);
+    const answer = await stage.ask(request, 'POST /v1/jobs', {}, load).catch((thrown: unknown) => {
+      if (thrown instanceof Refusal) judge(thrown.code);
+      throw thrown;
+    });
+    const { jobId: id, outcome } = answer;
+    if (outcome === 'present') {
+      judge(answer);
+      return;
+    }
+    const { spec } = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
+    const started = outcome === 'already-running' ? undefined : spec;
+    judge({ ...answer, started });
+    if (started) {
+      const { ifMissing: _if, ...options } = load;
+      const { snapshot: _snapshot, keepSnapshots: _count, when: _when, ...plain } = options;
+      checkOptions(model, spec.snapshot ? options : plain, spec);
+      if (load.keep)
+        for (const root of spec.paths ?? [spec.path])
+          model.rules.change(root, by, { keep: load.keep });
+    }
+    if (!request.isDetached) await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: LOAD_WAIT });
   }
 
   async #steer(request: StepOf<'stop' | 'retry' | 'verify'>): Promise<void> {

@@ -16,7 +16,7 @@ import { didYouMean } from '../../config/nearest.ts';
 import { formatMountSettings } from '../../config/schema/list-items.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseSchedule, type SpecBounds } from '../../../load/job/spec/parse-spec.ts';
-import { pathList, SPEC_FIELDS, specFieldOf } from '../../../load/job/spec/spec-fields.ts';
+import { pathList, SCHEDULE_FIELDS, specFieldOf } from '../../../load/job/spec/spec-fields.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { canonicalRoot as withoutSlash } from '../../../stores/path.ts';
 import { parseField, refused } from '../../../load/job/spec/fields.ts';
@@ -124,7 +124,7 @@ const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'owner'];
 /** @throws invalid_argument */
 export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): ScheduleRequest {
   const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
-  refuseUnknown(entry, isKnown, ['every', ...SPEC_FIELDS.filter((name) => name !== 'keep')]);
+  refuseUnknown(entry, isKnown, ['every', ...SCHEDULE_FIELDS]);
   const { linksWithin, indexWithin, owner, ...request } = entry;
   const { spec: given, everyMs } = parseSchedule(request, bounds);
   if (owner !== undefined && !(typeof owner === 'string' && owner !== '')) {

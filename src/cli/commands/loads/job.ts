@@ -33,7 +33,7 @@ import type { CliContext } from '../../context.ts';
 import { jobReportLines, loadedText } from '../../text/job-report.ts';
 import { averageRates, percentOf, progressView } from '../../progress/view.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
-import { waitAndReport } from './load-run.ts';
+import { waitAndReport } from './job-end.ts';
 import { scheduleLines, schedulesNamed } from './schedule.ts';
 
 const ANY_STATE = 'ALL';

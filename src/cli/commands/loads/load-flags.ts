@@ -54,6 +54,11 @@ export const LOAD_FLAGS: Flags<
     description: 'load only the metadata of files, not their data',
   },
   skipIfExists: { flags: '--skip-if-exists', description: 'skip files that are fully cached' },
+  ifMissing: {
+    flags: '--if-missing',
+    description:
+      "load only if the cluster does not have the path, and change nothing for other readers; 'ringload load' prints the id of the path's snapshot",
+  },
   reload: {
     flags: '--reload',
     description: 'fetch all files again, even if the same version is cached',

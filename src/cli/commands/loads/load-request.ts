@@ -95,6 +95,10 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
   if (every !== undefined && input.flag('plan')) {
     throw invalidArgument('--plan and --every cannot be used together: a plan changes nothing');
   }
+  if (input.flag('ifMissing') && (every !== undefined || input.flag('plan'))) {
+    const other = every === undefined ? '--plan' : '--every';
+    throw invalidArgument(`--if-missing and ${other} cannot be used together`);
+  }
   const submit = fieldsOf(input);
   const { source, name, warning } = await sourceOf(input, input.args);
   return {

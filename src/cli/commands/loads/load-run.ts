@@ -2,13 +2,7 @@
  * Runs load commands. The texts are those of Alluxio's command line, so that scripts that read them
  * keep working.
  */
-import {
-  announcedWaitMs,
-  RingloadError,
-  toRingloadError,
-  ERROR_TABLE,
-  type ErrorCode,
-} from '../../../base/errors.ts';
+import { announcedWaitMs, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
 import type { JobStatus } from '../../../load/job/report/job-status.ts';
@@ -22,13 +16,11 @@ import { ifNotFound, type SubmitAnswer } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { CliContext } from '../../context.ts';
-import { printable, formatCount, plural } from '../../text/format.ts';
-import { jobReportLines } from '../../text/job-report.ts';
-import { loadSummaryLines } from '../../text/load-summary.ts';
+import { printable } from '../../text/format.ts';
 import { planReportLines } from '../../text/plan-report.ts';
 import { printWarnings } from '../../text/warn.ts';
-import { ProgressReporter } from '../../progress/reporter.ts';
-import { waitForJob } from '../../wait.ts';
+import { follow, OUTCOME_WORDS, waitAndReport, WaitEnded } from './job-end.ts';
+import { loadIfMissing, submitIfMissing } from './load-missing.ts';
 import type { LoadOperation, LoadRequest } from './load-request.ts';
 import type { ScheduleStatus } from '../../../contract/values.ts';
 
@@ -67,6 +59,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   printWarnings(context.terminal, request.warning);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
+  if (request.submit.ifMissing) return loadIfMissing(context, client, request);
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
   const { response, waitMaxMs } = await submitWhole(context, client, request, send);
   const path = printable(request.path);
@@ -157,26 +150,26 @@ async function printPlan(
   return plan.fits ? 0 : 1;
 }
 
-const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
-  created: 'loading',
-  'already-running': 'already loading',
-  resumed: 'resuming',
-};
-
 async function submit(
   context: CliContext,
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const send = (): Promise<SubmitAnswer> => client.submit(request.submit);
+  const send = (): Promise<SubmitAnswer> =>
+    request.submit.ifMissing
+      ? submitIfMissing(context, client, request)
+      : client.submit(request.submit);
   // Alluxio's submit succeeds whatever the options of the job that runs.
   const { response, waitMaxMs } = request.wait
     ? await submitWhole(context, client, request, send)
     : { response: await send(), waitMaxMs: undefined };
   if (!request.wait) printWarnings(context.terminal, response.warnings);
   const path = printable(request.path);
+  const waits = request.wait && response.outcome !== 'present';
   if (context.json) {
-    if (!request.wait) await context.terminal.writeJson({ path: request.path, ...response });
+    if (!waits) await context.terminal.writeJson({ path: request.path, ...response });
+  } else if (response.outcome === 'present') {
+    await context.terminal.writeLine(`Path '${path}' is loaded already.`);
   } else {
     await context.terminal.writeLine(
       response.outcome === 'created'
@@ -184,7 +177,7 @@ async function submit(
         : `Load already running for path '${path}' `,
     );
   }
-  if (!request.wait) return 0;
+  if (!waits) return 0;
   const exitCode = await waitAndReport(context, client, response.followUpJobId ?? response.jobId, {
     waitMaxMs,
     said: response.warnings,
@@ -239,103 +232,4 @@ async function stop(
       : `Cannot find load job for path ${path}, it might have already been stopped or finished`,
   ]);
   return stopped ? 0 : 1;
-}
-
-interface ReportOptions {
-  readonly waitMaxMs?: number | undefined;
-  /** Whether a job that succeeds ends with a few lines on a terminal. */
-  readonly mayBeShort?: boolean;
-  /** Warnings that were printed already. */
-  readonly said?: readonly string[] | undefined;
-}
-
-/**
- * Shows progress until the job has ended, then prints the final report.
- * @returns the exit code, see {@link jobExitCode}
- */
-export async function waitAndReport(
-  context: CliContext,
-  client: RingloadClient,
-  jobId: string,
-  { waitMaxMs, mayBeShort = false, said }: ReportOptions = {},
-): Promise<number> {
-  const status = await follow(context, client, jobId, waitMaxMs, said);
-  const exitCode = jobExitCode(status);
-  const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
-  const lines = isShort
-    ? await loadSummaryLines(status, client, context.peerFlag)
-    : jobReportLines(status);
-  await context.print(status, () => lines);
-  // Without --quiet the report is enough.
-  if (exitCode !== 0 && context.terminal.quiet) {
-    context.terminal.error(`ringload: ${failureLine(status)}`);
-  }
-  return exitCode;
-}
-
-/** Shows progress until the job has ended. */
-async function follow(
-  context: CliContext,
-  client: RingloadClient,
-  jobId: string,
-  waitMaxMs: number | undefined,
-  said?: readonly string[],
-): Promise<JobStatus> {
-  const reporter = new ProgressReporter(context.terminal, said);
-  try {
-    return await waitForJob(client, jobId, {
-      reporter,
-      outageMaxMs: context.outageMaxMs(),
-      waitMaxMs,
-      signal: context.interrupt(),
-    });
-  } catch (thrown) {
-    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
-    throw new WaitEnded(toRingloadError(thrown), hint);
-  } finally {
-    reporter.clear();
-  }
-}
-
-/** The wait ended before the job. The message tells the user how to see or stop the job. */
-class WaitEnded extends RingloadError {
-  constructor(error: RingloadError, hint: string) {
-    super(error.code, `${error.message}: ${hint}`, { details: error.details, cause: error });
-  }
-}
-
-const FAILURE_EXIT_CODE = 1;
-
-/**
- * 0 after SUCCEEDED. After FAILED the exit code of the one cause that the job or all its failed
- * files have, see `docs/reference/errors.md`. Else 1.
- */
-function jobExitCode(status: JobStatus): number {
-  if (status.state === 'SUCCEEDED') return 0;
-  const cause = status.state === 'FAILED' ? commonCause(status) : undefined;
-  return cause === undefined ? FAILURE_EXIT_CODE : ERROR_TABLE[cause].exitCode;
-}
-
-/** Why the job did not succeed, in one line. */
-export function failureLine(status: JobStatus): string {
-  const { id, state, failure, counters, failedFiles } = status;
-  const [first] = failedFiles;
-  const reasons = [
-    failure &&
-      !(first && failure.code === 'partially_failed') &&
-      `${failure.code}: ${failure.message}`,
-    first &&
-      `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${first.path}: ${first.code}: ${first.message}`,
-  ].filter((reason) => typeof reason === 'string');
-  return `job ${id} is ${state}${reasons.length > 0 ? `: ${printable(reasons.join('; '))}` : ''}`;
-}
-
-export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
-  if (failure?.code !== 'partially_failed') return failure?.code;
-  const [first] = failedFiles;
-  // A status has the newest failures only. The causes of the others are unknown.
-  const isComplete = failedFiles.length >= counters.failedFiles;
-  return isComplete && failedFiles.every(({ code }) => code === first?.code)
-    ? first?.code
-    : undefined;
 }

@@ -62,7 +62,9 @@ export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
   ];
 }
 
-function stateOf({ running, paused, behind, failure, lastSuccessAtMs }: ScheduleStatus): string {
+function stateOf(schedule: ScheduleStatus): string {
+  const { running, paused, frozen, behind, failure, lastSuccessAtMs } = schedule;
+  if (frozen) return 'FROZEN';
   if (running) return 'RUNNING';
   if (paused) return 'PAUSED';
   if (behind) return 'BEHIND';

@@ -119,9 +119,7 @@ export class Proposer {
   /** @throws conflict while some member is too old for commands of that format */
   requireFormat(format: number): void {
     const addresses = membersHolding(this.#options.state(), format).map(({ address }) => address);
-    if (addresses.length === 0) return;
-    const message = `this needs a newer version of Ringload on ${addresses.join(', ')}`;
-    throw new RingloadError('conflict', message, { details: { format } });
+    if (addresses.length > 0) throw tooOld(addresses.join(', '), format);
   }
 
   readonly limitsOf: LimitsOf = (name) => this.#options.limitsOf(name);
@@ -155,6 +153,9 @@ export class Proposer {
     const command = this.#limited(given);
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
+    // No load begins a format that a guest does not read.
+    const isEarly = state().format < format && formatsWantedBy(command).includes(format);
+    if (isEarly && (await this.#options.hasOldGuests())) throw tooOld('the guests', format);
     await this.#useFormat(command.limits ? Math.max(format, OWNERS_FORMAT) : format, deadlineMs);
     const owner = command.kind === 'cache.free' ? command.owner : accountOf(state(), command);
     if (state().format < SHARES_FORMAT && isPrincipal(owner)) {
@@ -234,6 +235,11 @@ export class Proposer {
     }
     return (await consensus.propose(JSON.stringify(command), deadlineMs)) as CommandResult;
   }
+}
+
+function tooOld(peers: string, format: number): RingloadError {
+  const message = `this needs a newer version of Ringload on ${peers}`;
+  return new RingloadError('conflict', message, { details: { format } });
 }
 
 function unwrap(result: CommandResult): unknown {

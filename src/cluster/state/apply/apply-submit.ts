@@ -22,6 +22,7 @@ import {
   isSameLoad,
 } from '../records/job-record.ts';
 import { isOnRing } from '../records/member.ts';
+import { isMissing } from '../presence.ts';
 import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotObstacle, withNewRun } from './apply-snapshot.ts';
@@ -45,6 +46,8 @@ export function submit(
   command: CommandOf<'job.submit'>,
   scheduleId?: string,
 ): Applied {
+  if (command.ifMissing && !isMissing(state, command.spec, command.ifMissing.lackingUpTo))
+    return refuse(state, 'pending', `another load of ${command.spec.path} has come first`);
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);
   if (known && isActiveState(known.state)) {

@@ -38,7 +38,7 @@ export class CallerJobs {
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
     const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt);
     const { outcome, followUpJobId } = response;
-    if (outcome !== 'already-running' || followUpJobId) {
+    if (outcome === 'created' || outcome === 'resumed' || followUpJobId) {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
       this.#use.note({
         action: 'submit',

@@ -200,6 +200,8 @@ async function planFor(
   gone: AbortSignal,
 ): Promise<LoadPlan> {
   const { services, caller } = call;
+  if (spec.ifMissing)
+    throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
   if (caller.paths === undefined) return services.plans.plan(spec, ms, gone);
   const plan = await services.plans.plan(await specFor(call, spec), ms, gone, mayLoad(call));
   return {

@@ -54,6 +54,8 @@ export function parseJobSpec(
     : { path: (isAlluxio ? canonicalLoadPath : canonicalRoot)(path ?? index ?? '') };
   if (same.snapshot && 'paths' in roots) refuseIfGiven(given, 'paths', ONE_PATH_RULE);
   const skipIfExists = given.has('skipIfExists') ? same.skipIfExists : !isAlluxio && !same.reload;
+  const reload = given.has('reload') || isAlluxio ? same.reload : !skipIfExists;
+  if (reload && same.ifMissing) throw invalidArgument('ifMissing and reload exclude each other');
   return present({
     ...roots,
     index: index === undefined ? index : UNPINNED_INDEX,
@@ -64,7 +66,7 @@ export function parseJobSpec(
     segmentSizeBytes: segmentSize ?? bounds.defaultSegmentSizeBytes,
     ...(same satisfies InSpec<typeof same>),
     skipIfExists,
-    reload: given.has('reload') || isAlluxio ? same.reload : !skipIfExists,
+    reload,
     keepSnapshots: same.snapshot && keepSnapshots,
     omitsKeptCount: (same.snapshot && !given.has('keepSnapshots')) || undefined,
     when: when === undefined ? when : markerBelow(roots.path, when),
@@ -86,6 +88,11 @@ export function parseSchedule(
   const { omitsKeptCount: _, ...spec } = parseJobSpec(load, bounds);
   if (spec.keepMs !== undefined) {
     throw invalidArgument('keep and every exclude each other: pin the path with a cache rule');
+  }
+  if (spec.ifMissing) {
+    throw invalidArgument(
+      'ifMissing and every exclude each other: a schedule is there to load what has changed',
+    );
   }
   return { spec, everyMs: parseField('every', every, interval ?? undefined) };
 }
@@ -131,6 +138,8 @@ function checkTogether(request: Request, given: Given): void {
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
   // No rule can name the paths of an index file.
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');
+  if (given.has('index') && request.ifMissing)
+    refuseIfGiven(given, 'ifMissing', 'needs path or paths, not index');
   const {
     minSize = 0,
     maxSize = Infinity,

@@ -186,11 +186,19 @@ export const every = z
   .refine(isRuleTime, EVERY_RULE)
   .describe('from the end of a run to the start of the next one: 1s to 366d');
 
-export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, keep }, ONE_SOURCE);
+const ifMissing = mode.describe(
+  'loads only if the cluster does not have the path, and changes nothing for other readers; not with `index` or `reload`',
+);
+
+/** A schedule does not take these. */
+const SINGLE_FIELDS = { keep, ifMissing };
+
+export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, ...SINGLE_FIELDS }, ONE_SOURCE);
 export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);
 
-export type SpecField = keyof typeof LOAD_FIELDS | 'keep';
-export const SPEC_FIELDS = [...Object.keys(LOAD_FIELDS), 'keep'] as readonly SpecField[];
+export type SpecField = keyof typeof LOAD_FIELDS | keyof typeof SINGLE_FIELDS;
+export const SCHEDULE_FIELDS = Object.keys(LOAD_FIELDS) as readonly SpecField[];
+const SPEC_FIELDS = [...SCHEDULE_FIELDS, ...Object.keys(SINGLE_FIELDS)] as readonly SpecField[];
 
 /** The names of Alluxio, and those of the spec. Every field also has its name with hyphens. */
 const OTHER_SPELLINGS: Partial<Record<SpecField, readonly string[]>> = {

@@ -73,6 +73,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly hasOneCopy?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
+  /** See `cluster/state/presence.ts`. A job that was submitted does not have it. */
+  readonly ifMissing?: true;
   /** `keepSnapshots` is only the default, so it may be inherited. A job that was submitted does not have it. */
   readonly omitsKeptCount?: true;
   /**

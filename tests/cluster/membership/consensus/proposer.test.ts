@@ -26,13 +26,13 @@ async function pair(members: readonly Member[] = []) {
   const world = new MemoryWorld();
   const peers = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
   const leader: { id: PeerId | undefined } = { id: idOf('b') };
-  const shared = { state: stateOf(members) };
+  const shared = { state: stateOf(members), hasOldGuests: false };
   const [a, b] = peers.map(({ id, calls }) => {
     const consensus = new FakeConsensus();
     const { clock } = world;
     const proposer = new Proposer({
       limitsOf: () => undefined,
-      hasOldGuests: async () => false,
+      hasOldGuests: async () => shared.hasOldGuests,
       ...{ consensus, calls, clock, self: id },
       leader: () => leader.id,
       state: () => shared.state,
@@ -218,6 +218,27 @@ test('commit: the cluster changes its format first, whatever release a member th
   t.is(b.consensus.proposed.length, 2, 'the cluster uses the format, then the command follows');
   await world.settle(a.proposer.commit(NEWER, 5000));
   t.is(b.consensus.proposed.length, 3, 'the command alone');
+  await world.close();
+});
+
+test('commit: a load with ifMissing is refused while a member or a guest would ignore that', async (t) => {
+  const { world, a, b, shared } = await pair([reading('a', 10), reading('b', 9)]);
+  const command: Command = {
+    kind: 'job.submit',
+    jobId: jobId('j'),
+    spec: { path: 's3://b/d', replicaCount: 1 },
+    ifMissing: { lackingUpTo: 0 },
+    activeMaxCount: 1,
+    atMs: 0,
+  };
+  const refusal = () => errorOf(world.settle(a.proposer.commit(command, 5000)));
+  t.regex((await refusal()).message, /newer version of Ringload on b:1$/);
+  Object.assign(shared, {
+    state: stateOf([reading('a', 10), reading('b', 10)]),
+    hasOldGuests: true,
+  });
+  t.like(await refusal(), { code: 'conflict', details: { format: 10 } });
+  t.deepEqual(b.consensus.proposed, []);
   await world.close();
 });
 

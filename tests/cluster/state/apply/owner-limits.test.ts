@@ -186,6 +186,29 @@ test('limits: snapshots count with their copies, for their maker and for who hol
   t.throws(() => publish('four', 26), { message: /maxKept/ });
 });
 
+test('limits: a hold on the current snapshot of another is free, and is renewed when it costs', (t) => {
+  const w = new Team({ maxKept: 10 });
+  w.state = { ...w.state, format: 10 };
+  const path = 's3://b/s';
+  const publish = (name: string, digest: string): string => {
+    w.value(w.load(name, undefined, { path, owner: 'bob', snapshot: true, keepSnapshots: 5 }));
+    w.end(name, { listed: { fileCount: 1, bytes: 50, digest } });
+    return w.state.snapshots.get(path)!.current;
+  };
+  const hold = (id: string, name = 'host'): Command => {
+    const holder = { name, by: 'ann', leaseMs: 1, renewedAtMs: ++w.atMs };
+    return { kind: 'snapshot.hold', root: path, id, holder, limits: w.limits };
+  };
+  const [old, held] = [publish('one', 'a'), publish('two', 'b')];
+  w.value(hold(held));
+  publish('repeat', 'b');
+  t.is(w.keptBytes, 0);
+  const newest = publish('three', 'c');
+  t.is(w.keptBytes, 50);
+  for (const granted of [hold(held), hold(held, 'another host'), hold(newest)]) w.value(granted);
+  t.regex(w.refusal(hold(old)), /^limit_exceeded/);
+});
+
 test('limits: a load counts beside the snapshots that it will keep, also after a repeat', (t) => {
   const w = new Team({ maxKept: 100 });
   w.state = { ...w.state, format: 9 };

@@ -5,7 +5,7 @@ import {
   checkFilePath,
   jobPathOf,
 } from '../../../../src/load/job/spec/canonical-path.ts';
-import { parseJobSpec } from '../../../../src/load/job/spec/parse-spec.ts';
+import { parseJobSpec, parseSchedule } from '../../../../src/load/job/spec/parse-spec.ts';
 import { SPEC_SPELLINGS } from '../../../../src/load/job/spec/spec-fields.ts';
 
 const BOUNDS = { defaultSegmentSizeBytes: 4 * 1024 * 1024 };
@@ -297,5 +297,18 @@ test('path: what is no path is refused with the rule', (t) => {
   t.regex(
     refusalOf(() => parseJobSpec({ path: 5 }, BOUNDS)),
     /^path '5' must be text/,
+  );
+});
+
+test('spec: ifMissing is refused with whatever is there to load again', (t) => {
+  t.like(own({ ifMissing: true, fit: true }), { ifMissing: true });
+  for (const more of [{ reload: true }, { skipIfExists: false }, { path: null, index: 's3://b/i' }])
+    t.regex(
+      refusalOf(() => own({ ifMissing: true, ...more })),
+      /ifMissing/,
+    );
+  t.regex(
+    refusalOf(() => parseSchedule({ path: 's3://b/p', ifMissing: true, every: '1h' }, BOUNDS)),
+    /ifMissing and every exclude each other/,
   );
 });

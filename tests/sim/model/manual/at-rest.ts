@@ -1,7 +1,7 @@
 /** Promises 4 and 5, of `docs/reference/kept-paths.md`: what a cluster at rest holds, and what it says about that. */
 import { copiesOn } from './effects.ts';
 import { only, passes, type File, type Held, type Model } from './model.ts';
-import type { AtRest, Finding, PathState } from './reports.ts';
+import type { AtRest, Finding, PathState, Schedule } from './reports.ts';
 import { ABSENT, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
 
 /** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
@@ -211,6 +211,11 @@ function checkProtection(model: Model, seen: AtRest): void {
   }
 }
 
+function isFrozen(model: Model, { spec }: Schedule): boolean {
+  const paths = spec.paths ?? [spec.path];
+  return !spec.snapshot && !spec.index && paths.every((it) => model.snapshotsOf(it).length > 0);
+}
+
 function checkFindings(model: Model, seen: AtRest): void {
   const alarms = seen.findings.filter(({ level }) => level === 'wrong');
   for (const {
@@ -225,6 +230,13 @@ function checkFindings(model: Model, seen: AtRest): void {
         path,
         'it is none',
       );
+  for (const { spec } of seen.schedules.filter((it) => isFrozen(model, it)))
+    model.require(
+      alarms.some(({ subject, path }) => subject === 'schedule' && path === spec.path),
+      '4 a schedule that does not reach readers is a finding',
+      spec.path,
+      'it is none',
+    );
   for (const address of seen.dead)
     model.require(
       seen.findings.some(({ text }) => text.includes(address) && / down/.test(text)),
@@ -237,7 +249,9 @@ function checkFindings(model: Model, seen: AtRest): void {
       subject === 'cluster'
         ? seen.dead.some((it) => text.includes(it))
         : subject === 'schedule'
-          ? seen.schedules.some((it) => it.spec.path === path && (it.failure ?? it.spec.when))
+          ? seen.schedules.some(
+              (it) => it.spec.path === path && (it.failure ?? it.spec.when ?? isFrozen(model, it)),
+            )
           : subject === 'listings'
             ? [...model.files.values()].some(
                 (it) =>

@@ -1,0 +1,243 @@
+/**
+ * Loads with `ifMissing`. `cluster/state/presence.ts` has their rule. This adds what the state does not know:
+ * whether the caches still have the bytes, and a file at the path. It never asks the store.
+ */
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { Copies } from '../../base/model/copies.ts';
+import { hasAllFiles } from '../../base/model/load-filters.ts';
+import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
+import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { gapsOf, gapsText } from '../../cluster/state/load-fields.ts';
+import { brings, presenceOf, type Presence } from '../../cluster/state/presence.ts';
+import {
+  isSameLoad,
+  rootsOf,
+  withCopies,
+  type JobRecord,
+  type RecordedSpec,
+} from '../../cluster/state/records/job-record.ts';
+import type { PathRecord } from '../../cluster/state/records/loaded-paths.ts';
+import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
+import { currentOf, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
+import type { Submitted } from '../../contract/values.ts';
+import { filtersText } from '../../load/job/report/warnings.ts';
+import type { JobSpec } from '../../load/job/spec/spec.ts';
+import type { Attempt } from '../../write/once/attempt.ts';
+import { untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
+
+export interface IfMissingOptions extends CatchUpOptions {
+  readonly state: () => ClusterState;
+  /** Whether the caches have a file at or below the path. */
+  readonly isCached: (path: string) => Promise<boolean>;
+}
+
+/** Submits the load. @throws pending if `apply` finds that something else than that load is called for */
+type Load = (spec: JobSpec, lackingUpTo: number) => Promise<Submitted>;
+
+/** Where the files of one path come from. */
+type Source = Submitted | Extract<Presence, { readonly kind: 'missing' }>;
+
+interface Look {
+  readonly state: ClusterState;
+  readonly asked: JobSpec;
+  /** Of the loads or snapshots of these jobs. Empty if no leader tells. */
+  readonly conditionsOf: (jobIds: readonly JobId[]) => Promise<readonly PathCondition[]>;
+}
+
+/** Each further one follows a change of the path between the look and the commit. */
+const LOOK_MAX_COUNT = 3;
+/** The leader counts for a second at each question. */
+const QUESTION_MAX_COUNT = 4;
+const STALE_WARNING = 'no leader has confirmed that this answer is current';
+
+export class IfMissing {
+  readonly #options: IfMissingOptions;
+
+  constructor(options: IfMissingOptions) {
+    this.#options = options;
+  }
+
+  /** @throws pending; not_found or snapshot_lost if the path's snapshot lacks it; as `load` */
+  async submit(asked: JobSpec, attempt: Attempt, load: Load): Promise<Submitted> {
+    for (let count = 1; ; count++) {
+      const isCurrent = await untilCaughtUp(this.#options).then(
+        () => true,
+        () => false,
+      );
+      const state = this.#options.state();
+      // The submit gives the first result again, or refuses the versioned path.
+      if (attempt.isDecided || rootsOf(asked).some((path) => snapshotPlaceOf(path)))
+        return load(asked, state.changes.last);
+      const look = { state, asked, conditionsOf: this.#conditions(isCurrent) };
+      const sources = await Promise.all(rootsOf(asked).map((path) => this.#sourceOf(look, path)));
+      const missing = rootsOf(asked).filter((_, at) => 'kind' in (sources[at] as Source));
+      const warnings = [...sources.flatMap(warningsOf), ...(isCurrent ? [] : [STALE_WARNING])];
+      if (missing.length === 0) {
+        const pin = asked.keepMs === undefined ? [] : ['it starts no load, so it pins nothing'];
+        return withWarnings(commonAnswer(sources as Submitted[]), [...warnings, ...pin]);
+      }
+      try {
+        const isPlain = sources.some((it) => 'kind' in it && it.whyPlain);
+        const answer = await load(loadOf(asked, missing, isPlain), state.changes.last);
+        return withWarnings(answer, [...warnings, ...(answer.warnings ?? [])]);
+      } catch (thrown) {
+        if (toRingloadError(thrown).code !== 'pending' || count === LOOK_MAX_COUNT) throw thrown;
+      }
+    }
+  }
+
+  async #sourceOf(look: Look, path: string, lackingUpTo?: number): Promise<Source> {
+    const { state, asked } = look;
+    const found = presenceOf(state, asked, path, lackingUpTo);
+    switch (found.kind) {
+      case 'snapshot':
+        return this.#inSnapshot(look, found.set, path);
+      case 'loaded':
+        return (
+          (await this.#inLoads(look, found.loads, path)) ??
+          this.#sourceOf(look, path, state.changes.last)
+        );
+      case 'loading':
+        return inJob(found.job, asked, path);
+      case 'planned':
+        throw awaited(found.schedule, path);
+      case 'missing':
+        return found;
+    }
+  }
+
+  async #inSnapshot(look: Look, set: SnapshotSet, path: string): Promise<Submitted> {
+    const [{ root }, snapshot] = [set, currentOf(set)];
+    const { id, jobId } = snapshot;
+    const remedy = `its publisher makes the next one with 'ringload load ${shellWord(root)} --snapshot'`;
+    const [condition] = await look.conditionsOf([jobId]);
+    if (condition && !condition.hasAllBytes && condition.pathState !== 'unproved') {
+      const text = pathStateText({ ...condition, path: root, snapshot: id });
+      throw condition.pathState === 'restoring'
+        ? new RingloadError('pending', text)
+        : new RingloadError('snapshot_lost', `${text}; ${remedy}`);
+    }
+    if (path !== root && !(await this.#has(snapshotPathOf(root, id) + path.slice(root.length))))
+      throw new RingloadError('not_found', `${path} is not in snapshot ${id}; ${remedy}`);
+    const filters = snapshotSettingsOf(look.state, snapshot) ?? {};
+    const warnings = lessOf(`snapshot ${id}`, doneWith(snapshot, look.asked), look.asked);
+    if (!hasAllFiles(filters, look.asked))
+      warnings.push(`snapshot ${id} has only the files that pass ${filtersText(filters)}`);
+    return { jobId, outcome: 'present', snapshot: id, warnings };
+  }
+
+  /** A load would change versions under the readers, so a path that cannot be counted is not missing. */
+  async #inLoads(
+    { asked, conditionsOf }: Look,
+    loads: readonly PathRecord[],
+    path: string,
+  ): Promise<Submitted | undefined> {
+    // The store may have got the path after a directory above it was loaded.
+    if (!loads.some(({ paths }) => paths.includes(path)) && !(await this.#has(path)))
+      return undefined;
+    const conditions = await conditionsOf(loads.map(({ jobId }) => jobId));
+    const wholeAt = conditions.findIndex(({ hasAllBytes }) => hasAllBytes);
+    const load = loads[Math.max(0, wholeAt)] as PathRecord;
+    const [doubt] = wholeAt < 0 ? conditions : [];
+    if (doubt?.pathState === 'short') return undefined;
+    if (doubt?.pathState === 'restoring')
+      throw new RingloadError('pending', pathStateText({ ...doubt, path }));
+    const warnings = [
+      ...(doubt ? [pathStateText({ ...doubt, path })] : []),
+      ...(asked.snapshot ? [plainWarning('its files are loaded without snapshots')] : []),
+      ...lessOf(`the load of ${path}`, doneWith(load, asked), asked),
+    ];
+    return { jobId: load.jobId, outcome: 'present', warnings };
+  }
+
+  /** True also if members do not tell. */
+  #has(path: string): Promise<boolean> {
+    return this.#options.isCached(path).catch(() => true);
+  }
+
+  /** The paths of one request share their questions. */
+  #conditions(isCurrent: boolean): Look['conditionsOf'] {
+    const asked = new Map<string, Promise<readonly PathCondition[]>>();
+    return (jobIds) => {
+      const name = jobIds.join();
+      const answer = asked.get(name) ?? (isCurrent ? this.#ask(jobIds) : Promise.resolve([]));
+      asked.set(name, answer);
+      return answer;
+    };
+  }
+
+  async #ask(jobIds: readonly JobId[]): Promise<readonly PathCondition[]> {
+    const { calls, leader } = this.#options;
+    for (let count = 1; ; count++) {
+      const { responses } = await calls.pathStates.askAll([leader() ?? []].flat(), jobIds);
+      const [told = []] = responses.values();
+      const isOpen = told[0]?.pathState === 'unproved' && !told.some((it) => it.hasAllBytes);
+      if (!isOpen || count === QUESTION_MAX_COUNT) return told;
+    }
+  }
+}
+
+/** Only a job whose end settles the request is named in a response. */
+function inJob({ id, spec }: JobRecord, asked: JobSpec, path: string): Submitted {
+  if (!isSameLoad(spec, asked) || !brings(spec, asked))
+    throw new RingloadError('pending', `job ${id} is loading ${path}`);
+  const plain = asked.snapshot && !spec.snapshot;
+  const warnings = [
+    ...(plain ? [plainWarning('its files are loaded without snapshots')] : []),
+    ...lessOf(`job ${id}`, spec, asked),
+  ];
+  return { jobId: id, outcome: 'already-running', warnings };
+}
+
+function awaited({ id, lastRun }: ScheduleRecord, path: string): RingloadError {
+  const failure = lastRun?.failure ? `; its last run has failed: ${lastRun.failure.message}` : '';
+  const message = `${path} gets its first snapshot from the next run of schedule ${id}${failure}`;
+  return new RingloadError('pending', message);
+}
+
+/** Of a load that has ended, only the copies still matter, and that nothing is verified. */
+function doneWith(copies: Copies, asked: JobSpec): RecordedSpec {
+  return withCopies({ ...asked, verify: false }, copies);
+}
+
+function lessOf(name: string, found: RecordedSpec, asked: JobSpec): string[] {
+  const gaps = gapsOf(found, asked).filter(({ kind }) => kind !== 'conflict');
+  const text = gapsText(gaps);
+  return text === undefined ? [] : [`${name} is used, although ${text}`];
+}
+
+function plainWarning(reason: string): string {
+  return `the path gets no snapshot, because ${reason}`;
+}
+
+function warningsOf(source: Source): readonly string[] {
+  if (!('kind' in source)) return source.warnings ?? [];
+  return source.whyPlain === undefined ? [] : [plainWarning(source.whyPlain)];
+}
+
+/** Several paths have no common snapshot. */
+function commonAnswer(sources: readonly Submitted[]): Submitted {
+  const first = sources.reduce((one, other) => (one.outcome === 'present' ? other : one));
+  return sources.length > 1 ? { jobId: first.jobId, outcome: first.outcome } : first;
+}
+
+function withWarnings({ warnings: _, ...answer }: Submitted, all: readonly string[]): Submitted {
+  return { ...answer, ...(all.length > 0 && { warnings: [...new Set(all)] }) };
+}
+
+function loadOf(asked: JobSpec, missing: readonly string[], isPlain: boolean): JobSpec {
+  const { paths: _paths, ...whole } = asked;
+  const {
+    snapshot: _snapshot,
+    keepSnapshots: _count,
+    omitsKeptCount: _omits,
+    when: _when,
+    ...plain
+  } = whole;
+  const [path = asked.path] = missing;
+  return { ...(isPlain ? plain : whole), path, ...(missing.length > 1 && { paths: missing }) };
+}

@@ -1,0 +1,122 @@
+/** Waits for the end of a job, and turns it into a report and an exit code. */
+import {
+  ERROR_TABLE,
+  RingloadError,
+  toRingloadError,
+  type ErrorCode,
+} from '../../../base/errors.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import type { SubmitAnswer } from '../../../client/responses.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
+import type { CliContext } from '../../context.ts';
+import { ProgressReporter } from '../../progress/reporter.ts';
+import { formatCount, plural, printable } from '../../text/format.ts';
+import { jobReportLines } from '../../text/job-report.ts';
+import { loadSummaryLines } from '../../text/load-summary.ts';
+import { waitForJob } from '../../wait.ts';
+
+export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
+  created: 'loading',
+  'already-running': 'already loading',
+  resumed: 'resuming',
+  present: 'the cluster has',
+};
+
+interface ReportOptions {
+  readonly waitMaxMs?: number | undefined;
+  /** Whether a job that succeeds ends with a few lines on a terminal. */
+  readonly mayBeShort?: boolean;
+  /** Warnings that were printed already. */
+  readonly said?: readonly string[] | undefined;
+}
+
+/**
+ * Shows progress until the job has ended, then prints the final report.
+ * @returns the exit code, see {@link jobExitCode}
+ */
+export async function waitAndReport(
+  context: CliContext,
+  client: RingloadClient,
+  jobId: string,
+  { waitMaxMs, mayBeShort = false, said }: ReportOptions = {},
+): Promise<number> {
+  const status = await follow(context, client, jobId, waitMaxMs, said);
+  const exitCode = jobExitCode(status);
+  const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
+  const lines = isShort
+    ? await loadSummaryLines(status, client, context.peerFlag)
+    : jobReportLines(status);
+  await context.print(status, () => lines);
+  // Without --quiet the report is enough.
+  if (exitCode !== 0 && context.terminal.quiet) {
+    context.terminal.error(`ringload: ${failureLine(status)}`);
+  }
+  return exitCode;
+}
+
+/** Shows progress until the job has ended. */
+export async function follow(
+  context: CliContext,
+  client: RingloadClient,
+  jobId: string,
+  waitMaxMs: number | undefined,
+  said?: readonly string[],
+): Promise<JobStatus> {
+  const reporter = new ProgressReporter(context.terminal, said);
+  try {
+    return await waitForJob(client, jobId, {
+      reporter,
+      outageMaxMs: context.outageMaxMs(),
+      waitMaxMs,
+      signal: context.interrupt(),
+    });
+  } catch (thrown) {
+    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
+    throw new WaitEnded(toRingloadError(thrown), hint);
+  } finally {
+    reporter.clear();
+  }
+}
+
+/** The wait ended before the job. The message tells the user how to see or stop the job. */
+export class WaitEnded extends RingloadError {
+  constructor(error: RingloadError, hint: string) {
+    super(error.code, `${error.message}: ${hint}`, { details: error.details, cause: error });
+  }
+}
+
+const FAILURE_EXIT_CODE = 1;
+
+/**
+ * 0 after SUCCEEDED. After FAILED the exit code of the one cause that the job or all its failed
+ * files have, see `docs/reference/errors.md`. Else 1.
+ */
+export function jobExitCode(status: JobStatus): number {
+  if (status.state === 'SUCCEEDED') return 0;
+  const cause = status.state === 'FAILED' ? commonCause(status) : undefined;
+  return cause === undefined ? FAILURE_EXIT_CODE : ERROR_TABLE[cause].exitCode;
+}
+
+/** Why the job did not succeed, in one line. */
+export function failureLine(status: JobStatus): string {
+  const { id, state, failure, counters, failedFiles } = status;
+  const [first] = failedFiles;
+  const reasons = [
+    failure &&
+      !(first && failure.code === 'partially_failed') &&
+      `${failure.code}: ${failure.message}`,
+    first &&
+      `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${first.path}: ${first.code}: ${first.message}`,
+  ].filter((reason) => typeof reason === 'string');
+  return `job ${id} is ${state}${reasons.length > 0 ? `: ${printable(reasons.join('; '))}` : ''}`;
+}
+
+export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
+  if (failure?.code !== 'partially_failed') return failure?.code;
+  const [first] = failedFiles;
+  // A status has the newest failures only. The causes of the others are unknown.
+  const isComplete = failedFiles.length >= counters.failedFiles;
+  return isComplete && failedFiles.every(({ code }) => code === first?.code)
+    ? first?.code
+    : undefined;
+}

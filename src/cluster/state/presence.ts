@@ -1,0 +1,98 @@
+/**
+ * The rule of a load with `ifMissing`: what the cluster has of a path, and what such a load may do about it. Pure.
+ *
+ * Such a load changes nothing for other readers. So it publishes only where nobody has loaded or planned anything,
+ * and it never waits in the line of another job. The peer that takes the request asks here, and so does `apply`,
+ * so that of many requests at once only the first makes a job.
+ */
+import { hasAllFiles } from '../../base/model/load-filters.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { ClusterState } from './cluster-state.ts';
+import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
+import { loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
+import type { ScheduleRecord } from './records/schedule-record.ts';
+import { setsAround, snapshotSetAt, type SnapshotSet } from './records/snapshot-record.ts';
+import { RootSet } from './root-set.ts';
+
+export type Presence =
+  | { readonly kind: 'snapshot'; readonly set: SnapshotSet }
+  /** The newest comes first. The state does not say whether the caches still have their bytes. */
+  | { readonly kind: 'loaded'; readonly loads: readonly PathRecord[] }
+  | { readonly kind: 'loading'; readonly job: JobRecord }
+  /** The schedule has a marker, and has made no snapshot yet. */
+  | { readonly kind: 'planned'; readonly schedule: ScheduleRecord }
+  | { readonly kind: 'missing'; readonly whyPlain: string | undefined };
+
+/**
+ * @param path one of the request's
+ * @param lackingUpTo the loads up to this change number are known to lack bytes of the path
+ */
+export function presenceOf(
+  state: ClusterState,
+  asked: RecordedSpec,
+  path: string,
+  lackingUpTo = -1,
+): Presence {
+  const set = snapshotSetAt(state, path);
+  if (set) return { kind: 'snapshot', set };
+  const covers = ({ spec }: { readonly spec: RecordedSpec }): boolean =>
+    spec.index === undefined && RootSet.of(rootsOf(spec)).covers(path);
+  const jobs = [...state.jobs.values()].filter((it) => isActiveState(it.state) && covers(it));
+  if (asked.snapshot) {
+    const job = jobs.find(({ spec }) => spec.snapshot);
+    if (job) return { kind: 'loading', job };
+    const schedule = [...state.schedules.values()].find((it) => it.spec.when && covers(it));
+    if (schedule) return { kind: 'planned', schedule };
+  }
+  const loads = loadedPathsOf(state).filter(
+    (it) => it.number > lackingUpTo && hasLoaded(it, asked, path),
+  );
+  if (loads.length > 0) return { kind: 'loaded', loads: loads.reverse() };
+  // A plain load need not wait for the marker of a directory above it.
+  const job = jobs.find(
+    ({ spec }) => rootsOf(spec).includes(path) || (brings(spec, asked) && !spec.when),
+  );
+  if (job) return { kind: 'loading', job };
+  return { kind: 'missing', whyPlain: asked.snapshot && whyPlain(state, path) };
+}
+
+/** Whether the load may start just as it is. */
+export function isMissing(state: ClusterState, spec: RecordedSpec, lackingUpTo: number): boolean {
+  return rootsOf(spec).every((path) => {
+    const found = presenceOf(state, spec, path, lackingUpTo);
+    return found.kind === 'missing' && found.whyPlain === undefined;
+  });
+}
+
+/** Whether the success of a job leaves the request nothing to load within the job's paths. */
+export function brings(job: RecordedSpec, asked: RecordedSpec): boolean {
+  if (job.snapshot) return true;
+  const hasBytes = !job.metadataOnly || asked.metadataOnly === true;
+  return hasBytes && hasAllFiles(job, asked) && (job.fit ?? asked.fit) === asked.fit;
+}
+
+function hasLoaded(load: PathRecord, asked: RecordedSpec, path: string): boolean {
+  const { proof, filters, metadataOnly, paths } = load;
+  if (proof?.lastFree !== 0 || !filters || (metadataOnly && !asked.metadataOnly)) return false;
+  return RootSet.of(paths).covers(path) && hasAllFiles(filters, asked);
+}
+
+/** A snapshot would freeze the readers of a plain load, and stand in the way of another's snapshots. */
+function whyPlain(state: ClusterState, path: string): string | undefined {
+  if (setsAround(state, path).length > 0) return 'a directory below it has snapshots';
+  // The publisher of a directory above may try again after a failure.
+  const counts = ({ state: now, spec }: JobRecord): boolean =>
+    isActiveState(now) || (now !== 'SUCCEEDED' && spec.snapshot === true && spec.path !== path);
+  const others = [...state.schedules.values(), ...[...state.jobs.values()].filter(counts)]
+    .map(({ spec }) => spec)
+    .filter((spec) => spec.index === undefined && touches(rootsOf(spec), path));
+  if (others.some(({ snapshot }) => snapshot))
+    return 'another load is to make the snapshots of its files';
+  // The files of a scattered load lie anywhere within its paths.
+  const hasFilesIn = ({ paths, isScattered, fileCount }: PathRecord): boolean =>
+    fileCount > 0 &&
+    (isScattered ? paths.some((root) => isAtOrBelow(path, root)) : touches(paths, path));
+  return others.length > 0 || loadedPathsOf(state).some(hasFilesIn)
+    ? 'its files are loaded without snapshots'
+    : undefined;
+}

@@ -1,0 +1,94 @@
+/**
+ * Asks the cluster for the load of a volume. With `load: missing` the peers decide whether there is one.
+ *
+ * A volume needs less than they do to start its pod: any snapshot, also one that is short or lacks the path, and a
+ * token that may only read. Peers of 0.6.0 do not decide at all. So after a refusal the driver looks by itself.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { RingloadClient } from '../client/client.ts';
+import type { SubmitAnswer } from '../client/responses.ts';
+import type { PodEvent } from './kubernetes.ts';
+import type { Volume } from './volume.ts';
+
+/** Peers that do not know `wait` respond at once. */
+export const ASK_MIN_MS = 250;
+const PENDING_PAUSE_MS = 1000;
+/** The count of a large path takes longer than one request. */
+const COUNT_ASK_COUNT = 10;
+
+export interface LoadCall {
+  readonly target: string;
+  readonly load: NonNullable<Volume['load']>;
+  /** An earlier load is enough unless bytes of it are missing. Default false. */
+  readonly ifMissing?: boolean;
+  /** With the volume's token. */
+  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf' | 'snapshots'>;
+  /** By `performance.now()`. */
+  readonly untilMs: number;
+  readonly report: (event: PodEvent) => void;
+}
+
+/** Undefined: the cluster has the path. @throws a retryable error while it is on its way */
+export async function submit(call: LoadCall): Promise<SubmitAnswer | undefined> {
+  const { load, client, report } = call;
+  const send = async (ifMissing?: true): Promise<SubmitAnswer> => {
+    const answer = await client.submit({ ...load, ...(ifMissing && { ifMissing }) });
+    const message = answer.warnings?.join('; ');
+    if (message) report({ type: 'Warning', reason: 'LoadWarning', message });
+    return answer;
+  };
+  const fail = (cause: unknown): never => {
+    const { code, message } = toRingloadError(cause);
+    // For kubelet, a conflict is one of targets.
+    const kind = code === 'conflict' ? 'overloaded' : code;
+    throw new RingloadError(kind, `load ${load.path}: ${message}`, { cause });
+  };
+  if (!call.ifMissing) return send().catch(fail);
+  for (;;) {
+    const answer = await send(true).catch(toRingloadError);
+    if (!(answer instanceof RingloadError))
+      return answer.outcome === 'present' ? undefined : answer;
+    if (await isCached(call)) return undefined;
+    if (isOfOldPeers(answer)) return send().catch(fail);
+    if (answer.code !== 'pending') return fail(answer);
+    await pause(call, `waiting for ${load.path}: ${answer.message}`);
+  }
+}
+
+/** The peer does not know the field, or the cluster cannot use the format that it needs. */
+function isOfOldPeers({ code, message }: RingloadError): boolean {
+  if (code === 'conflict') return message.includes('needs a newer version');
+  return code === 'invalid_argument' && message.includes('ifMissing');
+}
+
+/**
+ * A load would change versions under the running pods, so a path that cannot be counted passes.
+ * @throws a retryable error while the cluster restores the path
+ */
+async function isCached({ load: { path }, client, untilMs, report }: LoadCall): Promise<boolean> {
+  // Readers of a snapshot would get nothing of a plain load.
+  if ((await client.snapshots.list(path)).snapshots.some(({ current }) => current)) return true;
+  for (let count = 1; ; count++) {
+    const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
+    const { pathState = 'short', reason } = loads[0] ?? {};
+    if (loads.some(({ hasAllBytes }) => hasAllBytes)) return true;
+    if (pathState === 'short') return false;
+    const isLast = count >= COUNT_ASK_COUNT || performance.now() + ASK_MIN_MS >= untilMs;
+    if (isLast && pathState === 'unproved') return true;
+    if (isLast) {
+      const message = `restoring ${path}: ${reason}`;
+      report({ type: 'Normal', reason: 'Loading', message });
+      throw new RingloadError('deadline_exceeded', message);
+    }
+    await delay(ASK_MIN_MS);
+  }
+}
+
+/** @throws a retryable error if the call has no time left */
+async function pause({ untilMs, report }: LoadCall, message: string): Promise<void> {
+  report({ type: 'Normal', reason: 'Loading', message });
+  if (performance.now() + PENDING_PAUSE_MS >= untilMs)
+    throw new RingloadError('deadline_exceeded', message);
+  await delay(PENDING_PAUSE_MS);
+}

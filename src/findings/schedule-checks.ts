@@ -1,0 +1,43 @@
+/** The schedules whose runs fail, or do not reach readers. */
+import type { CheckResult, ScheduleStatus } from '../contract/values.ts';
+import { hint, note, ok, wrong } from './check.ts';
+
+const SCHEDULE = 'schedule';
+
+export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
+  const results = schedules.flatMap((schedule) =>
+    [...checkRuns(schedule), ...checkReach(schedule)].map((it) => ({
+      ...it,
+      path: schedule.spec.path,
+    })),
+  );
+  if (results.length > 0 || schedules.length === 0) return results;
+  return [ok(SCHEDULE, 'no schedule is behind')];
+}
+
+function checkRuns({ spec: { path }, behind, failure }: ScheduleStatus): CheckResult[] {
+  const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
+  const remedy = 'see its last success in ringload job list';
+  if (behind) return [wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy)];
+  return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
+}
+
+function checkReach({
+  id,
+  spec: { path },
+  paused,
+  frozen,
+  warning,
+}: ScheduleStatus): CheckResult[] {
+  if (frozen) {
+    const text = `the schedule of ${path} does not reach readers: it makes no snapshots, and they stay on one`;
+    const remedy = `let the snapshot directory have a schedule with --snapshot, and end this one: ringload job unschedule ${id}`;
+    return [wrong(SCHEDULE, text, remedy)];
+  }
+  if (paused) {
+    const text = `the schedule of ${path} is paused by a rollback, so readers get no new version`;
+    return [hint(SCHEDULE, text, 'when the store is fixed, repeat the command that has set it')];
+  }
+  if (warning === undefined) return [];
+  return [hint(SCHEDULE, `the schedule of ${path} makes no snapshots, so ${warning}`)];
+}

@@ -1,0 +1,152 @@
+/** Loads with `ifMissing`, among peers with real consensus and repair, on virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import { errorText } from '../../../src/base/errors.ts';
+import type { Submitted } from '../../../src/contract/values.ts';
+import { checkSchedules } from '../../../src/findings/schedule-checks.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
+
+const SNAPSHOT = { snapshot: true, keepSnapshots: 2 } as const;
+const SUB = `${ROOT}/sub`;
+const HOUR_MS = 3_600_000;
+
+async function open(t: ExecutionContext) {
+  const story = await Story.open(t);
+  const { fleet, leader } = story;
+  const { schedules, snapshots } = leader.services!;
+  const ask = (more: Partial<JobSpec>, peer = story.second): Promise<Submitted> =>
+    peer.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ifMissing: true, ...more });
+  const start = (more: Partial<JobSpec> = SNAPSHOT) => fleet.settle('a start', ask(more));
+  return {
+    story,
+    fleet,
+    ask,
+    start,
+    snapshots,
+    schedules,
+    refusal: (more: Partial<JobSpec> = SNAPSHOT) =>
+      start(more).then(({ outcome }) => outcome, errorText),
+    schedule: (more: Partial<JobSpec>) =>
+      fleet.settle(
+        'a schedule',
+        schedules.set({ spec: { ...JOB_DEFAULTS, path: ROOT, ...more }, everyMs: HOUR_MS }),
+      ),
+    current: () => story.state.snapshots.get(ROOT)?.current,
+  };
+}
+
+test('if missing: twenty starts make one job, and later ones get its snapshot, also after a rollback', async (t) => {
+  const { story, fleet, ask, start, refusal, current, snapshots } = await open(t);
+  const all = Array.from({ length: 20 }, (_, at) =>
+    ask({ ...SNAPSHOT, owner: `team${at % 2}` }, fleet.peers[at % 3]),
+  );
+  const answers = await fleet.settle('the starts', Promise.all(all));
+  t.deepEqual([...new Set(answers.map(({ jobId }) => jobId))], [...story.state.jobs.keys()]);
+  t.is(answers.filter(({ outcome }) => outcome === 'created').length, 1);
+  await story.succeeded(answers[0]!.jobId);
+  const [good, versions] = [current()!, story.stored];
+  story.change();
+  story.ufs.put(`${ROOT}/new/file`, Buffer.from('new'));
+  await story.load({ ...SNAPSHOT, owner: 'publisher' });
+  await fleet.settle('a rollback', snapshots.rollBack(ROOT, good));
+  const { requestCount, state } = story;
+  for (const path of [ROOT, SUB, PATHS[0]!])
+    t.deepEqual(await start({ ...SNAPSHOT, path }), {
+      jobId: answers[0]!.jobId,
+      outcome: 'present',
+      snapshot: good,
+    });
+  t.regex(
+    await refusal({ path: `${ROOT}/new` }),
+    /^not_found: .*new is not in snapshot .*'ringload load \S+data --snapshot'/,
+  );
+  t.like(await start({ replicaCount: 2, keepMs: 1000 }), {
+    warnings: [
+      `snapshot ${good} is used, although it makes 1 of 2 copies`,
+      'it starts no load, so it pins nothing',
+    ],
+  });
+  t.is(story.requestCount, requestCount);
+  t.is(story.state.jobs, state.jobs);
+  t.is(story.state.rules.size, 0);
+  await story.expect(t, versions);
+
+  for (const peer of [story.leader, story.third]) peer.powerOff();
+  t.like(await start(), {
+    snapshot: good,
+    warnings: ['no leader has confirmed that this answer is current'],
+  });
+});
+
+test('if missing: nothing is published while the marker of a schedule is absent', async (t) => {
+  const { story, fleet, start, refusal, schedule, current } = await open(t);
+  const awaiting = { ...SNAPSHOT, when: '_SUCCESS', include: ['*.bin'] };
+  const { jobId } = await schedule(awaiting);
+  t.like(await start(), { outcome: 'already-running', jobId });
+  t.is(await refusal({ ...SNAPSHOT, path: SUB }), `pending: job ${jobId} is loading ${SUB}`);
+  await fleet.settle('a stop', story.leader.services!.jobs.stop({ id: jobId }));
+  t.regex(await refusal(), /^pending: .* first snapshot from the next run of schedule .*stopped/);
+  t.is(story.state.jobs.size, 1);
+  // A volume asks for no snapshot, and starts without the marker.
+  await story.succeeded((await start({ path: SUB })).jobId);
+  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^pending/);
+  t.is(current(), undefined);
+
+  story.ufs.put(`${ROOT}/_SUCCESS`, Buffer.from('done'));
+  await story.succeeded((await schedule(awaiting)).jobId);
+  await schedule({ ...awaiting, when: '_NEVER' });
+  t.like(await start(), {
+    outcome: 'present',
+    snapshot: current(),
+    warnings: [`snapshot ${current()} has only the files that pass include '*.bin'`],
+  });
+});
+
+test('if missing: a plain path stays plain, and only paths that lack bytes are loaded', async (t) => {
+  const { story, fleet, start, schedule, schedules, current } = await open(t);
+  const warnings = ['the path gets no snapshot, because its files are loaded without snapshots'];
+  const { jobId } = await schedule({});
+  await story.succeeded(jobId);
+  await fleet.pass(3000);
+  const versions = story.stored;
+  story.change();
+  for (const path of [ROOT, SUB])
+    t.deepEqual(await start({ ...SNAPSHOT, path }), { jobId, outcome: 'present', warnings });
+  const added = `${ROOT}/added`;
+  story.ufs.put(`${added}/file`, Buffer.from('new'));
+  const partial = await start({ path: added, paths: [added, SUB] });
+  t.like(story.state.jobs.get(partial.jobId)?.spec, { path: added, paths: undefined });
+  await story.succeeded(partial.jobId);
+  await story.expect(t, versions);
+
+  for await (const { key } of story.third.cache.segments()) await story.third.cache.drop(key);
+  await fleet.pass(60_000);
+  const again = await start();
+  t.like(again, { outcome: 'created', warnings });
+  await story.succeeded(again.jobId);
+  t.is(current(), undefined);
+
+  const findings = () => checkSchedules(schedules.known()).map(({ level }) => level);
+  t.deepEqual(findings(), ['ok']);
+  await story.load({ ...SNAPSHOT, path: SUB });
+  t.deepEqual(findings(), ['note']);
+  await schedule({ path: SUB });
+  t.deepEqual(findings(), ['note', 'wrong']);
+});
+
+test('if missing: a part does not count, and a snapshot that is short is not replaced', async (t) => {
+  const { story, fleet, start, refusal } = await open(t);
+  await story.load({ ...SNAPSHOT, path: SUB });
+  for (const less of [{ metadataOnly: true }, { include: ['*.bin'] }] as const)
+    await story.load(less);
+  const above = await start();
+  t.like(above, {
+    outcome: 'created',
+    warnings: ['the path gets no snapshot, because a directory below it has snapshots'],
+  });
+  await story.succeeded(above.jobId);
+  story.change();
+  story.third.powerOff();
+  await fleet.pass(120_000);
+  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^snapshot_lost: .* is short.*--snapshot'$/);
+});
