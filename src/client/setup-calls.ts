@@ -34,6 +34,11 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     const list = await send(caller, request, check ? LONG : {}).catch(ifNotFound);
     return list ?? { snapshots: [], stale: false };
   },
+  /** The snapshot that an id or a number means. It works without a leader. Undefined: there is none. */
+  named: async (path: string, id: string) => {
+    const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, id });
+    return (await send(caller, request)).snapshots.at(0);
+  },
   rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
   remove: async (body: Routes['POST /v1/snapshots/remove']['body']) => {
     const request = call('POST /v1/snapshots/remove', snapshots.snapshotsRemoved, {}, body);

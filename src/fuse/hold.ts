@@ -30,7 +30,10 @@ export async function takeHold(
   const holder = `${hostname()}:${mountpoint.slice(-FOLDER_MAX_LENGTH)} (${randomUUID().slice(0, 8)})`;
   const { snapshots, stale } = await client.snapshots.list(path);
   // Without a leader, a renewal takes the hold.
-  const known = stale ? snapshotNamed(snapshots, id) : undefined;
+  // Peers of 0.6.0 refuse the question for an id, and know only those that they list.
+  const known = stale
+    ? await client.snapshots.named(path, id).catch(() => snapshotNamed(snapshots, id))
+    : undefined;
   const snapshot = known ?? (await client.snapshots.hold({ path, id, holder, lease: LEASE }));
   return {
     ...settings,

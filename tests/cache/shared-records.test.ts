@@ -92,6 +92,7 @@ test('shared records: a root takes its own files out, and no others', (t) => {
   t.deepEqual(leftBy('s3://'), ['gs://b/a', `${own}/1`]);
   t.deepEqual(leftBy(''), [`${own}/1`]);
   t.deepEqual(leftBy(own), paths);
+  t.deepEqual(leftBy('s3://b/a/.snapshot'), paths);
 });
 
 test('shared records: the memory of forgotten records is used again before that of others', (t) => {

@@ -9,6 +9,7 @@ import {
   type SnapshotRecord,
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
@@ -69,6 +70,16 @@ export class SnapshotService {
     const { snapshots } = this.#options.state.current;
     const sets = path === undefined ? snapshots.values() : snapshots.around(path);
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+  }
+
+  /** The snapshot that an id, a number or `current` means, as this peer knows it, and the id that was named. */
+  named(
+    root: string,
+    name: string,
+  ): { readonly id: string; readonly snapshot: SnapshotStatus } | undefined {
+    const set = this.#options.state.current.snapshots.get(root);
+    const found = resolveSnapshot(set, name);
+    return set && found && { id: found.id, snapshot: statusOf(set, found.snapshot) };
   }
 
   /** Says that snapshots of the path outlast the expiry. Undefined: it has none. */

@@ -21,14 +21,32 @@ function checksumOf(root: string, start: string): string {
   return hashOfText(`${root} ${start}`).toString(16).padStart(8, '0');
 }
 
-/** @param job its random digits tell snapshots apart that a recovery has given the same number */
+/** The random digits of a job tell snapshots apart that a recovery has given the same number. */
+export function digitsOfJob(job: string): string {
+  return checksumOf(job, '').slice(0, 4);
+}
+
 export function snapshotIdOf(root: string, number: number, job: string): string {
-  const start = `${String(number)}-${checksumOf(job, '').slice(0, 4)}`;
+  return snapshotIdFrom(root, number, digitsOfJob(job));
+}
+
+export function snapshotIdFrom(root: string, number: number, digits: string): string {
+  const start = `${String(number)}-${digits}`;
   return start + checksumOf(root, start);
+}
+
+export function partsOfId(id: string): { readonly number: number; readonly digits: string } {
+  const [number, rest = ''] = id.split('-', 2);
+  return { number: Number(number), digits: rest.slice(0, 4) };
 }
 
 export function snapshotPathOf(root: string, id: string): string {
   return root + SNAPSHOT_DIRECTORY + id;
+}
+
+/** The directory of all own paths of the root. */
+export function snapshotDirectoryOf(root: string): string {
+  return root + SNAPSHOT_DIRECTORY.slice(0, -1);
 }
 
 /** Undefined unless the path is at or below the own path of a snapshot, which may have been removed. */
@@ -54,7 +72,10 @@ export function asSeenFrom(from: string, path: string): string {
   return snapshotPathOf(place.root, place.id) + path.slice(place.root.length);
 }
 
-/** @param name `current`, an id, or the number with which an id begins */
+/**
+ * Among listed snapshots. Only a peer knows the ids that have outlasted theirs: see `snapshot-ids.ts`.
+ * @param name `current`, an id, or the number with which an id begins
+ */
 export function snapshotNamed<T extends { readonly id: string; readonly current: boolean }>(
   all: readonly T[],
   name: string,

@@ -19,7 +19,7 @@
  */
 import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/collections/change-marks.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { SNAPSHOT_DIRECTORY, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { catalogRange, type DescribedFile, type FileCatalog } from '../file-catalog.ts';
 import { segmentKeyOf } from '../segment-cache.ts';
 import { hashSegmentKey, type KeyHash } from './key-hash.ts';
@@ -235,14 +235,15 @@ export class SharedRecords {
 
   /**
    * Forgets the files at and below a path. Those in the own path of a snapshot never change, so they stay
-   * unless the root is in that path. Only for the main thread.
+   * unless the root is in that path, or is the directory of such paths. Only for the main thread.
    */
   forgetBelow(root: string): void {
     const { exact, prefix } = catalogRange(root);
     if (exact !== undefined) this.forget(exact);
     this.marks.raiseAll();
     this.#forgotten?.prefixes.push(prefix);
-    this.#table.removeBelow(prefix, snapshotPlaceOf(root) ? 0 : IN_OWN_PATH);
+    const isOfOwnPaths = snapshotPlaceOf(root) ?? prefix.endsWith(SNAPSHOT_DIRECTORY);
+    this.#table.removeBelow(prefix, isOfOwnPaths ? 0 : IN_OWN_PATH);
   }
 
   /** Only for the main thread. */

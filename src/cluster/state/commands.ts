@@ -153,7 +153,7 @@ type Change =
       /** The announced step that this command takes. */
       readonly step?: string;
       /** Of a load that makes a snapshot: its files. */
-      readonly listed?: Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
+      readonly listed?: Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest' | 'links'>;
       /** As in that snapshot. Formats before 10 ignore it. */
       readonly afterChange?: number;
       /**

@@ -1,6 +1,7 @@
 /** The paths at which loads, frees, snapshots and mounts have changed what readers get, between two states. */
 import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf } from './records/job-record.ts';
+import { haveSeriesMoved } from './snapshot-ids.ts';
 
 /** Undefined among them: a load of an index file, whose paths the state does not have. */
 export function pathsBetween(before: ClusterState, after: ClusterState): (string | undefined)[] {
@@ -18,8 +19,10 @@ export function pathsBetween(before: ClusterState, after: ClusterState): (string
     if (isFinished || free.number > before.lastFree) paths.push(free.path);
   }
   for (const { root, before: set, after: next } of after.snapshots.changesSince(before.snapshots)) {
-    if (set && (next?.current !== set.current || next.snapshots.length < set.snapshots.length))
-      paths.push(root);
+    if (!set) continue;
+    const isSwitched =
+      next?.current !== set.current || next.snapshots.length < set.snapshots.length;
+    if (isSwitched || haveSeriesMoved(set, next)) paths.push(root);
   }
   for (const [path, mount] of before.mounts === after.mounts ? [] : after.mounts) {
     if (before.mounts.get(path) !== mount) paths.push(path);

@@ -13,6 +13,7 @@ import {
   setsAround,
   snapshotSetAt,
 } from '../../cluster/state/records/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { LaterWrites } from '../snapshots/written-files.ts';
 import type { CopyShelf } from '../../versions/copies/copy-shelf.ts';
 import type { OwnCopy } from '../../versions/copies/own-copy.ts';
@@ -71,7 +72,7 @@ export class HeldSpans {
     const state = this.#options.state();
     const place = snapshotPlaceOf(path);
     if (place) {
-      const snapshot = state.snapshots.get(place.root)?.snapshots.find(({ id }) => id === place.id);
+      const snapshot = resolveSnapshot(state.snapshots.get(place.root), place.id)?.snapshot;
       return snapshot ? [{ root: place.livePath, space: snapshot.space, except: [] }] : [];
     }
     const sets = setsAround(state, path);

@@ -61,6 +61,7 @@ import {
   type LookUp,
   type ShownVersion,
 } from '../engine/records/shown-version.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
 import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
@@ -256,10 +257,7 @@ export class SnapshotReader extends FileReader {
   }
 
   #known({ root, id }: SnapshotPlace): SnapshotRecord | undefined {
-    return this.#parts
-      .state()
-      .snapshots.get(root)
-      ?.snapshots.find((each) => each.id === id);
+    return resolveSnapshot(this.#parts.state().snapshots.get(root), id)?.snapshot;
   }
 
   /** Another peer may know sooner that the snapshot is gone, and have deleted its records. */

@@ -28,6 +28,7 @@ export const FAKE_SETUP: HttpServices['setup'] = {
 export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   list: () => Promise.resolve({ snapshots: [], stale: false }),
   known: () => [],
+  named: () => undefined,
   expiryWarning: () => undefined,
   missing: () => Promise.resolve({ count: 0, examples: [] }),
   rollBack: () => Promise.resolve(),

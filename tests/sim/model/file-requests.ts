@@ -73,11 +73,31 @@ export class FileRequests {
     );
     for (const [at, path] of filesIn(root).entries()) {
       await this.#read(caller.at + at, path);
-      const [snapshot] = model.snapshotsOf(path);
-      if (!snapshot) continue;
-      const versioned = `${snapshot.root}/.snapshot/${snapshot.id}${path.slice(snapshot.root.length)}`;
-      checkVersioned(model, snapshot, path, await stage.read(caller.at + at, versioned));
+      await this.#readVersioned(caller.at + at, path);
     }
+  }
+
+  /** In the oldest snapshot, under an id that has outlasted its snapshot, and under a removed one. */
+  async #readVersioned(at: number, path: string): Promise<void> {
+    const [stage, model] = [this.#stage, this.#model];
+    const all = model.snapshotsOf(path);
+    const [oldest] = all;
+    if (!oldest) return;
+    const { root } = oldest;
+    const readIn = (id: string) =>
+      stage.read(at, `${root}/.snapshot/${id}${path.slice(root.length)}`);
+    checkVersioned(model, oldest, path, await readIn(oldest.id));
+    const [repeat, id] =
+      all
+        .flatMap((it) => [...it.ids].map((id) => [it, id] as const))
+        .find(([, id]) => !model.snapshots.has(id)) ?? [];
+    // Any snapshot with these files may serve the id.
+    if (repeat && id && all.every(({ files }) => !files.get(path)!.risk))
+      checkVersioned(model, repeat, path, await readIn(id));
+    const removed = model.removedIds.get(root);
+    if (removed === undefined || model.faultCount > 0) return;
+    const isGone = typeof (await readIn(removed)) === 'string';
+    model.require(isGone, '1 a removed id stays removed', path, removed);
   }
 
   async #read(at: number, path: string): Promise<Content> {

@@ -265,11 +265,14 @@ export class Requests {
     ask: () => Promise<Result>,
   ): Promise<Result> {
     const before = meant.map(({ mayGo }) => mayGo);
+    // A request that fails may have been carried out.
+    for (const { id, ids } of meant) ids.delete(id);
     for (const it of meant)
       if (by === 'admin' || by === it.pass.spec.owner) it.mayGo = force ? 'now' : 'unless held';
     try {
       const result = await ask();
       await this.#stage.sleep(100);
+      for (const { id, root } of meant) this.#model.removedIds.set(root, id);
       for (const { id } of meant)
         this.#model.require(
           !this.#model.snapshots.has(id),

@@ -22,11 +22,8 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import {
-  knowsDataSets,
-  sharesRecords,
-  skipsRepeats,
-} from '../cluster-format.ts';
+import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
+import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
 import { settingsOf } from '../load-fields.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
@@ -125,10 +122,14 @@ export function publish(
     ...(knowsDataSets(state) && { settings: settingsOf(spec) }),
   };
   const current = set && currentOf(set);
-  const isSame = current?.digest === listed.digest && current.madeBy === madeBy;
+  const hasSameFiles = knowsDataSets(state)
+    ? current && filesOf(current) === filesOf(listed)
+    : current?.digest === listed.digest;
+  const isSame = hasSameFiles && current?.madeBy === madeBy;
   const same = (job.scheduleId ?? job.follows) && isSame ? current : undefined;
+  const next = set && !same && knowsDataSets(state) ? nextId(set, content) : undefined;
   const { id, createdAtMs, holders } = same ?? {
-    id: snapshotIdOf(root, number, jobId),
+    id: next?.id ?? snapshotIdOf(root, number, jobId),
     createdAtMs: atMs,
     holders: [],
   };
@@ -150,7 +151,8 @@ export function publish(
     own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
   );
   const owner = state.format >= SHARES_FORMAT && { owner: set ? ownerOf(set) : madeBy };
-  return withStep(withSet(state, { root, current: id, ...owner, snapshots }), root);
+  const series = next?.series ?? set?.series ?? [];
+  return withStep(withSet(state, { root, current: id, ...owner, snapshots, series }), root);
 }
 
 /** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */
@@ -162,9 +164,9 @@ function beforeRepeats(set: SnapshotSet, digest: string): SnapshotRecord | undef
 
 /** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */
 export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
-  const { root, id, atMs } = command;
+  const { root, atMs } = command;
   const set = state.snapshots.get(root);
-  const wanted = set?.snapshots.find((each) => each.id === id);
+  const wanted = resolveSnapshot(set, command.id)?.snapshot;
   if (!set || !wanted) return missing(state, command);
   const schedules = new Map(state.schedules);
   for (const schedule of schedules.values()) {
@@ -172,16 +174,18 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
     schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
   }
   const stopped = withoutLoads({ ...state, schedules }, (path) => path === root, atMs);
-  const next = withSnapshot(stopped, { ...set, current: id }, withSurplus(wanted, false));
+  const next = withSnapshot(stopped, { ...set, current: wanted.id }, withSurplus(wanted, false));
   return done(withStep(next, root), null);
 }
 
+/** An id that has outlasted its snapshot goes alone: the snapshot that it means has an id of its own. */
 export function removeSnapshot(
   state: ClusterState,
   { root, id, force, atMs }: CommandOf<'snapshot.remove'>,
 ): Applied {
   const set = state.snapshots.get(root);
-  const meant = set?.snapshots.filter((each) => id === undefined || each.id === id) ?? [];
+  const meant =
+    id === undefined ? (set?.snapshots ?? []) : [resolveSnapshot(set, id)?.snapshot ?? []].flat();
   if (set && id === set.current) {
     const message = `remove snapshot ${id} of ${root}: it is the current one; roll back first, or remove all`;
     return refuse(state, 'conflict', message);
@@ -197,8 +201,7 @@ export function removeSnapshot(
       null,
     );
   if (!set) return done(state, null);
-  const snapshots = set.snapshots.filter((each) => each.id !== id);
-  return done(withSet(state, { ...set, snapshots }), null);
+  return done(withSet(state, withoutId(set, id)), null);
 }
 
 /**
@@ -253,7 +256,7 @@ function withoutLoads(
 export function hold(state: ClusterState, command: CommandOf<'snapshot.hold'>): Applied {
   const { root, id, holder } = command;
   const set = state.snapshots.get(root);
-  const snapshot = set?.snapshots.find((each) => each.id === id);
+  const snapshot = resolveSnapshot(set, id)?.snapshot;
   if (!set || !snapshot) return missing(state, command);
   const others = snapshot.holders.filter(
     ({ name, by }) => name !== holder.name || by !== holder.by,
@@ -270,7 +273,7 @@ export function hold(state: ClusterState, command: CommandOf<'snapshot.hold'>): 
 export function release(state: ClusterState, command: CommandOf<'snapshot.release'>): Applied {
   const { root, id, name, by, renewedAtMs } = command;
   const set = state.snapshots.get(root);
-  const snapshot = set?.snapshots.find((each) => each.id === id);
+  const snapshot = resolveSnapshot(set, id)?.snapshot;
   if (!set || !snapshot) return done(state, null);
   const holders = snapshot.holders.filter(
     (each) =>
@@ -302,5 +305,5 @@ function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
   const snapshots = set.snapshots.filter(
     ({ isSurplus, holders }) => !isSurplus || holders.length > 0,
   );
-  return { ...state, snapshots: state.snapshots.with({ ...set, snapshots }) };
+  return { ...state, snapshots: state.snapshots.with(withLiveSeries({ ...set, snapshots })) };
 }

@@ -38,6 +38,8 @@ export interface SnapshotRecord extends Copies {
   readonly bytes: number;
   /** Sum of the digests of its records, each once. */
   readonly digest: string;
+  /** Sum of the digests of its symbolic links with their targets, which decide rights. Absent: none, or unknown. */
+  readonly links?: string;
   /** {@link startsDigestOf} the cluster that has certified it. */
   readonly starts: number;
   /** The principal. */
@@ -51,6 +53,22 @@ export interface SnapshotRecord extends Copies {
   readonly isSurplus?: true;
 }
 
+/** The ids of snapshots with the same files: see `snapshot-ids.ts`. */
+export interface IdSeries {
+  /** As `filesOf` gives them. */
+  readonly files: string;
+  /** The random digits of its ids. */
+  readonly digits: string;
+  /** No id with a lower number is part of it. */
+  readonly first: number;
+  /** Ranges, oldest first, in which the root got no other snapshot. The last ends with the newest id. */
+  readonly numbers: readonly (readonly [from: number, to: number])[];
+  /** The newest snapshot that the root got is part of it, so the last range may grow. */
+  readonly isOpen?: true;
+  /** Numbers of the ids that somebody has removed, in order. */
+  readonly removed?: readonly number[];
+}
+
 /** The snapshots of one root. No root is below another one. */
 export interface SnapshotSet {
   readonly root: string;
@@ -60,6 +78,8 @@ export interface SnapshotSet {
   readonly owner?: string;
   /** Oldest first; never empty. */
   readonly snapshots: readonly SnapshotRecord[];
+  /** From format 10 on. */
+  readonly series?: readonly IdSeries[];
 }
 
 /** The part of the cluster state that this module looks at. */

@@ -14,7 +14,6 @@ import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
 import { requireMaker } from '../access/caller-frees.ts';
-import { snapshotNamed } from '../../../base/model/snapshot-path.ts';
 import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
 
 const HOLD_MIN_MS = 1000;
@@ -46,10 +45,15 @@ export const SNAPSHOT_ROUTES = [
       path: path
         .optional()
         .describe('only those of this path, or of the directory above it that has some'),
+      id: id
+        .optional()
+        .describe(
+          'only the snapshot that this id or number means, also if it is not listed under that id',
+        ),
       check: boolean(false).describe('true looks for every file of each snapshot on the peers'),
     },
     output: { 200: json(schemas.snapshotList, 'snapshots, oldest first') },
-    run: ({ path, check }, call) => list(call, path, check),
+    run: ({ path, check, id }, call) => list(call, path, check, id),
   }),
 
   route('POST /v1/snapshots/rollback', {
@@ -113,7 +117,7 @@ export const SNAPSHOT_ROUTES = [
       const all = await confirmed(call, path);
       const holder = { name, by: call.caller.name, leaseMs };
       const held = await call.attempt.once(() => {
-        const snapshot = named(all, path, id);
+        const { snapshot } = named(call, all, path, id);
         // A snapshot may have thousands of holders, which each renewal would write to the log.
         return call.attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
           call.services.snapshots.hold(snapshot, holder, attempt),
@@ -132,7 +136,7 @@ export const SNAPSHOT_ROUTES = [
     run: async ({ body: { path, id, holder: name } }, call) => {
       const by = call.caller.name;
       const released = await call.attempt.once(async () => {
-        const snapshot = named(await confirmed(call, path), path, id);
+        const { snapshot } = named(call, await confirmed(call, path), path, id);
         const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
         return call.attempt.responding(isHeld, (attempt) =>
           call.services.snapshots.release(snapshot, { name, by }, attempt),
@@ -148,11 +152,17 @@ async function list(
   call: Call,
   path: string | undefined,
   isChecked = false,
+  name?: string,
 ): Promise<SnapshotList> {
   const { caller, links } = call;
   const { snapshots: all, stale } = await call.services.snapshots.list(path);
   const snapshots: SnapshotStatus[] = [];
   for (const each of all.filter(({ root }) => partsOf(caller, root).length > 0)) {
+    if (
+      name !== undefined &&
+      call.services.snapshots.named(each.root, name)?.snapshot.id !== each.id
+    )
+      continue;
     const missing =
       isChecked && mayUse(caller, each.root) && (await call.services.snapshots.missing(each));
     const examples = missing && links.concern(each.root) ? { examples: [] } : {};
@@ -163,10 +173,11 @@ async function list(
 
 async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {
   const all = await ofRoot(call, root);
-  const current = named(all, root, 'current');
+  const current = named(call, all, root, 'current').snapshot;
   const before =
-    all.find((each) => each.id === current.predecessor) ?? all[all.indexOf(current) - 1];
-  const wanted = id === undefined ? before : named(all, root, id);
+    all.find((each) => each.id === current.predecessor) ??
+    all[all.findIndex((each) => each.id === current.id) - 1];
+  const wanted = id === undefined ? before : named(call, all, root, id).snapshot;
   if (!wanted)
     throw new RingloadError(
       'conflict',
@@ -189,11 +200,10 @@ async function remove(
   force: boolean,
 ): Promise<string[]> {
   const all = await ofRoot(call, root);
-  const one = id === undefined ? undefined : named(all, root, id);
-  const meant = one ? [one] : all;
-  requireMaker(call, meant, 'remove');
+  const one = id === undefined ? undefined : named(call, all, root, id);
+  requireMaker(call, one ? [one.snapshot] : all, 'remove');
   const ids = await call.attempt.responding(
-    meant.map((each) => each.id),
+    (one ? [one] : all).map((each) => each.id),
     (attempt) => call.services.snapshots.remove(root, one?.id, force, attempt),
   );
   call.note({ action: 'snapshot', subject: root, details: `removed ${one?.id ?? 'all'}` });
@@ -213,9 +223,14 @@ async function ofRoot(call: Call, root: string): Promise<readonly SnapshotStatus
   throw new RingloadError('not_found', `${root} has no snapshots${hint}`);
 }
 
-/** @throws not_found */
-function named(all: readonly SnapshotStatus[], path: string, name: string): SnapshotStatus {
-  const found = snapshotNamed(all, name);
+/** @param all those of the path that the caller sees @throws not_found */
+function named(
+  { services }: Call,
+  all: readonly SnapshotStatus[],
+  path: string,
+  name: string,
+): NonNullable<ReturnType<Call['services']['snapshots']['named']>> {
+  const found = all[0] && services.snapshots.named(all[0].root, name);
   if (found) return found;
   const known = all.length > 0 ? `: it has ${all.map(({ id }) => id).join(', ')}` : '';
   throw new RingloadError('not_found', `${path} has no snapshot ${quoted(name)}${known}`);

@@ -9,7 +9,7 @@
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError, type WireError } from '../../../base/errors.ts';
-import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
+import { digestOf, DigestSum, recordDigestText } from '../../../cache/digest.ts';
 import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
@@ -19,7 +19,7 @@ import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 import type { JobLister } from './job-lister.ts';
 
-export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;
+export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest' | 'links'>;
 
 /** What a verdict tells of a snapshot. */
 export interface Settled {
@@ -106,6 +106,7 @@ export async function sumListing(
 ): Promise<Listed | undefined> {
   const { segmentSizeBytes, segmented } = spec;
   const digest = new DigestSum();
+  let links: DigestSum | undefined;
   let fileCount = 0;
   let bytes = 0;
   for (let after: string | undefined, isDone = false; !isDone;) {
@@ -113,13 +114,15 @@ export async function sumListing(
     const files = page.objects.filter(accepts);
     if (page.unlisted?.some(({ isExcluded }) => !isExcluded)) return undefined;
     if (isDoubted && files.some(isDoubted)) return undefined;
-    for (const { path, version, sizeBytes } of files) {
+    for (const { path, version, sizeBytes, linkTarget } of files) {
       digest.add(recordDigestText({ path, version, sizeBytes, segmentSizeBytes, segmented }));
+      if (linkTarget !== undefined)
+        (links ??= new DigestSum()).add(digestOf(`${path}\0${linkTarget}`));
       fileCount += 1;
       bytes += sizeBytes;
     }
     after = page.cursor ?? after;
     isDone = page.done;
   }
-  return { fileCount, bytes, digest: digest.toString() };
+  return { fileCount, bytes, digest: digest.toString(), ...(links && { links: links.toString() }) };
 }

@@ -166,7 +166,10 @@ export const jobStatus = named('JobStatus', {
   id: jobId,
   spec,
   scheduleId: optional(uuid<string>(), 'the schedule that has started the job'),
-  snapshotId: optional(text, 'the snapshot that the job has made, for as long as it is kept'),
+  snapshotId: optional(
+    text,
+    'the snapshot that the job has made, for as long as its files are kept',
+  ),
   state: choice(JOB_STATES),
   queuePlace: optional(count, 'position in the queue while the job waits to run; 1 is next'),
   bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),

@@ -3,9 +3,10 @@
  * concerns. The ring and the mounts concern all of them, a freshness rule or a snapshot only its path, and
  * other rules none. The log of changes has the paths of writes and frees.
  */
-import { snapshotPathOf } from '../../../base/model/snapshot-path.ts';
+import { snapshotDirectoryOf, snapshotPathOf } from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RuledMount } from '../../../cluster/state/rule-book.ts';
+import { haveSeriesMoved } from '../../../cluster/state/snapshot-ids.ts';
 import type { ServedRecords } from './served-records.ts';
 import { SnapshotSets } from '../../../cluster/state/records/snapshot-sets.ts';
 import { shownBy, type SnapshotSet } from '../../../cluster/state/records/snapshot-record.ts';
@@ -57,6 +58,7 @@ export class ServedView {
     const roots = [...ruled];
     for (const { before, after } of snapshots.changesSince(seen?.snapshots ?? SnapshotSets.of())) {
       roots.push(...differences(spacesIn(before), spacesIn(after)));
+      if (before && haveSeriesMoved(before, after)) roots.push(snapshotDirectoryOf(before.root));
       if (before) this.#digest.subtract(digestOf(shownBy(before).join()));
       if (after) this.#digest.add(digestOf(shownBy(after).join()));
     }

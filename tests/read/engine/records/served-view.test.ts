@@ -45,7 +45,19 @@ test('served view: a change takes out the records that it concerns, before the n
   t.deepEqual(after(snapshots('1', '1')), [own('1'), ROOT, 'next']);
   t.deepEqual(after(snapshots('2', '1', '2')), [ROOT, own('2'), 'next']);
   t.deepEqual(after(snapshots('2', '2')), [own('1'), 'next']);
-  t.deepEqual(after({ snapshots: SnapshotSets.of() }), [own('2'), ROOT, 'same']);
+  const [set] = state.snapshots.values();
+  const repeated = (...removed: number[]): Partial<ClusterState> => {
+    const series = [{ files: 'f', digits: '0000', first: 0, numbers: [], removed }];
+    return { snapshots: SnapshotSets.of([{ ...set!, series }]) };
+  };
+  t.deepEqual(after(repeated()), ['same']);
+  t.deepEqual(after(repeated(1)), [`${ROOT}/.snapshot`, 'same'], 'an id that is not listed ends');
+  t.deepEqual(after({ snapshots: SnapshotSets.of() }), [
+    own('2'),
+    ROOT,
+    `${ROOT}/.snapshot`,
+    'same',
+  ]);
   t.deepEqual(after({}, true), ['all', 'same']);
   mounts = [];
   t.deepEqual(after({}), ['all', 'next']);

@@ -55,6 +55,8 @@ export interface Snapshot {
   readonly pass: Pass;
   readonly files: ReadonlyMap<string, Held>;
   readonly holders: Set<string>;
+  /** The ids of all snapshots that surely had the same files, but those that somebody has removed. */
+  readonly ids: Set<string>;
   current: boolean;
   /** When a load has last made or renewed it. It has no later write. */
   madeMs: number;
@@ -86,12 +88,26 @@ export function passes(spec: Spec, path: string, { content, mtimeMs }: Version):
   );
 }
 
+function isSurelySame(a: Snapshot, b: Pick<Snapshot, 'pass' | 'files'>): boolean {
+  const [one, other] = [a.pass.spec, b.pass.spec];
+  return (
+    one.segmentSizeBytes === other.segmentSizeBytes &&
+    one.segmented === other.segmented &&
+    [...a.files].every(([path, held]) => {
+      const twin = b.files.get(path)!;
+      return held.versions.size === 1 && twin.versions.size === 1 && only(held) === only(twin);
+    })
+  );
+}
+
 export class Model {
   readonly nowMs: () => number;
   readonly bucket: Bucket;
   readonly rules: Rules;
   readonly files = new Map<string, File>();
   readonly snapshots = new Map<string, Snapshot>();
+  /** The last id of each root that somebody has removed. */
+  readonly removedIds = new Map<string, string>();
   /** The active jobs. */
   readonly passes = new Map<string, Pass>();
   readonly broken: Broken[] = [];
@@ -413,11 +429,14 @@ export class Model {
       return { versions, ...this.#fresh(pass) };
     };
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
+    const repeated = this.snapshotsOf(root).find((it) => isSurelySame(it, { pass, files }));
+    const ids = (repeated?.ids ?? new Set<string>()).add(id);
     const snapshot = {
       id,
       root,
       pass,
       files,
+      ids,
       holders: new Set<string>(),
       current: true,
       madeMs: this.nowMs(),

@@ -8,6 +8,7 @@ export interface Spec {
   readonly owner?: string | undefined;
   readonly replicaCount: number;
   readonly on?: readonly string[] | undefined;
+  readonly segmentSizeBytes: number;
   readonly segmented: boolean;
   readonly reload: boolean;
   readonly metadataOnly: boolean;

@@ -9,6 +9,7 @@ import {
   type GuestTally,
 } from '../../../../cluster/state/records/job-record.ts';
 import { isPresent, isReplaced, isSuspected } from '../../../../cluster/state/records/member.ts';
+import { resolveSnapshot } from '../../../../cluster/state/snapshot-ids.ts';
 import type { Bottlenecks } from './bottleneck-watch.ts';
 import { addTally, countersFrom, InventorySum } from './counters.ts';
 import type { RunView } from '../run/run-contract.ts';
@@ -155,8 +156,11 @@ function stateOf(
   return queuePlace === undefined ? (run?.state ?? state) : 'WAITING';
 }
 
-function snapshotOf({ id, spec }: JobRecord, state: ClusterState): Pick<JobStatus, 'snapshotId'> {
-  const made = state.snapshots.get(spec.path)?.snapshots.findLast(({ jobId }) => jobId === id);
+function snapshotOf(job: JobRecord, state: ClusterState): Pick<JobStatus, 'snapshotId'> {
+  const set = state.snapshots.get(job.spec.path);
+  const made =
+    set?.snapshots.findLast(({ jobId }) => jobId === job.id) ??
+    (job.state === 'SUCCEEDED' && resolveSnapshot(set, String(job.snapshotNumber)));
   return made ? { snapshotId: made.id } : {};
 }
 
