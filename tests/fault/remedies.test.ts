@@ -256,3 +256,12 @@ inCampaign('remedies: data of unknown size gets a load that cannot lack room', a
   await runPrinted(t, remedy!);
   await find(TOP, /is not loaded/, false);
 });
+
+inCampaign('remedies: a schedule whose readers stay on a snapshot', async (t) => {
+  const { path } = stage.addFiles({ count: 1, sizeBytes: KIB });
+  for (const flags of [['--every', '1h'], ['--snapshot']])
+    t.like(await cli(stage, 'load', path, ...flags), { exitCode: 0 });
+  t.regex((await cli(stage, 'job', 'list')).stdout, / FROZEN /);
+  await mend(t, DOCTOR, /does not reach readers/);
+  t.like(await cli(stage, 'snapshot', 'remove', path, '--all'), { exitCode: 0 });
+});

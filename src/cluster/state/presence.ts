@@ -6,7 +6,6 @@
  * so that of many requests at once only the first makes a job.
  */
 import { hasAllFiles } from '../../base/model/load-filters.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
 import { loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
@@ -88,10 +87,9 @@ function whyPlain(state: ClusterState, path: string): string | undefined {
     .filter((spec) => spec.index === undefined && touches(rootsOf(spec), path));
   if (others.some(({ snapshot }) => snapshot))
     return 'another load is to make the snapshots of its files';
-  // The files of a scattered load lie anywhere within its paths.
-  const hasFilesIn = ({ paths, isScattered, fileCount }: PathRecord): boolean =>
-    fileCount > 0 &&
-    (isScattered ? paths.some((root) => isAtOrBelow(path, root)) : touches(paths, path));
+  // The files of a scattered load may lie anywhere within its paths, unless it knows no paths at all.
+  const hasFilesIn = ({ paths, fileCount }: PathRecord): boolean =>
+    fileCount > 0 && paths[0] !== '' && touches(paths, path);
   return others.length > 0 || loadedPathsOf(state).some(hasFilesIn)
     ? 'its files are loaded without snapshots'
     : undefined;

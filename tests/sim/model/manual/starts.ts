@@ -112,7 +112,5 @@ function isWhole(model: Model, path: string): boolean {
 }
 
 function isLoadedPlainly(model: Model, path: string): boolean {
-  return model
-    .filesIn(path)
-    .some((it) => only(it) !== ABSENT && it.pass && !it.pass.spec.snapshot && !it.pass.spec.index);
+  return model.filesIn(path).some((it) => only(it) !== ABSENT && it.pass && !it.pass.spec.snapshot);
 }
