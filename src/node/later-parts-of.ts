@@ -60,6 +60,7 @@ export function laterPartsOf(open: () => OpenParts | undefined): LaterParts {
       onMoreRequests: () => open()?.jobs.executor.widen(),
       onCpuSample: (sample) => open()?.jobs.slow.take(sample),
       beforeEviction: () => open()?.jobs.deadVersions.beforeEviction(),
+      awaitDeleted: (job) => open()?.jobs.deletedWaits.waitOf(job),
       mayEnd: (member) => open()?.jobs.duties.mayEnd(member) ?? false,
     },
     schedules: { listingOf: (job) => open()?.schedules.listingOf(job) },

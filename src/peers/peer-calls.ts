@@ -20,6 +20,7 @@ import {
 } from '../base/calls/peer-call.ts';
 import type { TreeOptions } from '../base/calls/relay-tree.ts';
 import type { ExpectedFiles } from '../cache/index/eviction-order.ts';
+import type { Eviction } from '../cache/index/evictions.ts';
 import type { VersionRequest } from '../read/engine/records/read-through.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
@@ -94,6 +95,10 @@ export const PEER_CALLS = {
   attributes: call<SegmentKey, ObjectAttributes | undefined>('object.told', 10_000),
   deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
   deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
+  /** Asks the leader for the room of a job's deleted files. True: some have given it, and more may. */
+  deletedSearch: call<JobId, boolean>('deleted.search', 10_000),
+  /** The segments of these deleted files count as unused room. */
+  deletedRetire: call<Records>('deleted.retire', 10_000),
   reloadEnded: call<Reload>('reload.ended', WHOLE_CACHE_MS),
   /** The owner may first have to give up a silent peer. */
   runUnfinished: call<JobId, Untold>('run.unfinished', 8000),
@@ -146,6 +151,8 @@ export const PEER_CALLS = {
   /** Has the peer count its snapshots again. */
   snapshotRecount: call<null>('snapshot.recount', 5000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
+  /** For each segment, why the peer has evicted it. Null: it does not know. */
+  evictions: call<readonly SegmentKey[], readonly (Eviction | null)[]>('segments.evicted', 2000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),
   freeSteps: call<null, number>('cache.freeSteps', 5000),

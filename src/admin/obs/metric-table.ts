@@ -24,6 +24,10 @@ const READER = {
   principal: 'of the token of a FUSE mount',
   fuse: '`host:/directory` of a FUSE mount that reports to this peer; absent for the clients of the peer',
 };
+const EVICTION_LABELS = {
+  cause: 'load, read, repair, quota, ttl, shrink',
+  data: 'loaded, read-through',
+};
 const CODES = 'ok or an error code';
 
 export const METRIC_TABLE = {
@@ -125,6 +129,16 @@ export const METRIC_TABLE = {
   },
   sendfile_bytes_total: { type: 'counter', help: 'Bytes that left by `sendfile`, without a copy.' },
   cache_evictions_total: { type: 'counter', help: 'Segments evicted to free space.' },
+  cache_evicted_segments_total: {
+    type: 'counter',
+    help: 'The segments of `cache_evictions_total`, by cause.',
+    labels: EVICTION_LABELS,
+  },
+  cache_evicted_bytes_total: {
+    type: 'counter',
+    help: 'The bytes of those segments.',
+    labels: EVICTION_LABELS,
+  },
   segments_corrupt_total: {
     type: 'counter',
     help: 'Segments dropped because their checksum was wrong.',

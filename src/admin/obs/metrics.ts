@@ -30,6 +30,7 @@ import {
   metricRow,
   type NameOf,
 } from './metric-table.ts';
+import type { EvictedTotal } from '../../cache/index/evictions.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { KeptPath } from '../../base/model/path-state.ts';
 
@@ -50,6 +51,7 @@ export interface MetricSources {
       readonly shortage?: DiskShortage;
     }[];
   };
+  readonly evictions: () => readonly EvictedTotal[];
   readonly directories: () => readonly string[];
   readonly ailments: () => readonly Ailment[];
   readonly mounts: () => readonly { readonly path: string; readonly isReachable: boolean }[];
@@ -252,7 +254,22 @@ export class Metrics {
     this.#gauge('sendfile_enabled', (gauge) => gauge.set(this.#sources.usesSendfile?.() ? 1 : 0));
     this.#total('sendfile_bytes_total', () => hot()?.lentBytes ?? 0);
     this.#total('cache_evictions_total', () => cache()?.evictedSegmentCount ?? 0);
+    this.#declareEvicted('cache_evicted_segments_total', 'segmentCount');
+    this.#declareEvicted('cache_evicted_bytes_total', 'bytes');
     this.#total('segments_corrupt_total', () => cache()?.corruptSegmentCount ?? 0);
+  }
+
+  #declareEvicted(name: NameOf<'counter'>, figure: 'segmentCount' | 'bytes'): void {
+    const fill = (): void => {
+      const totals = this.#sources.evictions?.() ?? [];
+      counter.reset();
+      for (const { cause, isLoaded, [figure]: value } of totals)
+        counter.inc({ cause, data: isLoaded ? 'loaded' : 'read-through' }, value);
+    };
+    const counter: Counter = new Counter({
+      ...this.#declaration(name),
+      collect: () => unlessItThrows(fill),
+    });
   }
 
   #setDirectories(

@@ -4,6 +4,7 @@
  */
 import { setImmediate as pause } from 'node:timers/promises';
 
+import type { EvictionReason } from '../index/evictions.ts';
 import { QuotaRoom } from '../index/quota-room.ts';
 import {
   evictableBy,
@@ -99,7 +100,7 @@ export class AppliedRetention {
     for (const cohort of table.cohorts.where((id) => isOver(id, Infinity))) {
       for (const id of table.cohorts.segmentsOf(cohort)) {
         if (isOver(id, 1000 * (nowStamp - table.index.stampOf(id)))) {
-          evictSegment(cache, id);
+          evictSegment(cache, id, { cause: 'ttl' });
           count += 1;
         }
         if (++seenCount % SCAN_SLICE_ENTRIES === 0) await pause();
@@ -109,9 +110,9 @@ export class AppliedRetention {
   }
 }
 
-export function evictSegment(cache: CacheParts, id: EntryId): void {
+export function evictSegment(cache: CacheParts, id: EntryId, reason: EvictionReason): void {
   const copy = copyOf(cache, id);
+  cache.evictions.note([id], reason);
   cache.table.kill(id);
-  cache.counters.evicted += 1;
   recordDrop(cache, copy, copy.location.indexOffset).catch(() => undefined);
 }

@@ -5,6 +5,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { ExpectedFiles } from '../index/eviction-order.ts';
+import type { Evictions } from '../index/evictions.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { type EntryId, type SegmentLocation, NO_ENTRY } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
@@ -19,7 +20,6 @@ import { isShortOfFiles } from './regions/disk.ts';
 import type { LeaseRecords } from './regions/lease-records.ts';
 
 export interface CacheCounters {
-  evicted: number;
   corrupt: number;
 }
 
@@ -27,6 +27,7 @@ export interface CacheParts {
   readonly table: SegmentTable;
   readonly crc32c: Crc32c;
   readonly counters: CacheCounters;
+  readonly evictions: Evictions;
   readonly records: RecordCache;
   readonly leaseRecords: LeaseRecords;
   readonly readBudget: ReadBudget;
@@ -75,6 +76,11 @@ export interface CacheUsers {
   readonly onDamaged: (key: SegmentKey) => void;
   /** Called before a region or a quota evicts, which wait for it. */
   readonly beforeEviction: BeforeEviction;
+  /**
+   * Called before a job evicts loaded data. It resolves when files that the store has deleted may have given their
+   * room, and never rejects. Undefined: no more will.
+   */
+  readonly awaitDeleted: (job: JobId) => Promise<void> | undefined;
 }
 
 /** The current or former place of one copy of a segment. */

@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { ExpectedFiles } from '../index/eviction-order.ts';
+import type { Evictions } from '../index/evictions.ts';
 import type { HashKey } from '../index/key-hash.ts';
 import { EVICTABLE, RANK_PINNED, type Retention } from '../index/retention.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
@@ -72,6 +73,7 @@ export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
   readonly reservations: Reservations;
   readonly copies: KeptCopies;
+  readonly evictions: Pick<Evictions, 'totals' | 'segmentCount' | 'takeSums' | 'of'>;
   readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
@@ -83,6 +85,7 @@ export class FileSegmentCache implements SegmentCache {
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
     this.#parts = wiring.parts;
+    this.evictions = wiring.parts.evictions;
     this.#admissions = new Admissions(wiring, wiring.parts.users.expectedBy);
     const openedMs = wiring.clock.nowMs();
     // The age of a segment that was found at the start is not known. It counts from the start.
@@ -431,7 +434,7 @@ export class FileSegmentCache implements SegmentCache {
       segmentCount: table.usedCount,
       leasedBytes: table.leasedBytes,
       pinnedBytes: table.spaceAtRank[RANK_PINNED] ?? 0,
-      evictedSegmentCount: counters.evicted,
+      evictedSegmentCount: this.evictions.segmentCount,
       corruptSegmentCount: counters.corrupt,
       directories: directories.map(({ files, health, room }) => ({
         path: files.directoryPath,

@@ -34,6 +34,7 @@ import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
 import { nativeCrc32c } from './checksums/native-crc32c.ts';
 import { RegionFiles, type LastRegion } from './regions/region-files.ts';
+import { Evictions } from '../index/evictions.ts';
 import { CachedBytesCount } from './cached-bytes.ts';
 import { AppliedRetention } from './applied-retention.ts';
 import type { CacheParts, CacheUsers } from './cache-parts.ts';
@@ -169,7 +170,8 @@ export async function openFileSegmentCache(
     scan: options.scan,
     table,
     crc32c,
-    counters: { evicted: 0, corrupt: 0 },
+    counters: { corrupt: 0 },
+    evictions: new Evictions(table, options.clock),
     records: new RecordCache(options.recordCacheMaxBytes ?? 16 * 1024 * 1024),
     leaseRecords: new LeaseRecords(crc32c),
     readBudget: new ReadBudget(),

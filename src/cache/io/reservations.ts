@@ -5,9 +5,11 @@
 import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
+import type { EvictionCause } from '../index/evictions.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
+import type { EvictionSteps } from '../regions/eviction-steps.ts';
 import { paddedBytesOf } from '../regions/layout.ts';
-import { quotaFull } from '../index/retention.ts';
+import { EVICTABLE, quotaFull } from '../index/retention.ts';
 import {
   segmentKeyOf,
   type Admission,
@@ -38,6 +40,9 @@ interface Wiring extends AdmissionParts, Pick<Reserver, 'stamp'> {
   readonly hashKey: HashKey;
   readonly checkOpen: () => void;
 }
+
+/** Waits for the room of a load's deleted files. Undefined: loaded data may go. */
+type DeletedWait = () => Promise<unknown> | undefined;
 
 export class Reservations {
   readonly #wiring: Wiring;
@@ -74,16 +79,17 @@ export class Reservations {
     this.#checkReservable(key, lengthBytes);
     for (const { refilling } of this.#wiring.disks.watches)
       if (refilling) await within(this.#wiring.clock, this.#wiring.placeWaitMs, refilling);
+    const awaitDeleted = this.#deletedWaitOf(admission, loadedBy);
     // Before that the bytes below a quota are not known.
     if (this.#wiring.retention.hasQuota(key.path)) {
       await Promise.all([this.#parts.reading.done, this.#wiring.retention.protecting]);
       await this.#beforeQuotaEvicts(key, lengthBytes);
+      for (let wait; this.#exceedsQuota(key, lengthBytes) && (wait = awaitDeleted());) await wait;
     }
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
-    const steps = this.#wiring.admissions.stepsOf(admission, key.path, loadedBy);
     const found =
       this.#wiring.places.findNow(lengthBytes) ??
-      (await this.#wiring.places.find(lengthBytes, steps).catch((error: unknown) => {
+      (await this.#findPlace(segment, admission, awaitDeleted).catch((error: unknown) => {
         this.#giveBackQuota(segment);
         throw error;
       }));
@@ -101,6 +107,8 @@ export class Reservations {
       if (!this.#parts.reading.isDone) return undefined;
       if (this.#wiring.retention.protecting ?? this.#beforeQuotaEvicts(key, lengthBytes))
         return undefined;
+      if (this.#exceedsQuota(key, lengthBytes) && this.#deletedWaitOf(admission, loadedBy)())
+        return undefined;
     }
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
     const found = this.#wiring.places.findNow(lengthBytes);
@@ -108,13 +116,52 @@ export class Reservations {
     return found && this.#reserveAt(found, segment);
   }
 
-  #beforeQuotaEvicts({ path }: SegmentKey, lengthBytes: number): Promise<void> | undefined {
-    const isFull = this.#wiring.retention.quotas.exceeds(
-      this.#parts.table,
-      path,
-      paddedBytesOf(lengthBytes),
-    );
-    return isFull ? this.#parts.users.beforeEviction() : undefined;
+  /** @throws cache_full, cache_io */
+  async #findPlace(
+    { key: { path }, lengthBytes, loadedBy }: ReservedSegment,
+    admission: Admission,
+    awaitDeleted: DeletedWait,
+  ): Promise<FoundPlace<CacheDirectory>> {
+    const { admissions, places } = this.#wiring;
+    const steps = admissions.stepsOf(admission, path, loadedBy);
+    const reason = { cause: causeOf(admission, loadedBy), path };
+    for (;;) {
+      const waits: Promise<unknown>[] = [];
+      const untilLoaded: EvictionSteps = function* (...given) {
+        for (const step of steps(...given)) {
+          const wait = (step.ranks & ~EVICTABLE.trial) !== 0 && awaitDeleted();
+          if (wait) return void waits.push(wait);
+          yield step;
+        }
+      };
+      try {
+        return await places.find(lengthBytes, untilLoaded, reason);
+      } catch (thrown) {
+        if (waits.length === 0) throw thrown;
+        await Promise.all(waits);
+      }
+    }
+  }
+
+  /** For one reservation. All its waits together last no longer than one for a place. */
+  #deletedWaitOf(admission: Admission, job: JobId | undefined): DeletedWait {
+    const { clock, placeWaitMs } = this.#wiring;
+    let untilMs: number | undefined;
+    return () => {
+      if (admission !== 'wanted' || job === undefined) return undefined;
+      const leftMs = (untilMs ??= clock.nowMs() + placeWaitMs) - clock.nowMs();
+      const wait = leftMs > 0 ? this.#parts.users.awaitDeleted(job) : undefined;
+      return wait && within(clock, Math.ceil(leftMs), wait);
+    };
+  }
+
+  #exceedsQuota({ path }: SegmentKey, lengthBytes: number): boolean {
+    const { quotas } = this.#wiring.retention;
+    return quotas.exceeds(this.#parts.table, path, paddedBytesOf(lengthBytes));
+  }
+
+  #beforeQuotaEvicts(key: SegmentKey, lengthBytes: number): Promise<void> | undefined {
+    return this.#exceedsQuota(key, lengthBytes) ? this.#parts.users.beforeEviction() : undefined;
   }
 
   #checkReservable(key: SegmentKey, lengthBytes: number): void {
@@ -144,7 +191,10 @@ export class Reservations {
     const { policy, retention } = this.#wiring;
     policy.findIdle();
     const quota = retention.quotas.reserve(
-      { table: this.#parts.table, evict: (id) => evictSegment(this.#parts, id) },
+      {
+        table: this.#parts.table,
+        evict: (id) => evictSegment(this.#parts, id, { cause: 'quota', path: key.path }),
+      },
       key.path,
       paddedBytesOf(lengthBytes),
       this.#wiring.admissions.underQuotas(admission, key, paddedBytesOf(lengthBytes), loadedBy),
@@ -167,6 +217,7 @@ export class Reservations {
   #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
     if (this.#wiring.admissions.joinsStablePart(found, segment))
       segment.stableIn = found.place.region;
+    this.#parts.evictions.forget(segment.hash);
     const reservation = new FileReservation(this.#reserver, found, segment);
     this.#open.set(reservation.extent, reservation);
     return reservation;
@@ -221,4 +272,9 @@ export class Reservations {
       .filter(({ state, room }) => state === 'ok' && !room.obstacle)
       .reduce((sum, { set }) => sum + Math.max(0, set.freeCount - 1) * regionSizeBytes, 0);
   }
+}
+
+function causeOf(admission: Admission, job: JobId | undefined): EvictionCause {
+  if (admission === 'trial') return 'read';
+  return job === undefined || admission === 'further' ? 'repair' : 'load';
 }

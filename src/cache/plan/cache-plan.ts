@@ -87,7 +87,6 @@ export class CachePlan {
       parts: {
         table,
         directories: cache.directories.map((each) => new PlannedDirectory(each, table)),
-        counters: { evicted: 0 },
         retention: { isKnown: true, pinnedPaths: cache.rules.pinnedPaths ?? [] },
         reading: { isDone: true },
       },
@@ -151,7 +150,7 @@ export class CachePlan {
     }
     const steps = admission === 'wanted' ? stepsOfLoad(this.#isExpected) : stepsOfSparingLoad;
     try {
-      const { directory, place } = await this.#places.find(lengthBytes, steps);
+      const { directory, place } = await this.#places.find(lengthBytes, steps, { cause: 'load' });
       directory.unpin(place.region);
       this.table.put(place.region.slot, lengthBytes, { group, rank: rules.policyOf(group).rank });
       return true;

@@ -6,8 +6,9 @@
 import type { Clock } from '../../base/clock.ts';
 import { shortageText } from '../../base/model/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
+import type { EvictionReason } from '../index/evictions.ts';
 import { RANK_PINNED } from '../index/retention.ts';
-import type { EvictionSteps } from './eviction-steps.ts';
+import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer, type NoPlace, type ShrinkRequest } from './region-reclaimer.ts';
 import type { Place, Region } from './region.ts';
@@ -47,7 +48,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   }
 
   /** @throws cache_full, cache_io */
-  async find(lengthBytes: number, steps: EvictionSteps): Promise<FoundPlace<Directory>> {
+  async find(
+    lengthBytes: number,
+    steps: EvictionSteps,
+    reason: EvictionReason,
+  ): Promise<FoundPlace<Directory>> {
     const { clock, parts, placeWaitMs } = this.#options;
     const beganMs = clock.nowMs();
     let deadlineMs = beganMs + placeWaitMs;
@@ -56,7 +61,8 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
       this.#options.checkOpen();
       const changeCount = this.#options.changes.count;
       const found =
-        this.findNow(lengthBytes) ?? (await this.#makePlace(lengthBytes, steps, isPressed));
+        this.findNow(lengthBytes) ??
+        (await this.#makePlace(lengthBytes, (it) => steps(it, isPressed), reason));
       if (typeof found === 'object') return found;
       // Nothing can be evicted before the index is filled, so the time counts from then on.
       if (!parts.reading.isDone) deadlineMs = clock.nowMs() + placeWaitMs;
@@ -95,15 +101,17 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
 
   async #makePlace(
     lengthBytes: number,
-    steps: EvictionSteps,
-    isPressed: boolean,
+    stepsIn: (directory: Directory) => Iterable<EvictionStep>,
+    reason: EvictionReason,
   ): Promise<FoundPlace<Directory> | 'busy' | 'full'> {
     let obstacle: 'busy' | 'full' | undefined;
     let failure: unknown;
     for (const directory of this.#withoutEvictionFirst(lengthBytes)) {
       try {
-        const place = await this.#places[directory.index]?.makePlace(lengthBytes, () =>
-          steps(directory, isPressed),
+        const place = await this.#places[directory.index]?.makePlace(
+          lengthBytes,
+          () => stepsIn(directory),
+          reason,
         );
         if (typeof place === 'object') return { directory, place };
         if (place && obstacle !== 'busy') obstacle = place;

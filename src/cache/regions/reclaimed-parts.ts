@@ -3,6 +3,7 @@
  * copy in memory on which a plan tries out what a load would evict.
  */
 import type { DiskShortage } from '../../base/model/disk-shortage.ts';
+import type { Evictions } from '../index/evictions.ts';
 import type { SegmentIndex, EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import type { Place, Region } from './region.ts';
@@ -72,7 +73,8 @@ export type BeforeEviction = () => Promise<void> | undefined;
 export interface ReclaimedParts<Directory extends ReclaimedDirectory> {
   readonly table: ReclaimedTable;
   readonly directories: readonly Directory[];
-  readonly counters: { evicted: number };
+  /** Absent: the evictions are only tried out. */
+  readonly evictions?: Pick<Evictions, 'note'>;
   readonly users?: { readonly beforeEviction: BeforeEviction };
   readonly retention: {
     /** True when every segment is in the group of its path. Nothing is evicted before that. */

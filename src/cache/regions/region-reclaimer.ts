@@ -19,6 +19,7 @@ import type { Place, Region } from './region.ts';
 import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
+import type { EvictionReason } from '../index/evictions.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { SCAN_SLICE_ENTRIES } from '../index/segment-table.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
@@ -33,6 +34,8 @@ export type NoPlace = 'busy' | 'full';
 const ROUND_MAX_COUNT = 8;
 /** Number of moves at the same time: enough that one sync covers many. */
 const MOVE_BATCH_COUNT = 64;
+
+const SHRINKING: EvictionReason = { cause: 'shrink' };
 
 /** A region to empty, and what may be evicted of it. */
 interface Victim extends Pick<EvictionStep, 'ranks' | 'isHot' | 'spared'> {
@@ -63,6 +66,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   readonly #moveSegment: MoveSegment<Directory>;
   #queue: Promise<unknown> = Promise.resolve();
   #queueLength = 0;
+  /** Of the call whose turn it is. */
+  #reason = SHRINKING;
   /**
    * A change of the rules, or the end of the last process, interrupted the emptying of a region. The open
    * region has the only room to move segments into, so new segments wait until that is done.
@@ -94,8 +99,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * A place for a segment, after emptying regions if necessary. Calls are served in their order.
    * @throws cache_io
    */
-  makePlace(lengthBytes: number, steps: Steps): Promise<Place | NoPlace> {
-    return this.#inTurn(() => this.#makePlace(lengthBytes, steps));
+  makePlace(lengthBytes: number, steps: Steps, reason: EvictionReason): Promise<Place | NoPlace> {
+    return this.#inTurn(() => this.#makePlace(lengthBytes, steps), reason);
   }
 
   /**
@@ -124,9 +129,12 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #inTurn<T>(work: () => Promise<T>, reason = SHRINKING): Promise<T> {
     this.#queueLength++;
-    const result = this.#queue.then(work);
+    const result = this.#queue.then(() => {
+      this.#reason = reason;
+      return work();
+    });
     this.#queue = result
       .catch(() => undefined)
       .finally(() => {
@@ -415,7 +423,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       }
     } finally {
       if (isEmptied || this.#directory.state === 'failed') {
-        this.#parts.counters.evicted += table.purge(remaining);
+        if (isEmptied) this.#parts.evictions?.note(remaining, this.#reason);
+        table.purge(remaining);
       } else {
         table.putBack(remaining);
       }
@@ -433,7 +442,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       if (!this.#parts.retention.isKnown) return;
       if (!table.index.isLive(id) || !table.isKept(id, ranks)) {
         remaining.delete(id);
-        this.#parts.counters.evicted += table.purge([id]);
+        this.#parts.evictions?.note([id], this.#reason);
+        table.purge([id]);
       }
     }
   }

@@ -2,10 +2,12 @@
  * Explains why a file is, or is not, cached. Combines the placement of the file, the state of the
  * cluster, and the results of loads. Pure: the caller provides the data.
  */
+import { groupBy } from '../../base/collections/group-by.ts';
 import { unmatchedText, type Copies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { isCorrupt } from '../../cache/file-catalog.ts';
+import type { EvictionCause } from '../../cache/index/evictions.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../../contract/values.ts';
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -89,6 +91,7 @@ export function explainFile(
       : []),
     ...(outsideCount > 0 ? [partReason(outsideCount, segments.length)] : []),
     ...missing,
+    ...evictionReasons(wanted, cluster),
     ...(cached === 'fully' || (outsideCount > 0 && missing.length === 0)
       ? []
       : jobReasons(path, jobs, loads)),
@@ -217,6 +220,28 @@ function missingReasons(
     if (member.state !== 'up') return `${member.address} ${duty}, but is ${member.state}`;
     if (unanswered.includes(owner)) return `${member.address} ${duty}, but could not be asked`;
     return `${member.address} ${duty}${isLoaded ? ', but does not' : ' at the next read'}`;
+  });
+}
+
+const EVICTED_FOR: Readonly<Record<EvictionCause, string>> = {
+  load: 'a load needed the room',
+  read: 'it was idle, and a read needed the room',
+  repair: 'repair needed the room for a copy',
+  quota: 'a quota was full',
+  ttl: 'its time to live had ended',
+  shrink: 'the cache had to become smaller',
+};
+
+function evictionReasons(
+  segments: readonly SegmentPlacement[],
+  { members }: ClusterView,
+): string[] {
+  const all = segments.flatMap(({ evictions = [] }) => evictions);
+  return [...groupBy(all, ({ peer, cause }) => [`${peer} ${cause}`]).values()].map((alike) => {
+    const { peer, cause, atMs } = alike.reduce((a, b) => (a.atMs > b.atMs ? a : b));
+    const name = members.find(({ id }) => id === peer)?.address ?? peer;
+    const what = `${plural(alike.length, 'segment')} at ${formatTime(atMs)}`;
+    return `${name} evicted ${what}: ${Object.hasOwn(EVICTED_FOR, cause) ? EVICTED_FOR[cause] : cause}`;
   });
 }
 

@@ -16,6 +16,7 @@ import {
   text,
   uuid,
 } from '../../base/model/json-schema.ts';
+import { EVICTION_CAUSES } from '../../cache/index/evictions.ts';
 import {
   checkedDirectory,
   checkedFile,
@@ -165,6 +166,10 @@ export const placement = named('Placement', {
       ...counts('index', 'lengthBytes'),
       owners: listOf(peerId),
       residentOn: listOf(peerId),
+      evictions: optional(
+        listOf(object({ peer: peerId, cause: choice(EVICTION_CAUSES), atMs: count })),
+        'owners that remember why they have evicted the segment',
+      ),
     }),
   ),
   unanswered: listOf(peerId),

@@ -1,6 +1,7 @@
 /** Opens load jobs on this peer: its part as an owner, and the coordinator for when it is the leader. */
 import type { Command } from '../../cluster/state/commands.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
+import { DeletedWaits } from '../../load/job/owner/deleted-waits.ts';
 import type { Executor } from '../../load/job/owner/executor.ts';
 import { RangeComparer } from '../../load/job/owner/range-comparer.ts';
 import { Rooms } from '../../load/job/room/rooms.ts';
@@ -38,6 +39,7 @@ export interface JobParts {
   readonly caches: RemovalLink;
   readonly owners: OwnerLink;
   readonly deadVersions: DeadVersions;
+  readonly deletedWaits: DeletedWaits;
 }
 
 export function openJobParts({ wiring: ungated, order, repair, reads }: Context): JobParts {
@@ -114,6 +116,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     logger,
   });
   link.attach(executor, coordinator);
+  calls.deletedSearch.handle((id) => coordinator.driverOf(id)?.deletedRoom.next() ?? false);
   const pinTimes = new PinTimes(clock);
   state.onCommand((command) => {
     // What the log has after the announcement of this start is no replay.
@@ -162,6 +165,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     caches,
     owners: link,
     deadVersions,
+    deletedWaits: new DeletedWaits({ calls, leader: cluster.leader, state }),
     executor,
     duties,
     slow,

@@ -3,7 +3,7 @@
  * the architecture page. An earlier part gets them in its constructor, like any other collaborator.
  */
 import type { MountSigns } from '../../admin/mounts/mount-signs.ts';
-import type { PeerId } from '../../base/ids.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
 import type { CpuSample } from '../../base/stall-watch.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../cache/segment-cache.ts';
@@ -37,6 +37,7 @@ export interface LaterParts {
     readonly onMoreRequests: () => void;
     readonly onCpuSample: (sample: CpuSample) => void;
     readonly beforeEviction: () => Promise<void> | undefined;
+    readonly awaitDeleted: (job: JobId) => Promise<void> | undefined;
     readonly mayEnd: (member: PeerId) => boolean;
   };
   readonly schedules: { readonly listingOf: (job: JobRecord) => CheckedListing | undefined };

@@ -104,6 +104,7 @@ export async function openLocalParts(
     users: {
       expectedBy: (holder) => expectedByHolder(state.current, holder),
       beforeEviction: later.jobs.beforeEviction,
+      awaitDeleted: later.jobs.awaitDeleted,
       onDamaged: later.repair.onDamaged,
     },
     clock,

@@ -183,6 +183,7 @@ export function openReadParts(context: Context): ReadParts {
       reach: local.reach,
       renames: gate,
       inThread: browse,
+      evictionsAt: cluster.calls.evictions.ask,
       onFound: (found, learned) => {
         served.found(found, learned);
       },

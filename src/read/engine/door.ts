@@ -6,6 +6,7 @@
  *
  * Invariant: the head of a response and its bytes come from one record, so they belong to one version.
  */
+import type { Eviction } from '../../cache/index/evictions.ts';
 import type { ResolveLinks } from '../rights/link-rights.ts';
 import type { Principal } from '../rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -110,6 +111,8 @@ export interface SegmentPlacement {
   readonly owners: readonly PeerId[];
   /** Peers that have the segment now. Contains only peers that responded. */
   readonly residentOn: readonly PeerId[];
+  /** Owners that remember why they have evicted it. Absent: none. */
+  readonly evictions?: readonly (Eviction & { readonly peer: PeerId })[];
 }
 
 export interface FilePlacement {

@@ -34,6 +34,7 @@ import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
 import { decide } from '../../versions/decide.ts';
 import type { MixedListings } from './listing/mixed-listings.ts';
+import { type EvictionsAt, withEvictions } from './evicted-segments.ts';
 import { uncachedAmong } from './listing/cached-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
@@ -42,6 +43,7 @@ export interface FileReaderOptions extends FileFinderOptions, RangeWatch, Lister
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
   readonly openStoreRange: OpenStoreRange;
+  readonly evictionsAt: EvictionsAt;
   /** Holds back what would show half a rename of a directory. */
   readonly renames: {
     find<T>(path: string, work: () => Promise<T>): Promise<T>;
@@ -301,11 +303,12 @@ export class FileReader extends FileFinder implements FileService {
       ),
       residentOn: members.filter((peer) => held.get(peer)?.[position] === true),
     }));
+    const unanswered = members.filter((peer) => !held.has(peer));
     return {
       record,
       segmentCount,
-      segments,
-      unanswered: members.filter((peer) => !held.has(peer)),
+      segments: await withEvictions(this.#options.evictionsAt, record, { segments, unanswered }),
+      unanswered,
       ...(next < segmentCount && { next }),
     };
   }

@@ -30,6 +30,7 @@ export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
     readonly reloadEnded: Call<Reload>;
     readonly deletedRemove: Call<readonly FileRecord[]>;
+    readonly deletedRetire: Call<readonly FileRecord[]>;
   };
   readonly ring: { readPlacement(): Owners };
   readonly state: { readonly current: ClusterState };
@@ -47,6 +48,7 @@ export class RemovalLink implements Caches {
     this.#options = options;
     options.calls.deletedCandidates.handle((request) => this.#candidatesHere(request));
     options.calls.deletedRemove.handle((records) => this.#removeHere(records));
+    options.calls.deletedRetire.handle((records) => this.#retireHere(records));
   }
 
   async *files(
@@ -74,6 +76,11 @@ export class RemovalLink implements Caches {
       calls.deletedRemove.askTogether(peer, records),
     );
     for (const peer of failed) unreached.add(peer);
+  }
+
+  async retire(records: readonly FileRecord[]): Promise<void> {
+    const { members, isReachable } = this.#options.ring.readPlacement();
+    await this.#options.calls.deletedRetire.askAll(members.filter(isReachable), records);
   }
 
   update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders> {
@@ -118,15 +125,18 @@ export class RemovalLink implements Caches {
 
   /** The records go first, so that no repair restores the segments. Another version stays. */
   async #removeHere(records: readonly FileRecord[]): Promise<void> {
-    const { catalog, cache, readers } = this.#options;
+    const { catalog, readers } = this.#options;
     const names = records.flatMap(({ path }) => [path, nameOf({ path, space: WITNESS_SPACE })]);
     const same = (await catalog.getAll(names)).flatMap((record, at) =>
       record && record.version === records[Math.floor(at / 2)]?.version ? record : [],
     );
     await catalog.deleteAll(same.map(nameOf));
-    for (const record of records) {
-      readers.forget(record.path, record.version);
-      for (const key of segmentKeysOf(record)) await cache.retire(key);
-    }
+    for (const { path, version } of records) readers.forget(path, version);
+    await this.#retireHere(records);
+  }
+
+  async #retireHere(records: readonly FileRecord[]): Promise<void> {
+    for (const record of records)
+      for (const key of segmentKeysOf(record)) await this.#options.cache.retire(key);
   }
 }

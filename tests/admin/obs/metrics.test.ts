@@ -108,6 +108,7 @@ test('metrics: states are asked for at each scrape', async (t) => {
   let current: CacheUsage = usage;
   metrics.watch({
     cache: () => current,
+    evictions: () => [{ cause: 'quota', isLoaded: true, segmentCount: 7, bytes: 700 }],
     raft: () => ({ role: 'leader', term: 4, commitIndex: 20, appliedIndex: 19 }),
     members: () => ['up', 'up', 'down', 'joining'].map((state) => ({ state })),
     links: () => [{ connected: true }, { connected: false }],
@@ -124,6 +125,8 @@ test('metrics: states are asked for at each scrape', async (t) => {
     cache_segments: 3,
     'cache_directories{state="failed"}': 1,
     cache_evictions_total: 7,
+    'cache_evicted_segments_total{cause="quota",data="loaded"}': 7,
+    'cache_evicted_bytes_total{cause="quota",data="loaded"}': 700,
     repair_copied_segments_total: 6,
     segments_corrupt_total: 1,
     raft_is_leader: 1,

@@ -7,9 +7,12 @@ import { Ailments } from '../../../src/base/ailments.ts';
 import { jobId, type JobId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { Admission } from '../../../src/cache/index/retention.ts';
+import { hashSegmentKey } from '../../../src/cache/index/key-hash.ts';
 import { PROBE_INTERVAL_MS } from '../../../src/cache/io/disk-watch.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
+import { EvictionLog } from '../../../src/retention/eviction-log.ts';
 import { retentionOf } from '../../../src/retention/retention-keeper.ts';
+import { RecordingLogger } from '../../node/support/fakes.ts';
 import { NO_USERS } from '../../support/stand-ins/cache.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {
@@ -29,7 +32,12 @@ const [ROOM, REGION] = [48, 4];
 const keysOf = (name: string, count: number) =>
   Array.from({ length: count }, (_, at) => keyOf(0, `s3://b/${name}/${at}`));
 
-async function open(t: ExecutionContext, limit: 'cache' | 'quota', users = NO_USERS) {
+async function open(
+  t: ExecutionContext,
+  limit: 'cache' | 'quota',
+  users = NO_USERS,
+  placeWaitMs = 0,
+) {
   const [folder, clock] = [await temporaryFolder(), new ManualClock()];
   const capacityBytes = (limit === 'cache' ? ROOM + REGION : 8 * ROOM) * SIZE;
   const directories = [{ path: folder.path, capacityBytes }];
@@ -38,7 +46,7 @@ async function open(t: ExecutionContext, limit: 'cache' | 'quota', users = NO_US
     clock,
     directories,
     regionSizeBytes: REGION * SIZE,
-    placeWaitMs: 0,
+    placeWaitMs,
   });
   t.teardown(() => cache.close().then(() => folder[Symbol.asyncDispose]()));
   cache.setUsagePaths({ named: [], mounts: ['s3://b'] });
@@ -62,7 +70,7 @@ async function open(t: ExecutionContext, limit: 'cache' | 'quota', users = NO_US
     return fetchCount;
   };
   return {
-    ...{ cache, clock, folder },
+    ...{ cache, clock, folder, pass },
     load: (name: string, count = 16, job = name) => pass(name, count, 'wanted', jobId(job)),
     read: (name: string, count = 16) => pass(name, count, 'trial'),
     left: (...names: string[]) =>
@@ -167,3 +175,65 @@ test('full cache: empty cache files give their space back, and are used again', 
   await load('next', 40);
   t.deepEqual(left('set', 'next'), [1, 40]);
 });
+
+test('full cache: each eviction has its cause, in the totals, the log and for its segment', async (t) => {
+  const { cache, clock, load, read, pass, left } = await open(t, 'cache');
+  const logger = new RecordingLogger();
+  const log = new EvictionLog({ evictions: cache.evictions, clock, logger });
+  const causeOf = (name: string) => cache.evictions.of(hashSegmentKey(keysOf(name, 1)[0]!))?.cause;
+  const causes = () =>
+    cache.evictions.totals.flatMap((it) => (it.bytes > 0 ? `${it.cause} ${it.isLoaded}` : []));
+  for (const name of ['a', 'b', 'c']) await load(name);
+  await load('d', 8);
+  await pass('e', 16, 'wanted');
+  t.deepEqual([causeOf('a'), causeOf('b'), causeOf('c')], ['load', 'repair', undefined]);
+  const goneCount = left('a', 'b').reduce((sum, count) => sum - count, 32);
+  t.is(cache.usage().evictedSegmentCount, goneCount);
+  log.close();
+  t.deepEqual(
+    logger.lines
+      .map(({ message, fields }) => `${message}: ${Object.values(fields!).join(' ')}`)
+      .sort(),
+    [
+      `loaded data evicted: s3://b/a load 8 ${8 * SIZE} s3://b/d/0`,
+      `loaded data evicted: s3://b/a repair 8 ${8 * SIZE} s3://b/e/0`,
+      `loaded data evicted: s3://b/b repair 8 ${8 * SIZE} s3://b/e/8`,
+    ],
+  );
+  clock.advance(25 * HOUR_MS);
+  await read('f');
+  const rules = [
+    { path: 's3://b/a', quotaBytes: 2 * SIZE },
+    { path: 's3://b/f', ttlMs: 1 },
+  ];
+  await cache.setRetention(retentionOf(new RuleBook(rules), 1));
+  await load('a', 1);
+  t.is(causeOf('a'), undefined, 'it is back');
+  await pass('a', 4, 'wanted');
+  clock.advance(HOUR_MS);
+  await cache.expire();
+  for (const cause of ['read true', 'quota true', 'ttl false'])
+    t.true(causes().includes(cause), cause);
+});
+
+for (const limit of ['cache', 'quota'] as const) {
+  test(`full ${limit}: a load waits for the room of deleted files, but not for ever`, async (t) => {
+    let awaitDeleted: () => Promise<void> | undefined = () => undefined;
+    const users = { ...NO_USERS, awaitDeleted: () => awaitDeleted() };
+    const { cache, clock, load, left } = await open(t, limit, users, 10_000);
+    for (const name of ['other', 'more', 'deleted']) await load(name);
+    const deleted = keysOf('deleted', 16);
+    awaitDeleted = async () => {
+      for (const key of deleted.splice(0, REGION)) await cache.retire(key);
+    };
+    await load('new', 12);
+    t.deepEqual(left('other', 'more', 'new'), [16, 16, 12]);
+    t.is(cache.usage().evictedSegmentCount, 0);
+    awaitDeleted = () => {
+      setImmediate(() => clock.advance(10_000));
+      return new Promise(() => undefined);
+    };
+    await load('newer', 4);
+    t.true(cache.usage().evictedSegmentCount > 0);
+  });
+}

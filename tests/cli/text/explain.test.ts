@@ -1,5 +1,6 @@
 import test from 'ava';
 import { explainFile } from '../../../src/cli/text/explain.ts';
+import { formatTime } from '../../../src/cli/text/format.ts';
 import { clusterId, epoch, jobId, term } from '../../../src/base/ids.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../../../src/contract/values.ts';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
@@ -189,4 +190,22 @@ test('explain: tells the rules that say something about the file, the longest pa
     'all files below s3://b/d together may use 1.00 MiB of the caches, including copies',
     'all files below s3://b together may use 1.00 GiB of the caches, including copies',
   ]);
+});
+
+test('explain: an owner that remembers its evictions names their cause', (t) => {
+  const evicted = (cause: 'load' | 'ttl', atMs: number) => ({
+    owners: [PEER_A],
+    residentOn: [],
+    evictions: [{ peer: PEER_A, cause, atMs }],
+  });
+  const { reasons } = explain(
+    placementOf(evicted('load', 0), evicted('ttl', 0), evicted('load', 9e7)),
+  );
+  t.deepEqual(
+    reasons.filter((it) => it.includes(' evicted ')),
+    [
+      `a:1 evicted 2 segments at ${formatTime(9e7)}: a load needed the room`,
+      `a:1 evicted 1 segment at ${formatTime(0)}: its time to live had ended`,
+    ],
+  );
 });

@@ -39,7 +39,6 @@ export async function ringload(trace: readonly number[]): Promise<Hits & { moved
     parts: {
       table,
       directories: [directory],
-      counters: { evicted: 0 },
       retention: { isKnown: true, pinnedPaths: [] },
       reading: { isDone: true },
     },
@@ -60,7 +59,8 @@ export async function ringload(trace: readonly number[]): Promise<Hits & { moved
     const hash = hashSegmentKey({ path: '', version: '', segmentSizeBytes: SEGMENT_BYTES, index });
     hits.push(table.index.find(hash) !== NO_ENTRY);
     if (!hits.at(-1)) {
-      const { region, offset } = (await places.find(SEGMENT_BYTES, policy.steps)).place;
+      const { region, offset } = (await places.find(SEGMENT_BYTES, policy.steps, { cause: 'read' }))
+        .place;
       const isStable = policy.admit(directory.set, region, hash, SEGMENT_BYTES);
       const place = { slot: region.slot, offset, indexOffset: 0, lengthBytes: SEGMENT_BYTES };
       const origin = { loadedBy: undefined, isLoaded: false, isOnTrial: !isStable };

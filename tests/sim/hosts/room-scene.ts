@@ -8,7 +8,6 @@ import { HostsScene } from './hosts-scene.ts';
 /** A cache has 8 usable files of 8 segments each. */
 const REGION_COUNT = 9;
 export const SEGMENT_BYTES = 8 * 1024;
-export const CACHE_SEGMENTS = 64;
 
 export class RoomScene extends HostsScene {
   readonly #keys = new Map<string, SegmentKey[]>();

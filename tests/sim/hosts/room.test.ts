@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { EVERY_PEER } from '../../../src/base/model/copies.ts';
 import { inCampaign } from '../../support/campaign.ts';
+import { MOUNT } from '../cluster/sim-ufs.ts';
 import { RoomScene, SEGMENT_BYTES } from './room-scene.ts';
 
 /** The longest pause of a duty that waits for other peers. */
@@ -140,3 +141,26 @@ inCampaign(
     t.true(scene.caches[1]!.usage().segmentCount > 5);
   },
 );
+
+for (const keepDeleted of [false, true]) {
+  const title = keepDeleted
+    ? 'a reload that keeps deleted files evicts others, and their owners say why'
+    : 'a reload takes the room of its deleted files, and evicts nothing else';
+  test.serial(`room: ${title}`, async (t) => {
+    const scene = await sceneOf(t, 2);
+    await scene.rule('model', { priority: 'high' });
+    await scene.rule('table', { priority: 'low' });
+    scene.put('model', 24);
+    scene.put('table', 64, { prefix: 'monday' });
+    for (const directory of ['model', 'table']) await scene.loadAt(directory);
+    scene.put('table', 64, { prefix: 'tuesday' });
+    await scene.loadAt('table', keepDeleted ? { keepDeleted } : {});
+    t.deepEqual(kinds(scene.copies('table')), [1]);
+    const gone = scene.copies('model').indexOf(0);
+    t.is(gone >= 0, keepDeleted);
+    if (!keepDeleted) return void t.is(sumOf(scene, 'evictedSegmentCount'), 0);
+    const asked = scene.peers[0]!.services!.reader.placement(`${MOUNT}/model/f${gone}`);
+    const [segment] = (await scene.finish(asked, 'a placement')).segments;
+    t.like(segment!.evictions, [{ peer: segment!.owners[0], cause: 'load' }]);
+  });
+}

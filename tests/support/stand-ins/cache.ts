@@ -8,6 +8,7 @@ export const NO_SCAN: ScanSegment = async () => undefined;
 export const NO_USERS: CacheUsers = {
   expectedBy: () => undefined,
   beforeEviction: () => undefined,
+  awaitDeleted: () => undefined,
   onDamaged: () => undefined,
 };
 

@@ -70,6 +70,7 @@ export function executorStandIns() {
 export const EMPTY_CACHES: Caches = {
   files: () => ({ next: async () => ({ done: true, value: undefined }) }),
   remove: nothing,
+  retire: nothing,
   update: unexpected,
   dropOutdated: async () => [],
   unreachable: () => [],

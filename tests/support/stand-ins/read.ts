@@ -47,6 +47,7 @@ export function readerStandIns(stores: UnderStores, clock: Clock) {
     ...UNWATCHED,
     ...LISTER_STAND_INS,
     openStoreRange: rangesOf(stores),
+    evictionsAt: async () => [],
     reach: new StoreReach({ stores, clock }),
     renames: { find: (_path, work) => work(), browse: (_request, work) => work() },
     names: {

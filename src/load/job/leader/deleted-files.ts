@@ -60,6 +60,8 @@ export interface Caches {
   ): AsyncIterator<CachedFile>;
   /** Removes these versions on all members. Never fails, as `files`. */
   remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void>;
+  /** Lets the segments of these versions count as unused room. Never fails. */
+  retire(records: readonly FileRecord[]): Promise<void>;
   /** Replaces these records where they are outdated. Never fails, as `files`. */
   update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders>;
   /** Drops the copies that have other bytes than the reload's. @returns the members that have failed to */
@@ -75,6 +77,8 @@ export interface DeletedFilesOptions {
   readonly caches: Caches;
   /** The pass that has confirmed files. Absent: a plan, which only counts. */
   readonly holder?: JobId;
+  /** The pass still runs: deleted files only give their room, and no record changes. */
+  readonly isEarly?: boolean;
   readonly number?: PassNumber | undefined;
   /** No file of the pass has failed. A file that has failed keeps its old version. */
   readonly isWhole?: boolean;
@@ -169,7 +173,7 @@ export class DeletedFiles {
 
   /** False at the end of the catalogues. */
   async #takeBatch(): Promise<boolean> {
-    const { caches, holder, number, roots, spec, signals, isWhole } = this.#options;
+    const { caches, holder, number, roots, spec, signals, isWhole, isEarly } = this.#options;
     const files: CachedFile[] = [];
     while (files.length < BATCH_MAX_COUNT) {
       signals.throwIfAborted();
@@ -177,7 +181,8 @@ export class DeletedFiles {
       if (next.done === true) break;
       if (rootOf(roots, next.value.path)) files.push(next.value);
     }
-    const updated = holder && files.length > 0 ? await caches.update(files, number) : undefined;
+    const updated =
+      holder && !isEarly && files.length > 0 ? await caches.update(files, number) : undefined;
     for (const peer of updated?.missed ?? []) this.#unreached.add(peer);
     for (const file of spec.keepDeleted ? [] : files) {
       this.#candidates.push(file);
@@ -206,7 +211,7 @@ export class DeletedFiles {
   }
 
   async #settleBatch(): Promise<void> {
-    const { caches, holder, onRemoved, roots, signals } = this.#options;
+    const { caches, holder, onRemoved, roots, signals, isEarly } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
     this.#found.clear();
@@ -229,7 +234,9 @@ export class DeletedFiles {
     signals.throwIfAborted();
     for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
-    if (holder !== undefined) await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
+    if (isEarly) await caches.retire(deleted.flatMap(versionsOf));
+    else if (holder !== undefined)
+      await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
     onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
   }
 

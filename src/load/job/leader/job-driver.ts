@@ -17,6 +17,7 @@ import type { DriverOptions, EffectContext } from './effects/effect-context.ts';
 import { askChecksum, stat } from './effects/look-ups.ts';
 import { askInventory, askToMove, discard, hash, record, send } from './effects/owner-orders.ts';
 import { PassNumbers } from './effects/pass-numbers.ts';
+import { DeletedRoom } from './effects/deleted-room.ts';
 import { PassPages } from './effects/pass-pages.ts';
 import { markForGuests, removeDeleted } from './effects/removal.ts';
 import { JobLister } from './job-lister.ts';
@@ -42,6 +43,7 @@ export class JobDriver {
   readonly #context: EffectContext;
   readonly #numbers = new PassNumbers(() => this.#options.takeNumber());
   readonly #pages: PassPages;
+  readonly deletedRoom: DeletedRoom;
   readonly standstill = new Standstill();
   readonly #bottlenecks = new BottleneckWatch();
   #placement: Placement;
@@ -79,6 +81,7 @@ export class JobDriver {
       giveUp: this.#giveUp.bind(this),
     };
     this.#pages = new PassPages(this.#context);
+    this.deletedRoom = new DeletedRoom(this.#context);
     this.#tick();
   }
 

@@ -1,5 +1,7 @@
 /** Opens what applies the rules of paths to the cache: pins, quotas and durations. */
+import { hashSegmentKey } from '../../../cache/index/key-hash.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
+import { EvictionLog } from '../../../retention/eviction-log.ts';
 import { RetentionKeeper } from '../../../retention/retention-keeper.ts';
 import { bytesByRuleOf } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
@@ -23,6 +25,10 @@ export function openRetention({ local, cluster, closer, logger }: Wiring): Rules
     logger,
   });
   closer.own('retention', keeper);
+  closer.own('log of evictions', new EvictionLog({ evictions: cache.evictions, clock, logger }));
+  calls.evictions.handle((keys) =>
+    keys.map((key) => cache.evictions.of(hashSegmentKey(key)) ?? null),
+  );
   calls.bytesByRule.handle(() => bytesByRuleOf(state.current, cache));
   return rules;
 }

@@ -36,6 +36,7 @@ export function watchMetrics({
   });
   metrics.watch({
     cache: () => local.cache.usage(),
+    evictions: () => local.cache.evictions.totals,
     directories: () => [
       resolve(dataDir),
       ...local.cache.usage().directories.map(({ path }) => path),

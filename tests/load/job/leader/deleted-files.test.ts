@@ -34,6 +34,7 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
       remove: async (records) => void removed.push(...records.map(({ path }) => path)),
       update: async () => ({ missed: [], unlisted: new Set() }),
       unreachable: () => [],
+      retire: async () => undefined,
       dropOutdated: async () => [],
       adminPins: () => adminPinsOf([]),
     },

@@ -1,0 +1,51 @@
+/** Logs what the cache has evicted, summed up by path and cause. Read-through data comes and goes all the time. */
+import { type Clock, repeat, type Timer } from '../base/clock.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Evictions } from '../cache/index/evictions.ts';
+
+export interface EvictionLogOptions {
+  readonly evictions: Pick<Evictions, 'takeSums'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const INTERVAL_MS = 10_000;
+/** Further paths of an interval share one line. */
+const LINE_MAX_COUNT = 20;
+
+export class EvictionLog {
+  readonly #options: EvictionLogOptions;
+  readonly #timer: Timer;
+
+  constructor(options: EvictionLogOptions) {
+    this.#options = options;
+    this.#timer = repeat(options.clock, INTERVAL_MS, () => this.#write());
+  }
+
+  close(): void {
+    this.#timer.cancel();
+    this.#write();
+  }
+
+  #write(): void {
+    const { evictions, logger } = this.#options;
+    const all = evictions.takeSums();
+    for (const [level, data] of [
+      ['info', 'loaded'],
+      ['debug', 'read-through'],
+    ] as const) {
+      const sums = all.filter(({ isLoaded }) => isLoaded === (data === 'loaded'));
+      const rest = sums.splice(LINE_MAX_COUNT);
+      for (const { path, cause, forPath, segmentCount: segments, bytes } of sums) {
+        const fields = { path, cause, segments, bytes, ...(forPath && { for: forPath }) };
+        logger[level](`${data} data evicted`, fields);
+      }
+      if (rest.length === 0) continue;
+      logger[level](`${data} data of further paths evicted`, {
+        paths: new Set(rest.map(({ path }) => path)).size,
+        segments: rest.reduce((sum, { segmentCount }) => sum + segmentCount, 0),
+        bytes: rest.reduce((sum, { bytes }) => sum + bytes, 0),
+      });
+    }
+  }
+}
