@@ -30,6 +30,7 @@ runs=(
 
   # Ringload by itself.
   'day --counts 128000,1280000 --names flat,nested'
+  'upkeep'
   'fuse-changes --rounds 20'
   'load-cluster --pairs 3 --count 512'
   'idle --rounds 1 --peers 30 --seconds 10'
