@@ -132,6 +132,8 @@ export const PEER_CALLS = {
   lostUpTo: call<null, number>('catalog.lostUpTo', 5000),
   /** Records that the caller alone owns, for its witness. */
   witness: call<Records>('catalog.witness', 5000),
+  /** Whether the member's witness has all of them, once those on the way have arrived. */
+  witnessed: call<null, boolean>('catalog.witnessed', 2000),
   /** New versions with fewer copies, for a peer that was a home of the old ones. */
   narrowed: call<Records>('catalog.narrowed', 5000),
   /** The record of a file that was read through, which its first home makes if there is none. */

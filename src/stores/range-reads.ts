@@ -15,6 +15,8 @@ export interface RangeRequest {
   readonly version: string;
   /** The caller wants a loaded version even if it was overwritten. Loads and copies have to notice that instead. */
   readonly mayBeReplaced?: boolean;
+  /** With `mayBeReplaced`: the caller knows that this version is loaded, although no metadata owner may. */
+  readonly isLoaded?: boolean;
   /** The id under which the bucket keeps that version. Only the store sets it: see `kit/version-ids.ts`. */
   readonly versionId?: string;
   /** Size of the whole object as listed. A response with another size is refused. */

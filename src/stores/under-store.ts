@@ -234,6 +234,11 @@ export interface UnderStore {
    * one object of the mount shows it. @throws as `list`
    */
   probe?(signal: AbortSignal): Promise<void>;
+  /**
+   * Tries what reading an old version of the object needs, and names a right that is refused. Undefined also if the
+   * object has no version id. Absent if old versions need no rights of their own. @throws as `stat`
+   */
+  lackingVersionRight?(path: string, signal: AbortSignal): Promise<string | undefined>;
   /** Asks the store's own API about a path, for the door that speaks its protocol. @throws ufs_* */
   askApi?(path: string, question: string, signal: AbortSignal): Promise<ApiResponse>;
   /** The hub's xet ids of the files of a commit, by their names. @throws ufs_* */

@@ -5,9 +5,9 @@ export const KEPT_DEFECTS = [
   {
     ...COMMON,
     name: 'kept paths: an outdated witness is believed',
-    file: 'versions/loads/witnesses.ts',
-    find: '=== record.version',
-    replace: '!== null',
+    file: 'retention/kept/witnessed-names.ts',
+    find: 'version === record.version',
+    replace: 'version !== null',
   },
   {
     ...COMMON,

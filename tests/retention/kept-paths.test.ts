@@ -208,3 +208,58 @@ test('kept paths: a member that drains is no witness', async (t) => {
     for (const path of PATHS)
       t.true((await catalog.getAll([path, `$/${path}`])).some(Boolean), path);
 });
+
+test('kept paths: the count follows a snapshot, a nested load and a free, and a lost member is made good', async (t) => {
+  const { story, fleet, ...scene } = await kept(t);
+  const counted = async () => {
+    await fleet.pass(5000);
+    return story.state.loadedPaths!.find(({ paths }) => paths[0] === ROOT)!.held!.count?.fileCount;
+  };
+  story.ufs.delete(PATHS[0]!);
+  await scene.commit({ kind: 'rule.set', path: ROOT, changes: { pinned: null } });
+  await story.load({ snapshot: true, segmentSizeBytes: SEGMENT_BYTES });
+  t.is(await counted(), 11);
+  await scene.commit({ kind: 'snapshot.remove', root: ROOT, force: true, atMs: 0 });
+  await scene.pin(ROOT);
+  for (const name of 'abcdef') story.ufs.put(`${ROOT}/more/${name}`, Buffer.from(name));
+  await story.load({ path: `${ROOT}/more` });
+  t.is(await counted(), 17);
+  await scene.commit({ kind: 'cache.free', path: PATHS[1]!, evenPinned: true });
+  t.is(await counted(), 16);
+  const before = await scene.cached();
+  await scene.lose();
+  t.deepEqual([await scene.states(), await scene.cached()], [['whole', 'whole'], before]);
+  t.true(story.state.loadedPaths!.every(({ held }) => held!.gone.length === 0 && !held!.loss));
+});
+
+test('kept paths: no later count hides a loss, and only a load of the lost files ends it', async (t) => {
+  const { story, fleet, ...scene } = await kept(t, {}, null);
+  const [first, ...others] = await scene.homedAt(story.third);
+  const lostOf = async () => (await scene.loads()).at(-1)!.reason;
+  // The count is outdated when the member goes.
+  story.ufs.put(`${ROOT}/more/a`, Buffer.from('a'));
+  await story.load({ path: `${ROOT}/more` });
+  await scene.lose();
+  t.regex((await lostOf())!, new RegExp(`^${others.length + 1} of its`));
+  await story.load({ path: first!, segmentSizeBytes: SEGMENT_BYTES });
+  await fleet.pass(20_000);
+  t.regex((await lostOf())!, new RegExp(`^${others.length} of its`));
+  await story.load({ path: `${ROOT}/sub`, segmentSizeBytes: SEGMENT_BYTES });
+  await fleet.pass(20_000);
+  t.like(await scene.loads(), [{ pathState: 'whole' }]);
+});
+
+test('kept paths: a verdict waits for the witnesses', async (t) => {
+  const story = await Story.open(t);
+  await story.load();
+  story.change();
+  await story.load();
+  const witnessed = await Promise.all(
+    story.fleet.peers.map(({ catalog }) => catalog.getAll(PATHS.map((path) => `$/${path}`))),
+  );
+  t.deepEqual(
+    PATHS.map((_, at) => witnessed.flatMap((records) => records[at]?.version ?? []).join()),
+    story.stored,
+  );
+  t.like(story.state.loadedPaths, [{ held: { isWitnessed: true, count: { fileCount: 12 } } }]);
+});

@@ -9,6 +9,7 @@ import { haveExpired } from '../../load/job/retry-policy.ts';
 import type { MountInForce } from '../mounts/live-mounts.ts';
 import { note, ok, timed, wrong } from '../../findings/check.ts';
 import { settingNamesOf } from '../../stores/settings.ts';
+import { lackingRightText } from '../../stores/store-versions.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { MountHealth } from '../mounts/mount-health.ts';
 
@@ -162,12 +163,25 @@ async function tryStore(
   const read = await readPiece(object, trial, signal);
   const text = `${listed}, ${readText(read)}`;
   const slow = read.lastMs - read.startedMs > READ_SLOW_MS ? [slowStore(path, read)] : [];
-  if (kind?.checksumAdvice === undefined) return [...slow, ok(MOUNT, text)];
+  const notes = [...slow, ...(await checkVersions(path, object, store, signal))];
+  if (kind?.checksumAdvice === undefined) return [...notes, ok(MOUNT, text)];
   progress.step = 'ask for a checksum of';
   const checksum = await store.checksum(object, signal);
-  if (checksum) return [...slow, ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
+  if (checksum) return [...notes, ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
   const lack = `${path}: the store has no checksum of ${object.path}, so damage on the way here is not noticed`;
-  return [...slow, note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
+  return [...notes, note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
+}
+
+async function checkVersions(
+  path: string,
+  object: UfsObject,
+  store: UnderStore,
+  signal: AbortSignal,
+): Promise<CheckResult[]> {
+  const right = await store.lackingVersionRight?.(object.path, signal);
+  if (right === undefined) return [];
+  const text = `${path}: the bucket keeps versions, but ${lackingRightText(right)}. So a lost file cannot come back after the bucket has replaced it`;
+  return [note(MOUNT, text, `grant ${right} to the identity used for the store`)];
 }
 
 async function readPiece(

@@ -63,7 +63,7 @@ function mostReplicas(state: ClusterState): {
   const { jobs, snapshots } = state;
   // No free ends the record of files that may lie anywhere, so it counts only as long as its job is listed.
   const records = loadedPathsOf(state).filter(
-    ({ paths, jobId }) => paths[0] !== '' || jobs.has(jobId),
+    ({ paths, jobId, wasSnapshot }) => !wasSnapshot && (paths[0] !== '' || jobs.has(jobId)),
   );
   const loads = [
     ...[...jobs.values()].flatMap((job) => (isActiveState(job.state) ? job.spec : [])),

@@ -92,6 +92,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'job.missed': LOADS_FORMAT,
   'job.pass': LOADS_FORMAT,
   'job.yield': RELATED_JOBS_FORMAT,
+  'paths.count': DATA_SETS_FORMAT,
   'pin.end': OWNERS_FORMAT,
   'pin.measure': OWNERS_FORMAT,
   'snapshot.announce': CHANGES_FORMAT,

@@ -1,4 +1,5 @@
 /** The data directory, the cache directories and the access file of a real peer. */
+import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { diskOf, keptFreeBytes } from '../../admin/config/disk-shares.ts';
@@ -11,6 +12,7 @@ import { toRingloadError, RingloadError } from '../../base/errors.ts';
 import { diskQueues } from '../../base/io/disk-queues.ts';
 import { openNoteFile } from '../../base/io/note-file.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
+import { noteIfWiped } from '../../cache/io/catalogue/repair-note.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
 import type { FreeShare } from '../../cache/io/regions/disk-room.ts';
@@ -46,7 +48,10 @@ export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
     openCatalog: () =>
       onDataDir(dataDir, async () => {
         await mkdir(dataDir, { recursive: true, mode: 0o700 });
-        return LevelFileCatalog.open(catalogFolder(dataDir, guest), logger);
+        const folder = catalogFolder(dataDir, guest);
+        // The first start makes the catalogue before the log.
+        if (!guest && existsSync(raftFolder(dataDir))) await noteIfWiped(folder);
+        return LevelFileCatalog.open(folder, logger);
       }),
     startIdentity: () => (guest ? guestIdentity : startIdentity)(dataDir),
     remember: (identity) => writeIdentity(dataDir, identity),

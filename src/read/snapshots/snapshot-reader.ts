@@ -62,6 +62,7 @@ import {
   type ShownVersion,
 } from '../engine/records/shown-version.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
+import { lackingRightText } from '../../stores/store-versions.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
 import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
@@ -163,7 +164,12 @@ export class SnapshotReader extends FileReader {
     if ((await this.find(path)).snapshot !== snapshot) {
       return { code: 'ufs_changed', message: `${path} has another version` };
     }
-    const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and the store does not have that version any more`;
+    const right = loss.error.details?.['lackingRight'];
+    const cause =
+      typeof right === 'string'
+        ? `${lackingRightText(right)}, with which a bucket with versioning gives that version`
+        : 'the store does not have that version any more';
+    const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and ${cause}`;
     return { code: 'snapshot_lost', message };
   }
 

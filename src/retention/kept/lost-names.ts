@@ -1,5 +1,5 @@
 /**
- * Brings back the records that a kept path has lost with all their homes.
+ * The last resort for records that a kept path has lost, and that no witness can vouch for (`witnessed-names.ts`).
  *
  * It *guesses* them: from the records of witnesses, for a snapshot also from the plain ones, and then from a listing.
  * Guesses count only if they exactly complete the digest of the load. So no file comes back that the load has not
@@ -14,6 +14,7 @@ import { DigestSum, recordDigestText } from '../../cache/digest.ts';
 import { type FileRecord, WITNESS_SPACE, nameOf } from '../../cache/file-catalog.ts';
 import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
 import { takerOf } from './path-mender.ts';
 import type { WatchedPath } from './watched-paths.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
@@ -100,14 +101,16 @@ async function* guessesOf(
   { load, snapshot, roots }: WatchedPath,
   { sources, isLater, sum }: Attempt,
 ): AsyncGenerator<FileRecord[]> {
-  const takes = load && takerOf(options, load);
+  const takes = load
+    ? takerOf(options, load)
+    : options.compileFilters(snapshotSettingsOf(options.state, snapshot) ?? {});
   const page: FileRecord[] = [];
   for (const root of load?.paths ?? roots) {
     const streams = [recordsOf(options, snapshot?.space), ...sources].map((source) => source(root));
     for await (const [known, ...guesses] of byPath(streams)) {
       options.signal.throwIfAborted();
       const file = known ?? guesses.find(Boolean);
-      if (!file || isLater(file) || takes?.(file) === false) continue;
+      if (!file || isLater(file) || !takes(file)) continue;
       sum.add(recordDigestText(file));
       if (!known && page.push(file) === PAGE_COUNT) yield page.splice(0);
     }

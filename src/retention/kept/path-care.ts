@@ -7,25 +7,41 @@ import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { Span } from '../../cache/file-catalog.ts';
 import { spansOf } from '../../cache/sums/spans.ts';
-import { sharesRecords } from '../../cluster/state/cluster-format.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import { knowsDataSets, sharesRecords } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
+  currentCountOf,
+  hasCatalogue,
+  holdingOf,
+  isBeingLoaded,
+} from '../../cluster/state/records/holdings.ts';
+import {
   isProved,
-  mayHaveLost,
-  provedLoadOf,
+  takesAllFiles,
   type PathRecord,
-  type ProvedRecord,
   touches,
 } from '../../cluster/state/records/loaded-paths.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import {
+  lossOf,
+  sureAmong,
+  verdictByCount,
+  verdictByWitnesses,
+  type NameFacts,
+  type NameVerdict,
+  type Testimony,
+} from './name-verdict.ts';
+import type { LossFacts } from './witnessed-names.ts';
 import { restoreNames, type LostNamesOptions } from './lost-names.ts';
 import type { MendRequest, MendReply } from './path-mender.ts';
 import type { WatchedPath } from './watched-paths.ts';
 import type { Refusal } from '../../repair/repair-network.ts';
 import { type CopyCountParts, countCopies } from '../../repair/snapshots/copy-counts.ts';
 import { ringNamesOf } from '../../repair/verify/ring-names.ts';
-import { wholenessOf, type Wholeness } from '../../versions/loads/whole-names.ts';
+import { countNames, wholenessOf, type NameHolders } from '../../versions/loads/whole-names.ts';
 import { MAY_HAVE_LOST } from '../../base/model/path-state.ts';
-import { isOnRing } from '../../cluster/state/records/member.ts';
+import { lackingRightAt, lackingRightText } from '../../stores/store-versions.ts';
 
 export interface PathCareOptions
   extends
@@ -33,7 +49,10 @@ export interface PathCareOptions
     Pick<LostNamesOptions, 'stores' | 'compileFilters' | 'defaultSegmentBytes' | 'ring' | 'clock'> {
   readonly state: { readonly current: ClusterState };
   readonly placement: () => RepairPlacement;
-  readonly calls: LostNamesOptions['calls'] & { readonly pathMend: Call<MendRequest, MendReply> };
+  readonly calls: LostNamesOptions['calls'] & {
+    readonly pathMend: Call<MendRequest, MendReply>;
+    readonly lostUpTo: Pick<Call<null, number>, 'askAll'>;
+  };
 }
 
 /** Empty if the path is whole. */
@@ -41,9 +60,25 @@ export interface Finding {
   /** `proof`: nothing is known to be missing. `versions`: readers have switched to those of the store. */
   readonly lacks?: 'names' | 'bytes' | 'copies' | 'proof' | 'versions';
   readonly reason?: string;
-  /** Its count of names proves nothing. */
+  /** A file that lacks something, or the first of the paths that may. */
+  readonly at?: string | undefined;
+  /** Its names are lost or unproved. */
   readonly mayLackNames?: true;
   readonly loss?: LostFiles | undefined;
+  /** It leaves out records that are yet to be compared with the store. */
+  readonly hasDoubts?: boolean;
+  /** The holding of its load does not say what the count has shown. */
+  readonly isNews?: boolean;
+}
+
+interface JudgedNames {
+  readonly verdict: NameVerdict;
+  readonly facts: NameFacts;
+  /** Undefined if the files may lie anywhere, or `hasDoubts`. */
+  readonly fileCount: number | undefined;
+  readonly hasDoubts: boolean;
+  /** The highest `lostUpTo` of a member. */
+  readonly repairedUpTo: number;
 }
 
 const REFUSALS: Readonly<Record<Refusal['result'], string>> = {
@@ -79,11 +114,22 @@ export class PathCare {
       return { ...names, lacks: 'proof', reason: 'bytes are counted from cluster format 9 on' };
     const { missing, thin, unasked } = await this.#askAll('count');
     if (missing)
-      return { ...names, lacks: 'bytes', reason: `files such as ${missing} are not fully cached` };
+      return {
+        ...names,
+        lacks: 'bytes',
+        at: missing,
+        reason: `files such as ${missing} are not fully cached`,
+      };
     if (thin)
-      return { ...names, lacks: 'copies', reason: `files such as ${thin} have too few copies` };
+      return {
+        ...names,
+        lacks: 'copies',
+        at: thin,
+        reason: `files such as ${thin} have too few copies`,
+      };
     if (unasked && !names.lacks)
       return {
+        ...names,
         lacks: 'proof',
         reason: `files such as ${unasked} were last loaded without their bytes`,
       };
@@ -92,7 +138,29 @@ export class PathCare {
 
   /** Witnesses bring back the lost records whose versions the store still has. Resolves with why some stay lost. */
   async askWitnesses(): Promise<string | undefined> {
-    return textOf((await this.#askAll('names')).refusal);
+    const { load } = this.#watched;
+    const isHeld = load?.state === 'SUCCEEDED' && knowsDataSets(this.#options.state.current);
+    const facts = isHeld ? lossFactsOf((await this.#factsOf(load)).facts) : undefined;
+    return this.#textOf((await this.#askAll('names', facts)).refusal);
+  }
+
+  /** Of a load that has SUCCEEDED. */
+  async judgeNames(load: PathRecord): Promise<JudgedNames> {
+    const state = this.#options.state.current;
+    const { fileCount, hasDoubts } = await this.#countAt(load.paths);
+    const { repairedUpTo, isRepairing, ...known } = await this.#factsOf(load, fileCount);
+    const { facts } = known;
+    let verdict = verdictByCount(facts);
+    if (!verdict) {
+      const told = knowsDataSets(state) ? await this.#askAll('testify', lossFactsOf(facts)) : {};
+      verdict = verdictByWitnesses(facts, told.testimony);
+    }
+    // The witnesses of an earlier release prove nothing, but the names of the load may still add up.
+    if (verdict.names === 'unproved' && facts.held.isWitnessed === undefined && isProved(load)) {
+      const found = await wholenessOf(load, state, this.#names(), () => this.#signal.aborted);
+      if (found.state === 'whole') verdict = { names: 'whole' };
+    }
+    return { verdict, facts, fileCount, hasDoubts: hasDoubts || isRepairing, repairedUpTo };
   }
 
   /** False if the lost names are still unknown. */
@@ -101,13 +169,12 @@ export class PathCare {
     return restoreNames({ ...this.#options, state, placement, signal }, this.#watched);
   }
 
-  /** Resolves with why something stays lost. */
-  async restore({ lacks }: Finding): Promise<string | undefined> {
+  /** Resolves with why something stays lost. @param refused why witnesses have not brought back all names */
+  async restore({ lacks }: Finding, refused: string | undefined): Promise<string | undefined> {
     const hasNames = lacks !== 'names' || (await this.guessNames());
     const { refusal } = this.#watched.load?.metadataOnly ? {} : await this.#askAll('fetch');
-    return hasNames
-      ? textOf(refusal)
-      : 'the store has changed, so the lost files cannot be identified';
+    if (hasNames) return (await this.#textOf(refusal)) ?? refused;
+    return refused ?? 'the store has changed, so the lost files cannot be identified';
   }
 
   async #countSnapshot(): Promise<Finding> {
@@ -130,37 +197,95 @@ export class PathCare {
   }
 
   async #countNames(load: PathRecord): Promise<Finding> {
-    const [state, { isPart, roots }] = [this.#options.state.current, this.#watched];
-    if (!isProved(load)) return findingWithoutProof(load, state);
-    const source = ringNamesOf({ ...this.#options, placement: this.#ring });
-    const names = await wholenessOf(load, state, source, () => this.#signal.aborted);
-    if (names.state === 'short' && names.cause === 'silence') throw silence();
-    const loss = isPart ? undefined : lossOf(load, state, names);
-    if (loss && load.proof.lastFree === 0)
+    if (load.state !== 'SUCCEEDED') return findingOfUnfinished(load);
+    const { isPart, paths } = this.#watched;
+    const { verdict, facts, hasDoubts } = await this.judgeNames(load);
+    const { held, gone, lackingCount = 0 } = facts;
+    const isRecorded = verdict.names === 'whole' ? !held.loss && lackingCount === 0 : !!held.loss;
+    const common = { hasDoubts, isNews: !isPart && (gone.length > 0 || !isRecorded) };
+    const at = paths.find((path) => !isRenewed(facts, path));
+    if (verdict.names === 'lost') {
+      const lostFiles = verdict.lostCount;
+      const fileCount = Math.max(lostFiles, load.fileCount, held.count?.fileCount ?? 0);
       return {
+        ...common,
         lacks: 'names',
-        reason: `${loss.lostFiles} of its ${loss.fileCount} files are lost`,
-        loss,
+        reason: `${lostFiles} of its ${fileCount} files are lost`,
+        at: verdict.example ?? at,
+        mayLackNames: true,
+        loss: isPart ? undefined : { path: paths[0] ?? '', fileCount, lostFiles },
       };
-    const givenUp = state.changes.recent.find(
-      ({ isLoss, number, path }) =>
-        isLoss && touches(roots, path) && number > (provedLoadOf(state, path)?.number ?? Infinity),
-    );
-    if (givenUp) return { lacks: 'versions', reason: `${REFUSALS.gone} ${givenUp.path}`, loss };
-    if (names.state === 'whole' || !mayHaveLost(load, state)) return {};
-    return {
-      lacks: 'proof',
-      reason: MAY_HAVE_LOST,
-      mayLackNames: true,
-      loss,
+    }
+    for (const path of held.givenUp.filter((it) => touches(paths, it))) {
+      // A load with a filter or an index file may have brought the file again.
+      if (path.endsWith('/') || (await this.#countAt([path])).fileCount === 0)
+        return { ...common, lacks: 'versions', reason: `${REFUSALS.gone} ${path}`, at: path };
+    }
+    if (verdict.names === 'whole') return common;
+    return { ...common, lacks: 'proof', reason: MAY_HAVE_LOST, at, mayLackNames: true };
+  }
+
+  async #factsOf(load: PathRecord, fileCount?: number) {
+    const { state, calls } = this.#options;
+    const { responses, failed } = await calls.lostUpTo.askAll(this.#peers, null);
+    if (failed.length > 0) throw silence();
+    const held = holdingOf(load, state.current);
+    const since = Math.max(1, load.number, (held.repairedUpTo ?? 0) + 1);
+    const repaired = this.#peers.filter((peer) => (responses.get(peer) ?? 0) >= since);
+    const wanted = currentCountOf(load, held, state.current);
+    const isAll = takesAllFiles(load) || load.wasSnapshot === true || wanted === load.fileCount;
+    const facts: NameFacts = {
+      held,
+      gone: [...held.gone, ...repaired],
+      lackingCount:
+        wanted === undefined || fileCount === undefined ? undefined : wanted - fileCount,
+      isOwnCount: isAll && !this.#watched.isPart,
+      isRenewed:
+        repaired.length === 0 && this.#watched.paths.every((it) => isRenewed({ held }, it)),
+      isBeingLoaded: isBeingLoaded(state.current, load.paths),
     };
+    const repairedUpTo = Math.max(0, ...responses.values());
+    return { facts, repairedUpTo, isRepairing: repairedUpTo === Number.MAX_SAFE_INTEGER };
+  }
+
+  /** A doubted record may yet go, for a change that the log has already. */
+  async #countAt(paths: readonly string[]): Promise<Pick<JudgedNames, 'fileCount' | 'hasDoubts'>> {
+    const { members } = this.#options.state.current;
+    if (paths[0] === '') return { fileCount: undefined, hasDoubts: false };
+    const source = this.#names();
+    const seen = { fileCount: 0, hasDoubts: false };
+    const counts = ({ loadedBy, isDoubted }: FileRecord): boolean => {
+      seen.hasDoubts ||= isDoubted === true;
+      return loadedBy !== undefined;
+    };
+    for await ({ fileCount: seen.fileCount } of countNames(paths, source, [], counts)) {
+      this.#signal.throwIfAborted();
+      if (seen.hasDoubts) return { fileCount: undefined, hasDoubts: true };
+    }
+    if ([...source.absent()].some((id) => hasCatalogue(members.get(id)))) throw silence();
+    return seen;
+  }
+
+  #names(): NameHolders {
+    return ringNamesOf({ ...this.#options, placement: this.#ring });
+  }
+
+  async #textOf(refusal: Refusal | undefined): Promise<string | undefined> {
+    if (!refusal) return undefined;
+    const { path, result } = refusal;
+    const { stores, clock } = this.#options;
+    const right = result === 'gone' && (await lackingRightAt(stores, clock, path));
+    return right
+      ? `${lackingRightText(right)} for the loaded version of ${path}`
+      : `${REFUSALS[result]} ${path}`;
   }
 
   /** All members work side by side. A count ends at the first missing file. */
-  async #askAll(task: MendRequest['task']): Promise<Omit<MendReply, 'next'>> {
+  async #askAll(task: MendRequest['task'], facts?: LossFacts): Promise<Omit<MendReply, 'next'>> {
     const { load, snapshot, roots, isKept } = this.#watched;
     const common = {
       task,
+      facts,
       isKept,
       jobId: (load ?? snapshot).jobId,
       space: snapshot?.space,
@@ -176,6 +301,7 @@ export class PathCare {
         found.unasked ??= reply.unasked;
         found.thin ??= reply.thin;
         found.refusal ??= reply.refusal;
+        if (reply.testimony) found.testimony = together(reply.testimony, found.testimony);
         ({ next } = reply);
       }
     };
@@ -196,32 +322,29 @@ export class PathCare {
   }
 }
 
-/** Of the names of a load that has failed, has an index file, or has had some of its paths freed. */
-export function findingWithoutProof({ jobId, state }: PathRecord, cluster: ClusterState): Finding {
-  if (state !== 'SUCCEEDED') return { lacks: 'proof', reason: `its load is ${state}` };
-  const { jobs, epoch, members, nextRaftId } = cluster;
-  const hasAllMembers = [...members.values()].filter(isOnRing).length === nextRaftId - 1;
-  return hasAllMembers || jobs.get(jobId)?.checkpoint?.epoch === epoch
-    ? {}
-    : { lacks: 'proof', reason: MAY_HAVE_LOST };
+export function findingOfUnfinished({ state }: PathRecord): Finding {
+  return { lacks: 'proof', reason: `its load is ${state}` };
 }
 
-/** Undefined unless nothing but a loss explains the missing names, and no later load has replaced this one. */
-export function lossOf(
-  load: ProvedRecord,
-  state: ClusterState,
-  names: Wholeness,
-): LostFiles | undefined {
-  const { paths, fileCount, jobId } = load;
-  if (names.state !== 'short' || names.cause !== 'loss') return undefined;
-  if (!paths.some((it) => provedLoadOf(state, it)?.jobId === jobId)) return undefined;
-  return { path: paths[0] ?? '', fileCount, lostFiles: names.lackingCount };
+function isRenewed({ held }: Pick<NameFacts, 'held'>, path: string): boolean {
+  return held.renewed.some((root) => isAtOrBelow(root, path));
+}
+
+function lossFactsOf(facts: NameFacts): LossFacts {
+  const { renewed, changedAt, isWitnessed } = facts.held;
+  const { of: missed } = lossOf(facts);
+  const surePass = isWitnessed === undefined || facts.isBeingLoaded ? undefined : changedAt;
+  return { missed, sure: sureAmong(facts, missed), surePass, renewed };
+}
+
+function together(one: Testimony, other: Testimony | undefined): Testimony {
+  return {
+    lostCount: one.lostCount + (other?.lostCount ?? 0),
+    example: other?.example ?? one.example,
+    isUnsure: one.isUnsure === true || other?.isUnsure,
+  };
 }
 
 export function silence(): RingloadError {
   return new RingloadError('peer_unreachable', 'a member does not respond');
-}
-
-function textOf(refusal: Refusal | undefined): string | undefined {
-  return refusal && `${REFUSALS[refusal.result]} ${refusal.path}`;
 }

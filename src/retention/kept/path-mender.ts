@@ -26,6 +26,13 @@ import { type PageOptions, PageRepair, checkOf } from '../../repair/repair-page.
 import { RepairProgress } from '../../repair/repair-progress.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import type { Witnesses } from '../../versions/loads/witnesses.ts';
+import type { Testimony } from './name-verdict.ts';
+import {
+  bringBack,
+  testify,
+  type LossFacts,
+  type WitnessedNamesOptions,
+} from './witnessed-names.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
 import { withPart } from '../../base/model/part.ts';
@@ -40,8 +47,13 @@ export interface MendRequest {
   readonly space?: string | undefined;
   /** Only pinned ones. */
   readonly isKept: boolean;
-  /** `names`: the member brings back the records of which it is the witness. */
-  readonly task: 'count' | 'fetch' | 'names';
+  /**
+   * `names`: the member brings back the lost records of which it is the witness. `testify`, from cluster format 10
+   * on: it only counts them.
+   */
+  readonly task: 'count' | 'fetch' | 'names' | 'testify';
+  /** Absent: only the versions that the store has now come back. */
+  readonly facts?: LossFacts | undefined;
   readonly epoch: number;
 }
 
@@ -54,13 +66,15 @@ export interface MendReply {
   /** A file whose version only a load of metadata has brought. */
   readonly unasked?: string | undefined;
   readonly refusal?: Refusal | undefined;
+  readonly testimony?: Testimony | undefined;
 }
 
 export interface PathMenderOptions extends PageOptions {
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly state: ReplicatedState;
-  readonly witnesses: Pick<Witnesses, 'bringBack'>;
+  readonly witnesses: Pick<Witnesses, 'isKept'>;
+  readonly witnessed: WitnessedNamesOptions;
   readonly compileFilters: CompileFilters;
   readonly loop: RepairLoop;
   readonly clock: Clock;
@@ -80,8 +94,8 @@ export async function mendPath(
   options: PathMenderOptions,
   request: MendRequest,
 ): Promise<MendReply> {
-  const { self, state, clock, placement, witnesses, loop } = options;
-  const { root, span, jobId, space, task, epoch } = request;
+  const { self, state, clock, placement, witnesses, witnessed, loop } = options;
+  const { root, span, jobId, space, task, epoch, facts } = request;
   const loadOf = (): PathRecord | undefined =>
     loadedPathsOf(state.current).findLast((load) => load.jobId === jobId);
   const isCurrent = (): boolean => placement().epoch === epoch && !!(space ?? loadOf());
@@ -90,13 +104,13 @@ export async function mendPath(
     throw new RingloadError('overloaded', 'this peer has another state of the cluster');
   const load = space === undefined ? loadOf() : undefined;
   if (task !== 'count') await loop.giveWay();
-  if (task === 'names') {
-    const { next, gone } = await witnesses.bringBack(
-      root,
-      span,
-      (record) => loaderOf(state.current, record) ?? jobId,
-      load && takerOf(options, load),
-    );
+  if (task === 'names' || task === 'testify') {
+    const isOfLoad = load && takerOf(options, load);
+    const takes = (record: FileRecord): boolean =>
+      isOfLoad?.(record) !== false && (!request.isKept || witnesses.isKept(record.path));
+    if (task === 'testify') return testify(witnessed, { root, span, takes, facts });
+    const jobOf = (record: FileRecord): JobId => loaderOf(state.current, record) ?? jobId;
+    const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, jobOf);
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
   const { records, ...page } = cut(

@@ -11,7 +11,6 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import { within, backoff } from '../../base/clock.ts';
 import { errorText, toRingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { LostFiles } from '../../base/model/lost-files.ts';
 import {
   type KeptPath,
@@ -22,41 +21,32 @@ import {
 import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isProved, mayHaveLost, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
-import {
-  PathCare,
-  type PathCareOptions,
-  type Finding,
-  silence,
-  findingWithoutProof,
-} from './path-care.ts';
+import { missedBy } from '../../cluster/state/records/holdings.ts';
+import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { PathCare, type Finding, silence, findingOfUnfinished } from './path-care.ts';
 import {
   type WatchedPath,
   watchedPathsOf,
   mainLoadsAmong,
   exceedsLimits,
 } from './watched-paths.ts';
-import type { RepairLoop, Duty } from '../../repair/repair-loop.ts';
-import type { RepairStatus } from '../../repair/repairer.ts';
+import { Recounts, type RecountsOptions } from './recounts.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { Duty } from '../../repair/repair-loop.ts';
 import { peersOn } from '../../repair/ring-moves.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
-import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
 
-export interface PathWatchOptions extends PathCareOptions {
+export interface PathWatchOptions extends RecountsOptions {
   readonly state: ReplicatedState;
   readonly self: PeerId;
   readonly leader: () => PeerId | undefined;
-  readonly proposer: Proposer;
-  readonly calls: PathCareOptions['calls'] & {
-    readonly repairStatus: Pick<Call<null, RepairStatus>, 'askAll'>;
+  readonly calls: RecountsOptions['calls'] & {
     /** Segments may be back that members count as missing. */
     readonly pathRestored: Call<null>;
   };
   /** False: kept paths are only counted. */
   readonly restores: boolean;
-  readonly loop: RepairLoop;
-  readonly logger: Logger;
 }
 
 export interface PathReport {
@@ -75,7 +65,7 @@ interface Entry {
   /** Why restoring has not helped. */
   failure?: string | undefined;
   failureCount: number;
-  /** Witnesses have brought back all that they know. */
+  /** Of a load that has FAILED, whose names nobody counts: witnesses have brought back all that they know. */
   hasAskedWitnesses?: boolean;
   dueMs: number;
   /** A path that is not kept is counted again for a caller after this time. */
@@ -97,6 +87,7 @@ const UNCOUNTED = unproved('it has not been counted yet');
 export class PathWatch {
   readonly #options: PathWatchOptions;
   readonly #duty: Duty;
+  readonly #recounts: Recounts;
   #entries = new Map<string, Entry>();
   /** Undefined unless this peer leads. */
   #seen: ClusterState | undefined;
@@ -105,6 +96,7 @@ export class PathWatch {
   constructor(options: PathWatchOptions) {
     this.#options = options;
     this.#duty = options.loop.add({ isRoutine: true, round: (_, signal) => this.#round(signal) });
+    this.#recounts = new Recounts(options);
     options.state.onChange(() => this.#follow());
   }
 
@@ -163,7 +155,10 @@ export class PathWatch {
   }
 
   #keptPathOf(entry: Entry): KeptPath {
-    const { path, snapshot } = entry.watched;
+    const { paths, snapshot } = entry.watched;
+    // A remedy names this path.
+    const at = entry.finding?.at ?? '';
+    const path = paths.find((it) => isAtOrBelow(it, at)) ?? entry.watched.path;
     return { path, ...(snapshot && { snapshot: snapshot.id }), ...this.#conditionOf(entry) };
   }
 
@@ -186,13 +181,16 @@ export class PathWatch {
   }
 
   #mayHaveLost({ watched: { load, isPart } }: Entry): boolean {
-    return !!load && !isPart && isProved(load) && mayHaveLost(load, this.#options.state.current);
+    return (
+      !!load && !isPart && isProved(load) && missedBy(load, this.#options.state.current).length > 0
+    );
   }
 
   #follow(): void {
     const { state, placement, clock, self, leader } = this.#options;
     const [before, now] = [this.#seen, leader() === self ? state.current : undefined];
     this.#seen = now;
+    this.#recounts.follow(now);
     const parts = ['epoch', 'format', 'rules', 'snapshots'] as const;
     if (parts.every((it) => before?.[it] === now?.[it]) && isSameLoads(before, now)) return;
     const all = now ? watchedPathsOf(now) : [];
@@ -223,11 +221,11 @@ export class PathWatch {
       // Its verdict has just proved it.
       if (isSameRing && !knownJobs.has(jobOf(watched)))
         Object.assign(entry, {
-          finding:
-            now && watched.load?.state === 'FAILED' ? findingWithoutProof(watched.load, now) : {},
+          finding: watched.load?.state === 'FAILED' ? findingOfUnfinished(watched.load) : {},
           hasAskedWitnesses: true,
           dueMs: clock.nowMs() + RETRY_MS.max,
         });
+      if (isOvertaken(entry, watched)) [entry.dueMs, entry.freshUntilMs] = [0, 0];
       entry.watched = watched;
       entry.isMain = !watched.load || !!watched.isPart || main.has(watched.load);
       this.#entries.set(watched.key, entry);
@@ -297,6 +295,7 @@ export class PathWatch {
       logger.warn('files were lost with members that are gone: load the path again', {
         ...finding.loss,
       });
+    if (finding.isNews && entry.watched.load) this.#recounts.request(entry.watched.load);
     entry.finding = finding;
     entry.freshUntilMs = beganMs + REST_FACTOR * (clock.nowMs() - beganMs);
   }
@@ -329,22 +328,21 @@ export class PathWatch {
     if (load && isLacking(entry) && exceedsLimits(state.current, path, proposer.limitsOf))
       return 'the loads below its pin exceed the maxKept of its owner';
     const care = new PathCare(this.#options, watched, stop);
-    // The count of a load leaves out the files that were written since.
-    const mayHide = !!load && (!isProved(load) || mayHaveLost(load, state.current));
+    const isUncounted = load?.state === 'FAILED' && !entry.hasAskedWitnesses;
     let failure: string | undefined;
-    if (entry.finding?.lacks === 'names' || (mayHide && !entry.hasAskedWitnesses)) {
+    if (entry.finding?.lacks === 'names' || entry.finding?.mayLackNames || isUncounted) {
       failure = await care.askWitnesses();
       await this.#count(entry);
       // A witness may have gone too.
       const goneCount = [...state.current.members.values()].filter((it) => !isOnRing(it)).length;
-      if (goneCount > 1 && entry.finding?.mayLackNames && (await care.guessNames()))
-        await this.#count(entry);
-      entry.hasAskedWitnesses = !failure || !entry.finding?.lacks;
+      const isUnproved = entry.finding?.mayLackNames && entry.finding.lacks !== 'names';
+      if (goneCount > 1 && isUnproved && (await care.guessNames())) await this.#count(entry);
+      entry.hasAskedWitnesses = !failure;
     }
     if (entry.finding && isLacking(entry)) {
       if (entry.failureCount === 0)
         logger.info('restoring a kept path', { path, reason: entry.finding.reason });
-      failure = (await care.restore(entry.finding)) ?? failure;
+      failure = await care.restore(entry.finding, failure);
       await this.#count(entry);
       if (entry.failureCount === 0 || !isLacking(entry))
         void calls.pathRestored.askAll(placement().members, null);
@@ -362,6 +360,14 @@ function isKept({ watched, isMain }: Entry): boolean {
 
 function isLacking({ finding }: Entry): boolean {
   return ['names', 'bytes', 'copies'].includes(finding?.lacks ?? '');
+}
+
+/** Whether a load, a free or a reader may have ended what the path was found to lack, or has added to it. */
+function isOvertaken({ finding, watched }: Entry, { load }: WatchedPath): boolean {
+  const [before, now] = [watched.load?.held, load?.held];
+  if (before === now) return false;
+  if (String(before?.givenUp ?? []) !== String(now?.givenUp ?? [])) return true;
+  return finding?.hasDoubts === true || (!!finding?.lacks && before?.changedAt !== now?.changedAt);
 }
 
 function jobOf({ load, snapshot }: WatchedPath): JobId {

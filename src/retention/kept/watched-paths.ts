@@ -19,6 +19,8 @@ export type WatchedPath = {
   readonly key: string;
   /** What users call it. */
   readonly path: string;
+  /** All that are meant. */
+  readonly paths: readonly string[];
   /** Its files lie below these few. */
   readonly roots: readonly string[];
   readonly isKept: boolean;
@@ -35,6 +37,18 @@ export type WatchedPath = {
 /** By the paths of a load, which may be thousands. */
 const knownRoots = new WeakMap<readonly string[], readonly string[]>();
 
+function rootsOf(paths: readonly string[]): readonly string[] {
+  const roots = knownRoots.get(paths) ?? fewPathsAbove(paths);
+  knownRoots.set(paths, roots);
+  return roots;
+}
+
+/** All files of the load, whether or not they are pinned. */
+export function watchedLoadOf(load: PathRecord): WatchedPath {
+  const { jobId: key, paths } = load;
+  return { key, path: paths[0] ?? '', paths, roots: rootsOf(paths), load, isKept: false };
+}
+
 /** The small ones come first, so that a large one cannot take the time of all. */
 export function watchedPathsOf(state: ClusterState): WatchedPath[] {
   const book = new RuleBook(state.rules.values());
@@ -45,10 +59,9 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
     const { paths, jobId, number, proof } = load;
     const covers = (path: string): boolean => paths[0] === '' || RootSet.of(paths).covers(path);
     const watched = (kind: string, all: readonly string[]) => {
-      const roots = knownRoots.get(all) ?? fewPathsAbove(all);
-      knownRoots.set(all, roots);
+      const roots = rootsOf(all);
       const key = [jobId, number, proof?.lastFree, kind, all.length, roots].join();
-      return { key, path: all[0] ?? '', roots, load, isKept: kind !== 'plain' };
+      return { key, path: all[0] ?? '', paths: all, roots, load, isKept: kind !== 'plain' };
     };
     const own = paths.filter((it) => isPinned(it) && !othersAt(state, it)?.ids.includes(jobId));
     if (own.length === paths.length) return [watched('kept', paths)];
@@ -60,6 +73,7 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
     snapshots.map((snapshot) => ({
       key: snapshot.space,
       path: root,
+      paths: [root],
       roots: [root],
       isKept: true,
       snapshot,

@@ -30,7 +30,8 @@ import { bodyOf, isRedirectHead, StoreClient } from './requests/store-client.ts'
 import type { SendOptions, StoreResponse } from './requests/store-client.ts';
 import { isPageText, WEB_PAGE } from './web-pages.ts';
 import { canSendAgain, KeptBodies, sendAgain } from './writing/kept-bodies.ts';
-import { mayPass, type FindVersionId } from './version-ids.ts';
+import { lackingRightText } from '../store-versions.ts';
+import { isForbidden, mayPass, type FindVersionId } from './version-ids.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -74,6 +75,8 @@ export abstract class HttpStore implements UnderStore {
   readonly keptBodies = new KeptBodies();
   /** Absent if the store has no ids of versions. */
   protected findVersionId?: FindVersionId;
+  /** The names of the rights to list versions and to read one, if these are rights of their own. */
+  protected versionRights?: { readonly list: string; readonly read: string };
   readonly #closing = new AbortController();
   readonly #logger: Logger;
   readonly #lanes: LaneReads;
@@ -303,21 +306,22 @@ export abstract class HttpStore implements UnderStore {
       // The credentials may allow only the listing, or the version may be archived or expired.
       if (mayPass(thrown) || toRingloadError(thrown).details['status'] === undefined) throw thrown;
       this.#logger.warn('cannot read a file by its version id', { path, ...errorFields(thrown) });
-      throw new RingloadError(
+      const refusal = new RingloadError(
         'ufs_changed',
         `the store does not give the version ${version} of ${path}`,
         { cause: thrown },
       );
+      throw naming(refusal, isForbidden(thrown) ? this.versionRights?.read : undefined);
     }
     const meant = await this.explained(thrown, path, this.closing);
     const code = meant instanceof RingloadError ? meant.code : undefined;
     if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw meant;
     const refusal = await this.#rethrow(meant, range).catch(toRingloadError);
     const mayBeLoaded = range.mayBeReplaced === true && refusal.code === 'ufs_changed';
-    const search = this.findVersionId?.({ path, version, mayBeLoaded });
-    const versionId = search && (await new Scope(`read ${path}`, [signal]).last(search));
-    if (versionId === undefined) throw refusal;
-    return { ...range, versionId };
+    const search = this.findVersionId?.({ path, version, mayBeLoaded, isLoaded: range.isLoaded });
+    const found = search && (await new Scope(`read ${path}`, [signal]).last(search));
+    if (found?.id !== undefined) return { ...range, versionId: found.id };
+    throw naming(refusal, found?.isForbidden && this.versionRights?.list);
   }
 
   /** Tells a replaced object from a deleted one, where the store's refusal does not. */
@@ -402,4 +406,12 @@ async function* lastAfter(
     if (leftBytes <= 0 && piece.length > 0) await step();
     yield piece;
   }
+}
+
+/** The refusal of an old version, with the right that its reading has lacked. */
+function naming(refusal: RingloadError, lackingRight: string | undefined): RingloadError {
+  if (lackingRight === undefined) return refusal;
+  const { code, message, details } = refusal;
+  const text = `${message}; ${lackingRightText(lackingRight)}, which old versions need`;
+  return new RingloadError(code, text, { cause: refusal, details: { ...details, lackingRight } });
 }

@@ -33,40 +33,55 @@ type ListVersions = (path: string, token: string | undefined) => Promise<StorePa
 interface RefusedVersion extends FileVersion {
   /** False: only a snapshot is a reason to search. */
   readonly mayBeLoaded: boolean;
+  /** See `RangeRequest`. */
+  readonly isLoaded?: boolean | undefined;
 }
 
-/** Undefined: the cluster does not keep the version, or the bucket does not give it. @throws ufs_* that may pass */
-export type FindVersionId = StoreFunction<RefusedVersion, string | undefined>;
+interface Found {
+  /** Absent: the cluster does not keep the version, or the bucket does not give it. */
+  readonly id?: string | undefined;
+  /** The credentials may not list versions. */
+  readonly isForbidden?: true;
+}
+
+/** @throws ufs_* that may pass */
+export type FindVersionId = StoreFunction<RefusedVersion, Found>;
 
 export function versionIdFinder(
   dependencies: Pick<UnderStoreDependencies, 'clock' | 'logger' | 'loaded' | 'onMainThread'>,
   list: ListVersions,
 ): FindVersionId {
   const { clock, logger, loaded } = dependencies;
-  const ids = new SharedResults<string | undefined>(clock, ID_MAX_COUNT);
+  const ids = new SharedResults<Found>(clock, ID_MAX_COUNT);
   let [barrenCount, searchedMs] = [0, -Infinity];
   const isWorthSearching = (): boolean =>
     barrenCount < BARREN_MAX_COUNT || clock.nowMs() - searchedMs >= ID_KEPT_MS;
-  const find = async (file: FileVersion): Promise<string | undefined> => {
-    const found = await search(list, file).catch((thrown: unknown) => {
+  const find = async (file: FileVersion): Promise<Found> => {
+    const { hasVersions, ...found } = await search(list, file).catch((thrown: unknown) => {
       if (mayPass(thrown)) throw thrown;
       logger.warn('cannot list the versions of a file', {
         path: file.path,
         ...errorFields(thrown),
       });
-      return undefined;
+      return { hasVersions: false, ...(isForbidden(thrown) && { isForbidden: true as const }) };
     });
     searchedMs = clock.nowMs();
-    barrenCount = found?.hasVersions ? 0 : barrenCount + 1;
-    return found?.id;
+    barrenCount = hasVersions ? 0 : barrenCount + 1;
+    return found;
   };
   return dependencies.onMainThread('version-id', async (file: RefusedVersion) => {
-    const { path, version, mayBeLoaded } = file;
+    const { path, version, mayBeLoaded, isLoaded } = file;
     const isWanted =
       (await loaded?.isInSnapshot(path, version)) === true ||
-      (mayBeLoaded && isWorthSearching() && (await loaded?.staysOn(path, version)));
-    return isWanted ? ids.get(`${version}\0${path}`, ID_KEPT_MS, () => find(file)) : undefined;
+      (mayBeLoaded && isWorthSearching() && (isLoaded ?? (await loaded?.staysOn(path, version))));
+    return isWanted ? ids.get(`${version}\0${path}`, ID_KEPT_MS, () => find(file)) : {};
   });
+}
+
+/** Whether a right is missing. An archived version is refused with the same status. */
+export function isForbidden(thrown: unknown): boolean {
+  const { code, details } = toRingloadError(thrown);
+  return code === 'ufs_forbidden' && details['s3Code'] !== 'InvalidObjectState';
 }
 
 /** Whether the failure says nothing about the versions that the store gives. */

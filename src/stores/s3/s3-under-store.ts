@@ -28,7 +28,7 @@ import type { S3Mount } from './kind.ts';
 import { listingQuery, pageIn, versionsIn, versionsQuery } from './listing.ts';
 import { requestFor, S3Protocol, WITH_CHECKSUM } from './protocol.ts';
 import { S3Writer } from './writer.ts';
-import { versionIdFinder } from '../kit/version-ids.ts';
+import { isForbidden, versionIdFinder } from '../kit/version-ids.ts';
 
 /** A listing of 1,000 percent-encoded keys is smaller. */
 const PAGE_MAX_BYTES = 16 * MIB;
@@ -38,6 +38,7 @@ const EXPECT_MIN_BYTES = 2 * MIB;
 const UNEXPLAINED = [301, 400, 403];
 const ABOUT_OBJECT = [404, 412, 416];
 const HEAD_MAX_COUNT = 4;
+const VERSION_RIGHTS = { list: 's3:ListBucketVersions', read: 's3:GetObjectVersion' };
 
 type Version = Pick<UfsObject, 'path' | 'version'>;
 
@@ -59,16 +60,10 @@ export class S3UnderStore extends KeyStore {
     const protocol = new S3Protocol(mount, current);
     super(config, dependencies, protocol);
     this.#protocol = protocol;
-    this.findVersionId = versionIdFinder(dependencies, (path, token) => {
-      const request = {
-        origin: protocol.origins[0],
-        target: `/${versionsQuery(path, token)}`,
-        maxBytes: PAGE_MAX_BYTES,
-      };
-      return this.document(`list the versions of ${path}`, request, this.closing, (document) =>
-        versionsIn(xmlOf(document), path),
-      );
-    });
+    this.versionRights = VERSION_RIGHTS;
+    this.findVersionId = versionIdFinder(dependencies, (path, token) =>
+      this.#versions(path, token, this.closing),
+    );
     if (config.writes !== 'through') return;
     const worth = async () => worthAt(await current.origin());
     this.writer = new S3Writer(this, new WriteConditions(this, worth, dependencies));
@@ -98,6 +93,26 @@ export class S3UnderStore extends KeyStore {
       version,
       attributes: attributesIn(headers),
     };
+  }
+
+  async lackingVersionRight(path: string, signal: AbortSignal): Promise<string | undefined> {
+    const { 'x-amz-version-id': id = 'null' } = await this.#describe('stat', path, {}, signal);
+    if (id === 'null') return undefined;
+    const isRefused = (request: Promise<unknown>): Promise<boolean> =>
+      request.then(
+        () => false,
+        (thrown: unknown) => isForbidden(thrown),
+      );
+    const query = `?versionId=${encodeURIComponent(id)}`;
+    const lacking = [
+      (await isRefused(this.#versions(path, undefined, signal))) && VERSION_RIGHTS.list,
+      (await isRefused(
+        this.calls.document(`stat ${path}`, signal, (scope) =>
+          this.#sendHead(this.#protocol.toObject(path, {}, query), scope),
+        ),
+      )) && VERSION_RIGHTS.read,
+    ];
+    return lacking.filter(Boolean).join(' and ') || undefined;
   }
 
   async part(
@@ -185,6 +200,14 @@ export class S3UnderStore extends KeyStore {
     const request = { origin, target: '/?versioning' };
     return this.document(`ask for the versioning of ${origin}`, request, signal, (document) =>
       Boolean(textIn(xmlOf(document), 'Status')),
+    );
+  }
+
+  #versions(path: string, token: string | undefined, signal: AbortSignal) {
+    const target = `/${versionsQuery(path, token)}`;
+    const request = { origin: this.#protocol.origins[0], target, maxBytes: PAGE_MAX_BYTES };
+    return this.document(`list the versions of ${path}`, request, signal, (document) =>
+      versionsIn(xmlOf(document), path),
     );
   }
 

@@ -2,13 +2,15 @@
  * Tells which version of a file is loaded while its only metadata owner is away.
  *
  * A member sends the records that it alone owns to its *witness*: the next reachable member in the order of
- * the ids. The witness stores them in a space of its own. A load does not wait for the witness, so such a
+ * the ids. The witness stores them in a space of its own. Only the verdict of a load waits for the witness, so such a
  * record may be outdated, and nothing is ever served by it. It shows that the store's state is not the loaded one, and
- * names the files that a kept path has lost. A version that only snapshots have is handed over as their record.
+ * names the files that a path has lost (`retention/kept/witnessed-names.ts`).
+ *
+ * A version that only snapshots have is handed over as their record.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
-import { sleep, type Clock } from '../../base/clock.ts';
-import type { PeerId, JobId } from '../../base/ids.ts';
+import { within, type Clock } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import {
   isCorrupt,
@@ -16,14 +18,13 @@ import {
   WITNESS_SPACE as space,
   type FileCatalog,
   type FileRecord,
-  type Span,
 } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
-import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { homesOf, EVERY_PEER } from '../../base/model/copies.ts';
-import { recordsIn } from '../../cache/sums/shelves.ts';
-import { nameAfter } from '../../cache/sums/spans.ts';
+import { missedBy } from '../../cluster/state/records/holdings.ts';
+import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
@@ -42,25 +43,27 @@ export interface WitnessesOptions extends Omit<WitnessSearch, 'placement'> {
   readonly self: PeerId;
   readonly calls: WitnessSearch['calls'] & {
     readonly witness: Call<Records>;
+    readonly witnessed: Call<null, boolean>;
     readonly repairHandOver: Pick<Call<Records, Records>, 'ask'>;
   };
   readonly catalog: Pick<FileCatalog, 'scan' | 'getAll' | 'putAll' | 'deleteAll'>;
   readonly ring: RingView;
   readonly state: ReplicatedState;
   readonly rules: RulesInForce;
-  /** Undefined: the store has no such file. */
-  readonly versionAtStore: (path: string) => Promise<string | undefined>;
   readonly clock: Clock;
+}
+
+export interface WitnessCheck {
+  readonly witnessed: Pick<Call<null, boolean>, 'askAll'>;
 }
 
 /** Of the members that are asked. Those before the witness may have been away, or may be new. */
 const CANDIDATE_COUNT = 3;
 const BATCH_MAX_COUNT = 1000;
-/** Beyond this backlog, the witness gets a record with the next walk of repair. */
+/** Beyond this backlog, records are left out, and all are sent again later. */
 const WAITING_MAX_COUNT = 50_000;
 /** Between small batches, each of which costs the witness a sync. */
 const GATHER_MS = 50;
-const LOOKUPS_AT_ONCE = 32;
 
 /** By path, the newest record that one of these members has and that no change has overtaken. Never rejects. */
 export async function witnessedAt(
@@ -75,6 +78,15 @@ export async function witnessedAt(
     .filter((record) => owners.has(record.heldAt) && isStillHeld(changes, record))
     .sort((a, b) => (a.loadNumber ?? 0) - (b.loadNumber ?? 0));
   return new Map(records.map((record) => [record.path, record]));
+}
+
+/** Waits a moment for the witnesses of these members. False if one may lack a record. Never rejects. */
+export async function areWitnessed(
+  calls: WitnessCheck,
+  members: readonly PeerId[],
+): Promise<boolean> {
+  const { responses } = await calls.witnessed.askAll(members, null);
+  return members.every((id) => responses.get(id));
 }
 
 /** The witness of a member while all are reachable. */
@@ -94,19 +106,35 @@ export async function handToHomes(
 export class Witnesses {
   readonly #options: WitnessesOptions;
   readonly #waiting: FileRecord[] = [];
+  /** They have got records while the witness did not respond. */
+  readonly #standIns = new Set<PeerId>();
   #sending: Promise<void> | undefined;
+  #batch: Promise<void> | undefined;
+  #walking: Promise<void> | undefined;
+  /** Some record has reached no witness. */
+  #hasGap = false;
+  /** Ends the pause between two batches. */
+  #hurry: (() => void) | undefined;
+  #awaitingCount = 0;
 
   constructor(options: WitnessesOptions) {
     this.#options = options;
     options.calls.witness.handle((records, heldAt) =>
       options.catalog.putAll(records.map((record) => ({ ...record, heldAt, space }))),
     );
+    options.calls.witnessed.handle(() => this.#isWitnessed());
+  }
+
+  /** A clean start sends nothing again. */
+  close(): Promise<void> {
+    return this.#untilSent();
   }
 
   /** Sends those of this member's records that need a witness. */
   tell(records: Records, areCopiedOut = false): void {
-    if (this.#waiting.length > WAITING_MAX_COUNT) return;
-    for (const record of records) if (this.#isDue(record, areCopiedOut)) this.#waiting.push(record);
+    const due = records.filter((record) => this.#isDue(record, areCopiedOut));
+    if (this.#waiting.length > WAITING_MAX_COUNT) this.#hasGap ||= due.length > 0;
+    else for (const record of due) this.#waiting.push(record);
     if (this.#waiting.length > 0) this.#sending ??= this.#sendWaiting();
   }
 
@@ -120,69 +148,21 @@ export class Witnesses {
         candidatesOf(this.#options.ring.readPlacement(), owner).includes(self),
     );
     const { isReachable } = this.#options.ring.readPlacement();
+    const loads = witnessed.length > 0 ? loadedPathsOf(state.current) : [];
+    const missed = new Set(loads.flatMap((it) => (it.held ? missedBy(it, state.current) : [])));
     const useless = witnessed
-      .filter((it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it))
+      .filter(
+        (it) => !(owners.includes(it.heldAt) || missed.has(it.heldAt)) || !isStillHeld(changes, it),
+      )
       .filter(
         ({ heldAt, path }) =>
-          (state.current.members.has(heldAt) && isReachable(heldAt)) || !this.#isKept(path),
+          (state.current.members.has(heldAt) && isReachable(heldAt)) || !this.isKept(path),
       );
     if (useless.length > 0) await catalog.deleteAll(useless.map(nameOf));
-    const own = page.filter((record) => this.#isDue(record, false));
-    if (own.length > 0) await this.#send(own);
+    await this.#sendAgain(page);
   }
 
-  /**
-   * Gives the homes those records of a page of kept files that they lack, if the store still has their versions.
-   * Resolves with the path at which the span goes on, and a file of which the store has another version or none.
-   */
-  async bringBack(
-    root: string,
-    span: Span,
-    jobOf: (record: FileRecord) => JobId,
-    takes: (record: FileRecord) => boolean = () => true,
-  ): Promise<{ readonly next: string; readonly gone: string | undefined }> {
-    const { catalog, calls, changes, versionAtStore, state } = this.#options;
-    const named = (path: string): string => nameOf({ path, space });
-    const names = { from: named(span.from), to: named(span.to) };
-    const page = await recordsIn((it) => catalog.scan(it), named(root), names, BATCH_MAX_COUNT);
-    const [ring, afterChange] = [this.#options.ring.readPlacement(), state.current.changes.last];
-    const byHome = groupBy(page as WitnessedRecord[], (it) =>
-      this.#isKept(it.path) && takes(it)
-        ? homesOf(ring, it.path, it)
-            .slice(0, 1)
-            .filter((home) => home !== it.heldAt)
-        : [],
-    );
-    const found: FileRecord[] = [];
-    let gone: string | undefined;
-    for (const [home, witnessed] of byHome) {
-      const known = await calls.records.ask(
-        home,
-        witnessed.map(({ path }) => path),
-      );
-      const paths = new Set(known.flatMap((it) => (it.loadedBy ? it.path : [])));
-      await forEachAtOnce(
-        witnessed,
-        LOOKUPS_AT_ONCE,
-        async ({ space: _, heldAt: _owner, ...record }) => {
-          if (paths.has(record.path) || changes.isFreed(record)) return;
-          if ((await versionAtStore(record.path)) === record.version)
-            found.push({ ...record, loadedBy: jobOf(record), afterChange });
-          else if (!changes.doubts(record)) gone ??= record.path;
-        },
-      );
-    }
-    // A free that has ended meanwhile is forgotten, but has deleted these.
-    const left = await catalog.getAll(found.map(({ path }) => named(path)));
-    await handToHomes(
-      this.#options,
-      found.filter((_, at) => left[at]),
-    );
-    const last = page[BATCH_MAX_COUNT - 1];
-    return { next: last ? nameAfter(last.path) : span.to, gone };
-  }
-
-  #isKept(path: string): boolean {
+  isKept(path: string): boolean {
     const { rules, state } = this.#options;
     return rules.isPinned(path) || snapshotSetAt(state.current, path) !== undefined;
   }
@@ -197,12 +177,62 @@ export class Witnesses {
     return homesOf(this.#options.ring.readPlacement(), path, record).join() === self;
   }
 
-  async #sendWaiting(): Promise<void> {
-    while (this.#waiting.length > 0) {
-      await this.#send(this.#waiting.splice(0, BATCH_MAX_COUNT));
-      if (this.#waiting.length < BATCH_MAX_COUNT) await sleep(this.#options.clock, GATHER_MS);
+  async #isWitnessed(): Promise<boolean> {
+    const { self, ring, state } = this.#options;
+    await this.#untilSent();
+    for (const id of this.#standIns) {
+      const member = state.current.members.get(id);
+      if (!member || !isOnRing(member)) this.#hasGap ||= this.#standIns.delete(id);
     }
+    if (candidatesOf(ring.readPlacement(), self).length === 0) return false;
+    if (this.#hasGap) this.#walking ??= this.#walk().finally(() => (this.#walking = undefined));
+    return !this.#walking;
+  }
+
+  /** Resolves when the records that wait now have been sent. Other loads may go on adding to them. */
+  async #untilSent(): Promise<void> {
+    const last = this.#waiting.at(-1);
+    this.#awaitingCount++;
+    this.#hurry?.();
+    do await this.#batch;
+    while (last && this.#waiting.includes(last));
+    await this.#batch;
+    this.#awaitingCount--;
+  }
+
+  async #walk(): Promise<void> {
+    this.#hasGap = false;
+    try {
+      let page: Records = [];
+      do {
+        const after = page.slice(-1).map(nameOf)[0];
+        page = await this.#options.catalog.scan({ root: '', after, limit: BATCH_MAX_COUNT });
+        await this.#sendAgain(page);
+      } while (page.length === BATCH_MAX_COUNT);
+    } catch {
+      this.#hasGap = true;
+    }
+  }
+
+  /** A load may have replaced a record since the page was read, and has then told the witness first. */
+  async #sendAgain(page: Records): Promise<void> {
+    const own = page.filter((record) => this.#isDue(record, false));
+    if (own.length === 0) return;
+    await this.#send(own);
+    const now = await this.#options.catalog.getAll(own.map(nameOf));
+    this.tell(now.flatMap((it, at) => (it && it.version !== own[at]?.version ? it : [])));
+  }
+
+  async #sendWaiting(): Promise<void> {
+    while (this.#waiting.length > 0) await (this.#batch = this.#sendBatch());
     this.#sending = undefined;
+  }
+
+  async #sendBatch(): Promise<void> {
+    await this.#send(this.#waiting.splice(0, BATCH_MAX_COUNT));
+    if (this.#waiting.length >= BATCH_MAX_COUNT || this.#awaitingCount > 0) return;
+    const hurried = new Promise<void>((resolve) => (this.#hurry = resolve));
+    await within(this.#options.clock, GATHER_MS, hurried);
   }
 
   async #send(records: Records): Promise<void> {
@@ -219,8 +249,12 @@ export class Witnesses {
         if (bare.length > 0) await calls.witness.ask(peer, bare);
         if (joints.length > 0) await calls.repairHandOver.ask(peer, joints);
       });
-      if (failed.length === 0) return;
+      if (failed.length > 0) continue;
+      if (candidate !== witnessOf({ members }, self)) this.#standIns.add(candidate);
+      return;
     }
+    // Repair sends all to the first member that joins.
+    this.#hasGap ||= members.some((id) => id !== self);
   }
 }
 

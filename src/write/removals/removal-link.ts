@@ -8,8 +8,10 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../../cache/file-catalog.ts';
-import { segmentKeysOf, type SegmentCache } from '../../cache/segment-cache.ts';
+import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../../cache/segment-cache.ts';
+import { knowsDataSets } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { hasCatalogue } from '../../cluster/state/records/holdings.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
@@ -23,15 +25,18 @@ import {
   type UpdatedHolders,
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
+import { areWitnessed, type WitnessCheck } from '../../versions/loads/witnesses.ts';
 import type { Reload } from '../../versions/loads/reloaded-bytes.ts';
 
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
-  readonly calls: OtherHoldersOptions['calls'] & {
-    readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
-    readonly reloadEnded: Call<Reload>;
-    readonly deletedRemove: Call<readonly FileRecord[]>;
-    readonly deletedRetire: Call<readonly FileRecord[]>;
-  };
+  readonly calls: OtherHoldersOptions['calls'] &
+    WitnessCheck & {
+      readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
+      readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
+      readonly reloadEnded: Call<Reload>;
+      readonly deletedRemove: Call<readonly FileRecord[]>;
+      readonly deletedRetire: Call<readonly FileRecord[]>;
+    };
   readonly ring: { readPlacement(): Owners };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
@@ -39,6 +44,9 @@ export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement
   readonly cache: Pick<SegmentCache, 'retire'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
+
+/** Of the segments in one request. */
+const KEY_MAX_COUNT = 4096;
 
 export class RemovalLink implements Caches {
   readonly #options: RemovalLinkOptions;
@@ -99,6 +107,34 @@ export class RemovalLink implements Caches {
     const { members, isReachable } = ring.readPlacement();
     const asked = members.filter(isReachable);
     return [...this.unreachable(), ...(await calls.reloadEnded.askAll(asked, reload)).failed];
+  }
+
+  async withoutBytes(files: readonly CachedFile[]): Promise<readonly CachedFile[]> {
+    const { calls, ring, state } = this.#options;
+    const asked = [...state.current.members.values()].filter(hasCatalogue).map(({ id }) => id);
+    if (!asked.every(ring.readPlacement().isReachable)) return [];
+    const versions = files.flatMap((file) =>
+      [...new Map([...file.records.values()].map((it) => [it.version, it])).values()].map(
+        (record) => ({ file, keys: [...segmentKeysOf(record)] }),
+      ),
+    );
+    const missing = new Set(versions.flatMap(({ keys }) => keys));
+    const all = [...missing];
+    for (let at = 0; at < all.length; at += KEY_MAX_COUNT) {
+      const keys = all.slice(at, at + KEY_MAX_COUNT);
+      const { responses, failed } = await calls.holds.askAll(asked, keys);
+      if (failed.length > 0) return [];
+      for (const [index, key] of keys.entries())
+        if ([...responses.values()].some((held) => held[index])) missing.delete(key);
+    }
+    const whole = versions.filter(({ keys }) => !keys.some((key) => missing.has(key)));
+    return files.filter((it) => !whole.some(({ file }) => file === it));
+  }
+
+  async areWitnessed(owners: readonly PeerId[]): Promise<boolean> {
+    const { calls, ring, state } = this.#options;
+    const mayAsk = knowsDataSets(state.current) && owners.every(ring.readPlacement().isReachable);
+    return mayAsk && areWitnessed(calls, owners);
   }
 
   unreachable(): readonly PeerId[] {

@@ -49,9 +49,10 @@ export class SharedBucket extends SimUfs {
         } catch (thrown) {
           const { code } = toRingloadError(thrown);
           if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw thrown;
-          const { path, version, offset, length } = range;
+          const { path, version, offset, length, isLoaded } = range;
           const mayBeLoaded = range.mayBeReplaced === true && code === 'ufs_changed';
-          if ((await findId({ path, version, mayBeLoaded })) === undefined) throw thrown;
+          if ((await findId({ path, version, mayBeLoaded, isLoaded })).id === undefined)
+            throw thrown;
           yield Uint8Array.from(versionOf(path, version)!.bytes.subarray(offset, offset + length));
         }
       },

@@ -49,12 +49,13 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   };
   const server = createServer(({ url = '', method }, response) => {
     const query = new URL(url, 'http://store').searchParams;
+    if (facts.hasVersions) response.setHeader('x-amz-version-id', ID);
     if (query.has('prefix')) {
       facts.listCount++;
       const first = page(facts.hasVersions ? entry('f', 'new', 'newest') : plain, 'second');
       const later = page(entry('f', 'old', ID) + entry('f2', 'foreign', ID), 'third');
       response.writeHead(facts.listStatus).end(query.get(markerName) === 'second' ? later : first);
-    } else if (method === 'HEAD')
+    } else if (method === 'HEAD' && !query.has(idName))
       response.writeHead(facts.isDeleted ? 404 : 200, { etag: '"new"', 'content-length': 3 }).end();
     else if (query.get(idName) === ID)
       response.writeHead(facts.byIdStatus, { etag: '"old"', 'content-length': 3 }).end('old');
@@ -79,7 +80,7 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   const { signal } = new AbortController();
   const read = (etag: string, mayBeReplaced = true): Promise<string> =>
     text(store.readRange({ ...range, version: etag + suffix, mayBeReplaced }, signal));
-  return { facts, read };
+  return { facts, read, lacking: () => store.lackingVersionRight!(range.path, signal) };
 }
 
 for (const kind of KINDS) {
@@ -131,3 +132,18 @@ for (const kind of KINDS) {
     }
   });
 }
+
+test('version ids: a right that S3 refuses is named by the error, and when it is tried', async (t) => {
+  for (const [refused, right] of [
+    [{ listStatus: 403 }, 's3:ListBucketVersions'],
+    [{ byIdStatus: 403 }, 's3:GetObjectVersion'],
+  ] as const) {
+    const { facts, read, lacking } = await openBucket(t, KINDS[0]!);
+    t.is(await lacking(), undefined);
+    Object.assign(facts, refused, { isInSnapshot: true });
+    await t.throwsAsync(read('old'), { ...CHANGED, message: new RegExp(`the right ${right}`) });
+    t.is(await lacking(), right);
+    facts.hasVersions = false;
+    t.is(await lacking(), undefined, 'a bucket without versioning needs no such right');
+  }
+});

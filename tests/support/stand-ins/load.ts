@@ -74,6 +74,8 @@ export const EMPTY_CACHES: Caches = {
   update: unexpected,
   dropOutdated: async () => [],
   unreachable: () => [],
+  withoutBytes: () => Promise.resolve([]),
+  areWitnessed: () => Promise.resolve(false),
   adminPins: () => new RuleBook([]),
 };
 

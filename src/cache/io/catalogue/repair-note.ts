@@ -3,6 +3,7 @@
  * are checked, and then has the number of the last pass that it may have hit.
  */
 import { existsSync, readFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '../../../base/io/replace-file.ts';
 import type { CatalogRepairs } from '../../file-catalog.ts';
@@ -38,4 +39,11 @@ export class RepairNote implements CatalogRepairs {
     this.#written = written.catch(() => undefined);
     return written;
   }
+}
+
+/** For a catalogue that should exist. One that somebody has deleted has lost records, as a repaired one has. */
+export async function noteIfWiped(directoryPath: string): Promise<void> {
+  if (existsSync(join(directoryPath, 'CURRENT'))) return;
+  await mkdir(directoryPath, { recursive: true });
+  await new RepairNote(directoryPath).write();
 }

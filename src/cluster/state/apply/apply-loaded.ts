@@ -9,6 +9,7 @@ import { groupBy } from '../../../base/collections/group-by.ts';
 import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
+import { knowsDataSets } from '../cluster-format.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
 import { keepReason, type FreeRecord } from '../records/frees.ts';
@@ -22,6 +23,13 @@ import {
   type PathRecord,
 } from '../records/loaded-paths.ts';
 import { sizeOf } from '../record-size.ts';
+import {
+  afterLostVersions,
+  afterMembers,
+  afterPartialFree,
+  afterRun,
+  withFormerSnapshots,
+} from './apply-holdings.ts';
 
 export const LOADED_MAX_BYTES = 8 * MIB;
 export const LOADED_MAX_COUNT = 2048;
@@ -34,24 +42,43 @@ export function withLoadedPaths(before: ClusterState, state: ClusterState): Clus
   if (state.format < LOADS_FORMAT || state === before) return state;
   let records = state.loadedPaths;
   if (!records) return { ...state, loadedPaths: bounded(recordsOfJobs(state)) };
+  const holds = knowsDataSets(state);
+  if (holds && state.members !== before.members) records = afterMembers(records, before, state);
+  if (holds && state.changes !== before.changes)
+    records = afterLostVersions(records, before, state);
   for (const old of state.jobs === before.jobs ? [] : before.jobs.values()) {
     const job = isActiveState(old.state) && state.jobs.get(old.id);
-    if (job && !isActiveState(job.state)) records = withEndedRun(records, job, state);
+    if (!job || isActiveState(job.state)) continue;
+    records = withEndedRun(records, job, state, holds);
+    if (holds) records = afterRun(records, job, before, state);
   }
+  const hasFewerSets = holds && state.snapshots.size < before.snapshots.size;
+  for (const { before: set, after } of hasFewerSets
+    ? state.snapshots.changesSince(before.snapshots)
+    : [])
+    if (set && !after) records = withFormerSnapshots(records, set, state);
   const free = state.lastFree !== before.lastFree && state.frees.at(-1);
-  if (free) records = records.flatMap((record) => afterFree(record, free) ?? []);
+  if (free) records = records.flatMap((record) => afterFree(record, free, before) ?? []);
   return records === state.loadedPaths ? state : { ...state, loadedPaths: bounded(records) };
 }
 
 /** Undefined if the free leaves nothing of the record's paths. */
-function afterFree(record: PathRecord, free: FreeRecord): PathRecord | undefined {
+function afterFree(
+  record: PathRecord,
+  free: FreeRecord,
+  before: ClusterState,
+): PathRecord | undefined {
   if (!touches(record.paths, free.path)) return record;
   const shares = record.paths.map((root) => freedShareOf(root, free));
+  if (shares.every((share) => share === 'none')) return record;
   const paths = record.paths.filter((_, at) => shares[at] !== 'all');
+  if (paths.length === 0) return undefined;
+  const isFreed = (path: string): boolean => freedShareOf(path, free) === 'all';
+  const held = knowsDataSets(before) &&
+    record.state === 'SUCCEEDED' && { held: afterPartialFree(record, free, before, isFreed) };
   const { proof, ...rest } = record;
-  if (paths.length < shares.length) return paths.length > 0 ? { ...rest, paths } : undefined;
-  if (!proof || !shares.includes('some')) return record;
-  return { ...record, proof: { ...proof, lastFree: free.number } };
+  if (paths.length < shares.length) return { ...rest, ...held, paths };
+  return { ...record, ...held, ...(proof && { proof: { ...proof, lastFree: free.number } }) };
 }
 
 function freedShareOf(root: string, free: FreeRecord): 'all' | 'some' | 'none' {

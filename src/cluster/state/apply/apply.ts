@@ -19,6 +19,7 @@ import {
   pruneMembers,
   useFormat,
 } from './apply-member.ts';
+import { recount } from './apply-holdings.ts';
 import { withLoadedPaths } from './apply-loaded.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
 import {
@@ -137,6 +138,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return endPin(state, command);
     case 'pin.measure':
       return measurePins(state, command);
+    case 'paths.count':
+      return recount(state, command);
     case 'mount.add':
       return addMount(state, command);
     case 'mount.set':

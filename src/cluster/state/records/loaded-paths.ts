@@ -30,6 +30,7 @@ import {
   type LeftOutFile,
   type RecordedState,
 } from './job-record.ts';
+import type { Holding } from './holding-record.ts';
 import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
 import type { LastingFilters } from '../../../base/model/load-filters.ts';
@@ -62,6 +63,10 @@ export interface PathRecord extends Copies {
   readonly commits?: Readonly<Record<string, string>>;
   /** Present if the run has SUCCEEDED, and `fileCount` is of exactly these paths. */
   readonly proof?: LoadProof;
+  /** Read it with `holdingOf`. From cluster format 10 on, as is the next field. */
+  readonly held?: Holding;
+  /** It stands for the loads of a directory whose snapshots were all removed. */
+  readonly wasSnapshot?: true;
 }
 
 export interface LoadProof extends ListedAt {
@@ -273,18 +278,21 @@ function placesOf({ spec }: JobRecord): {
   };
 }
 
+/** @param followsSnapshots the load of a snapshot, which gets no record, changes those of other loads */
 export function withEndedRun(
   records: readonly PathRecord[],
   job: JobRecord,
   state: LoadedState,
+  followsSnapshots = false,
 ): readonly PathRecord[] {
-  if (job.spec.snapshot || (job.follows && !job.numbers)) return records;
+  const { snapshot } = job.spec;
+  if ((snapshot && !followsSnapshots) || (job.follows && !job.numbers)) return records;
   const added = recordOf(job);
   const hasSucceeded = job.state === 'SUCCEEDED';
   const { loadedFiles = 0, skippedFiles = 0, removedFiles = 0 } = job.checkpoint?.counters ?? {};
   const newCount = added.isScattered ? 0 : hasSucceeded ? loadedFiles : added.fileCount;
   const search = new RootSearch(added.paths);
-  const replaced = records.filter((record) => replaces(added, record));
+  const replaced = records.filter((record) => !snapshot && replaces(added, record));
   const others = records
     .filter((record) => !replaced.includes(record))
     .map((record) => {
@@ -297,6 +305,7 @@ export function withEndedRun(
       const removedCount = proof.removedCount + removedFiles;
       return { ...record, proof: { ...proof, addedCount, removedCount, replicaMinCount } };
     });
+  if (snapshot) return others.every((record, at) => record === records[at]) ? records : others;
   // A file keeps the copies of earlier loads until it gets a new version.
   const areAllNew = hasSucceeded && added.filters && skippedFiles === 0 && !job.keepsCopies;
   const counts = [added, ...(areAllNew ? [] : replaced)].map(({ replicaCount }) => replicaCount);

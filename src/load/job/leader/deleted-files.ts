@@ -8,7 +8,7 @@
  * passed its name, and so does one that a faulty or partial listing lacks.
  *
  * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
- * pinned it, or if its absence is not proved (`stores/absence.ts`).
+ * pinned it and the caches have its bytes, or if its absence is not proved (`stores/absence.ts`).
  *
  * A candidate that still exists may be an older version, so it gets the record of the pass. That is all that
  * happens in a load which keeps deleted files. If the pass has no record, because the file was deleted when it
@@ -66,6 +66,10 @@ export interface Caches {
   update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders>;
   /** Drops the copies that have other bytes than the reload's. @returns the members that have failed to */
   dropOutdated(reload: Reload): Promise<readonly PeerId[]>;
+  /** Those of the files of which a segment is in no cache. None if a member may have it and does not respond. */
+  withoutBytes(files: readonly CachedFile[]): Promise<readonly CachedFile[]>;
+  /** Waits a moment until the witnesses of these members have all their records. Never fails. */
+  areWitnessed(owners: readonly PeerId[]): Promise<boolean>;
   unreachable(): readonly PeerId[];
   adminPins(): RuleBook;
 }
@@ -216,6 +220,7 @@ export class DeletedFiles {
     this.#batch = [];
     this.#found.clear();
     const deleted: CachedFile[] = [];
+    const pinned: CachedFile[] = [];
     const unproved: string[] = [];
     const work = async (): Promise<void> => {
       for (const file of waiting) {
@@ -227,10 +232,15 @@ export class DeletedFiles {
         if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
         const reason = evidence === 'unproved' ? 'unsure' : this.#reasonToKeep(file);
         if (!reason) deleted.push(file);
-        else if (this.#kept[reason]++ === 0) this.#examples[reason] = file.path;
+        else if (reason === 'pinned') pinned.push(file);
+        else this.#keep(file, reason);
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
+    // Nobody can read such a file, and nothing can restore it.
+    const lost = pinned.length > 0 ? await caches.withoutBytes(pinned) : [];
+    for (const file of pinned) if (!lost.includes(file)) this.#keep(file, 'pinned');
+    deleted.push(...lost);
     signals.throwIfAborted();
     for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
@@ -238,6 +248,10 @@ export class DeletedFiles {
     else if (holder !== undefined)
       await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
     onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
+  }
+
+  #keep({ path }: CachedFile, reason: 'pinned' | 'filtered' | 'unsure'): void {
+    if (this.#kept[reason]++ === 0) this.#examples[reason] = path;
   }
 
   #isWanted({ records }: CachedFile): boolean {

@@ -25,7 +25,7 @@ import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { mendPath } from '../../../retention/kept/path-mender.ts';
 import { PathWatch } from '../../../retention/kept/path-watch.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
-import { versionsAt } from '../../../stores/store-versions.ts';
+import { replacedVersionsAt, versionsAt } from '../../../stores/store-versions.ts';
 import { OfferedRecords } from '../../../versions/offered-records.ts';
 import { isRestOpen } from '../../../admin/config/trust.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
@@ -74,18 +74,19 @@ export function openRepairParts(context: Context): RepairParts {
     },
   };
   const rules = new RulesInForce(() => state.current);
-  const versionAtStore = versionsAt(local.stores, local.clock);
-  const witnesses = new Witnesses({
-    catalog: local.catalog,
-    clock: local.clock,
-    self,
-    calls,
-    ring,
-    state,
-    changes,
-    rules,
-    versionAtStore,
-  });
+  const witnesses = closer.own(
+    'witnesses',
+    new Witnesses({
+      catalog: local.catalog,
+      clock: local.clock,
+      self,
+      calls,
+      ring,
+      state,
+      changes,
+      rules,
+    }),
+  );
   const offered = new OfferedRecords({
     catalog: local.catalog,
     changes,
@@ -169,6 +170,16 @@ export function openRepairParts(context: Context): RepairParts {
     state,
     sums,
     witnesses,
+    witnessed: {
+      catalog: local.catalog,
+      calls,
+      ring,
+      state,
+      changes,
+      rules,
+      versionAtStore: versionsAt(local.stores, local.clock),
+      givesVersion: replacedVersionsAt(local.stores, local.clock),
+    },
     loop,
     compileFilters,
   };

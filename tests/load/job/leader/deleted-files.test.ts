@@ -36,6 +36,8 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
       unreachable: () => [],
       retire: async () => undefined,
       dropOutdated: async () => [],
+      withoutBytes: () => Promise.resolve([]),
+      areWitnessed: () => Promise.resolve(false),
       adminPins: () => adminPinsOf([]),
     },
     holder: jobId('job'),

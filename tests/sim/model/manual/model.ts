@@ -253,6 +253,7 @@ export class Model {
     for (const file of this.files.values()) {
       const { path } = file;
       const isPressed = this.isFull || (this.rules.of(path, 'ttl') ?? this.rules.of(path, 'quota'));
+      if (file.isCompared && !file.versions.has(this.bucket.has(path))) file.versions.add(ABSENT);
       if (isPressed && this.rules.pinsOf(path).length === 0) file.risk ??= 'bytes';
     }
     for (const [path, held, isOfSnapshot] of this.#allHeld()) {

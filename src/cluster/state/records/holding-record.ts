@@ -1,0 +1,46 @@
+/** The holding of a loaded path in the cluster state. `holdings.ts` explains it. */
+import type { JobId, PeerId } from '../../../base/ids.ts';
+
+export interface Holding {
+  /** Of all loaded files at the paths, whichever load has brought them. */
+  readonly count?: NameCount;
+  /** Number of the newest pass or free at the paths. */
+  readonly changedAt: number;
+  /** Each name is in at least so many catalogues, witnesses aside. */
+  readonly copyCount: number;
+  /** The witnesses have had all records since the last run here. Absent: nobody knows, as for earlier releases. */
+  readonly isWitnessed?: boolean;
+  /** The members that have gone with their catalogues since the last finished repair. */
+  readonly gone: readonly PeerId[];
+  /** What earlier ones have left open. */
+  readonly loss?: NameLoss;
+  /** Where a load has listed all names since the last member went. */
+  readonly renewed: readonly string[];
+  /** Files whose readers have switched to the store's version. A final slash stands for many in a directory. */
+  readonly givenUp: readonly string[];
+  /** Repairs of catalogues are taken into account up to this `lostUpTo`. */
+  readonly repairedUpTo?: number;
+}
+
+export interface NameCount {
+  readonly fileCount: number;
+  /** It has all changes up to this number. */
+  readonly afterChange: number;
+}
+
+export interface NameLoss {
+  /** The members whose catalogues had the names. */
+  readonly of: readonly PeerId[];
+  /** So many are known to be lost. */
+  readonly fileCount?: number;
+  /** Their witnesses may lack some names, or have outdated versions. */
+  readonly isUnproved?: true;
+}
+
+/** What the leader has found for one load. */
+export interface Recount {
+  readonly jobId: JobId;
+  /** Absent unless all names are there. */
+  readonly fileCount?: number;
+  readonly loss?: NameLoss;
+}

@@ -1,0 +1,144 @@
+/**
+ * What the cluster knows of the names at the paths of a load that has SUCCEEDED.
+ *
+ * The records in the catalogues say what a path holds. A name leaves them only by a change in the log, or with every
+ * catalogue that had it. So a *holding* notes which catalogues have gone, and has a count only to tell whether they
+ * have taken names along. Any load, snapshot, write or free at the paths outdates that count, and the leader makes a
+ * new one when they rest. `apply/apply-holdings.ts` has all changes of a holding, and `retention/kept/name-verdict.ts`
+ * says what follows from it.
+ */
+import type { JobId, PeerId } from '../../../base/ids.ts';
+import { pathsUpwards } from '../rule-book.ts';
+import { RootSet } from '../root-set.ts';
+import { directoryOf, isOfFiles, isWrittenAfter, type ChangeLog } from './changes.ts';
+import { reachOf } from './guests.ts';
+import type { Holding, NameCount } from './holding-record.ts';
+import { isActiveState } from './job-record.ts';
+import {
+  isProved,
+  mayHaveLost,
+  touches,
+  type LoadedState,
+  type PathRecord,
+  type ProvedRecord,
+} from './loaded-paths.ts';
+import { isOnRing, type Member } from './member.ts';
+import { setsAround, type SnapshotState } from './snapshot-record.ts';
+
+export interface HoldingState extends LoadedState, SnapshotState {
+  readonly epoch: number;
+  readonly changes: ChangeLog;
+}
+
+/** Stands for a member that the state lists no longer. */
+const FORGOTTEN = '' as PeerId;
+
+/** One that drains has no place on the ring, and still has its records. */
+export function hasCatalogue(member: Member | undefined): boolean {
+  return member !== undefined && (isOnRing(member) || member.state === 'draining');
+}
+
+/** A record from before cluster format 10 has none, and neither has a merged one. It follows from the rest then. */
+export function holdingOf(record: PathRecord, state: HoldingState): Holding {
+  if (record.held) return record.held;
+  const { paths, proof, number } = record;
+  const isAsLoaded =
+    isProved(record) &&
+    record.proof.lastFree + record.proof.addedCount + record.proof.removedCount === 0 &&
+    paths.every((path) => setsAround(state, path).length === 0);
+  const count = isAsLoaded && countOfVerdict(record, state.changes);
+  const losses = state.changes.recent.filter((it) => it.isLoss && it.number > number);
+  return {
+    ...(count && { count }),
+    changedAt: number,
+    copyCount: proof?.replicaMinCount ?? 1,
+    gone: goneSinceRun(record, state),
+    renewed: [],
+    givenUp: losses.flatMap(({ path }) => (touches(paths, path) ? path : [])).slice(0, 1),
+  };
+}
+
+/** The members that may have taken names of the load along. */
+export function missedBy(record: PathRecord, state: HoldingState): readonly PeerId[] {
+  const { held } = record;
+  return held ? [...held.gone, ...(held.loss?.of ?? [])] : goneSinceRun(record, state);
+}
+
+function goneSinceRun(record: PathRecord, state: HoldingState): PeerId[] {
+  if (isProved(record) ? !mayHaveLost(record, state) : isOfThisRing(record.jobId, state)) return [];
+  const members = [...state.members.values()];
+  const { size = state.nextRaftId - 1, nextRaftId = state.nextRaftId } = record.proof?.ring ?? {};
+  const stayedCount = members.filter((it) => hasCatalogue(it) && it.raftId < nextRaftId).length;
+  const gone = members.filter((it) => it.state === 'down' || it.state === 'left');
+  const ids = gone.map(({ id }) => id);
+  while (ids.length < size - stayedCount) ids.push(FORGOTTEN);
+  return ids;
+}
+
+function isOfThisRing(jobId: JobId, { jobs, epoch }: HoldingState): boolean {
+  return jobs.get(jobId)?.checkpoint?.epoch === epoch;
+}
+
+/** The files of the load, unless one may have been written or given up since it listed them. */
+export function countOfVerdict(
+  { paths, proof, number, fileCount }: ProvedRecord,
+  { recent, marks, last }: ChangeLog,
+): NameCount | undefined {
+  const roots = RootSet.of(paths);
+  const isChanged =
+    recent.some(
+      (it) =>
+        (isWrittenAfter(it, proof) || (it.isLoss && it.number > number)) && roots.covers(it.path),
+    ) || marks.some((mark) => isWrittenAfter(mark, proof) && touches(paths, mark.path));
+  return isChanged ? undefined : { fileCount, afterChange: last };
+}
+
+/** Undefined if it is outdated. Writes do not alter the holding, because each would have to look at all loads. */
+export function currentCountOf(
+  { paths }: PathRecord,
+  { count }: Holding,
+  state: HoldingState,
+): number | undefined {
+  const holds = count && lastChangeAt(state.changes, paths) <= count.afterChange;
+  return holds && !isBeingLoaded(state, paths) ? count.fileCount : undefined;
+}
+
+/** Whether an active job may have changed records at the paths. */
+export function isBeingLoaded({ jobs }: LoadedState, paths: readonly string[]): boolean {
+  for (const { state, numbers, spec } of jobs.values())
+    if (numbers && isActiveState(state) && overlap(reachOf(spec), paths)) return true;
+  return false;
+}
+
+/** Whether a path of one list is at or below a path of the other. An empty text stands for all mounts. */
+export function overlap(one: readonly string[], other: readonly string[]): boolean {
+  return one[0] === '' || other[0] === '' || RootSet.of(one).overlaps(RootSet.of(other));
+}
+
+/** By path, the number of the newest change at or below it, and that of the newest mark of it. */
+type ChangeIndex = Record<'below' | 'trees' | 'directories', Map<string, number>>;
+
+const indexes = new WeakMap<ChangeLog, ChangeIndex>();
+
+/** Number of the newest change that may have been of a file at the paths; 0 if there is none. */
+export function lastChangeAt(log: ChangeLog, paths: readonly string[]): number {
+  const index = indexes.get(log) ?? indexOf(log);
+  indexes.set(log, index);
+  let last = 0;
+  for (const path of paths) {
+    const beside = index.directories.get(directoryOf(path) ?? '') ?? 0;
+    last = Math.max(last, index.below.get(path) ?? 0, beside);
+    for (const above of pathsUpwards(path)) last = Math.max(last, index.trees.get(above) ?? 0);
+  }
+  return last;
+}
+
+function indexOf({ recent, marks }: ChangeLog): ChangeIndex {
+  const index: ChangeIndex = { below: new Map(), trees: new Map(), directories: new Map() };
+  for (const { path, number } of [...marks, ...recent.filter(isOfFiles)])
+    for (const above of [...pathsUpwards(path), ''])
+      index.below.set(above, Math.max(number, index.below.get(above) ?? 0));
+  for (const { path, number, isDeep } of marks)
+    (isDeep ? index.trees : index.directories).set(path, number);
+  return index;
+}

@@ -1,0 +1,75 @@
+/** Stories of kept paths after other commands, played against the model. */
+import test from 'ava';
+import { BUCKET, filesIn, type Load, type Step } from './manual/steps.ts';
+import { play } from './play.ts';
+
+const path = `${BUCKET}/d/a`;
+const admin = { by: 'admin', at: 0, path } as const;
+const files = filesIn(path).filter((it) => /[0-2]\.bin$/.test(it));
+
+const load = (fields: Load = {}): Step => ({
+  ...admin,
+  kind: 'load',
+  load: fields.paths ? fields : { path, ...fields },
+  isDetached: false,
+});
+const change = (paths: readonly string[], content: number): Step => ({
+  kind: 'change',
+  contents: Object.fromEntries(paths.map((it) => [it, content])),
+});
+const pin: Step = { ...admin, kind: 'rule', change: { pinned: true } };
+const die = (count = 1): Step => ({ kind: 'die', at: 1, count });
+const wipe: Step = { kind: 'wipe', at: 0, seconds: 1 };
+
+const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step[] }>> = {
+  'a snapshot that follows a deletion loses nothing': {
+    hostCount: 1,
+    steps: [load({ keep: '3600s' }), change(files.slice(0, 2), 0), load({ snapshot: true })],
+  },
+  'a load ends the lack of pinned files that the store has deleted': {
+    hostCount: 1,
+    steps: [load(), pin, change(files.slice(0, 2), 0), wipe],
+  },
+  'a pinned path heals after its snapshots are removed': {
+    hostCount: 1,
+    steps: [
+      load({ snapshot: true }),
+      { ...admin, kind: 'remove', which: 'all', force: false },
+      pin,
+      wipe,
+    ],
+  },
+  'replaced versions come back after a reload and a write': {
+    hostCount: 3,
+    steps: [
+      load({ keep: '3600s' }),
+      load({ keep: '3600s' }),
+      { ...admin, kind: 'put', path: `${path}/3.tmp`, content: 101, inParts: false },
+      change(files, 102),
+      die(),
+    ],
+  },
+  'a load of each path ends what an older load of both has lost': {
+    hostCount: 3,
+    steps: [
+      load({ paths: [path, `${BUCKET}/d2`], keep: '3600s' }),
+      change(
+        filesIn(path, `${BUCKET}/d2`).filter((it) => /[01]\.bin$/.test(it)),
+        0,
+      ),
+      die(),
+    ],
+  },
+  'a filtered snapshot comes back after a double loss': {
+    hostCount: 5,
+    steps: [load({ snapshot: true, replicas: 2, exclude: ['*.tmp'] }), die(2)],
+  },
+};
+
+for (const [name, { hostCount, steps }] of Object.entries(STORIES)) {
+  test.serial(`model: ${name}`, async (t) => {
+    t.timeout(300_000);
+    const all: Step[] = [...steps, { kind: 'rest', followsRemedies: true }];
+    t.is((await play({ seed: 1, hostCount, isVersioned: true, steps: all })).broken, undefined);
+  });
+}
