@@ -132,6 +132,7 @@ def load(
     keep_snapshots: int | None = None,
     when: str | None = None,
     if_missing: bool = False,
+    ignore_new: bool = False,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -156,6 +157,8 @@ def load(
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
     :param if_missing: loads only if the cluster does not have the path, and changes nothing for
         other readers. A status without a job has no counters. See :attr:`Job.snapshot`
+    :param ignore_new: with ``snapshot``: it may lack files that appear after the start, so a
+        directory that keeps gaining files gets one
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
@@ -176,6 +179,8 @@ def load(
         request["keepSnapshots"] = keep_snapshots
     if when is not None:
         request["when"] = when
+    if ignore_new:
+        request["ignoreNew"] = True
     for name, value in options.items():
         first, *others = name.split("_")
         request[first + "".join(word.capitalize() for word in others)] = value

@@ -236,6 +236,7 @@ function loadOf(asked: JobSpec, missing: readonly string[], isPlain: boolean): J
     keepSnapshots: _count,
     omitsKeptCount: _omits,
     when: _when,
+    ignoreNew: _new,
     ...plain
   } = whole;
   const [path = asked.path] = missing;

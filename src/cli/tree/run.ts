@@ -3,7 +3,7 @@ import type { CommandSpec } from '../command.ts';
 import { OWN_LOAD_OPTIONS } from '../commands/loads/load-request.ts';
 
 /** The options of `load` that `run` has too. */
-const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit'];
+const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit', 'ignore-new'];
 
 export const run: CommandSpec = {
   name: 'run',
@@ -58,7 +58,7 @@ export const run: CommandSpec = {
         'size of the cache on each host, at least 128MiB (default: 80% of the free space; with --write 40%)',
     },
     ...OWN_LOAD_OPTIONS.filter(({ flags }) =>
-      LOAD_FLAGS.some((name) => flags.startsWith(`--${name} `)),
+      LOAD_FLAGS.some((name) => `${flags} `.startsWith(`--${name} `)),
     ),
     {
       flags: '--hosts <names>',

@@ -109,6 +109,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
   if (command.kind === 'job.submit' && command.ifMissing) return DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
+  if (ignoresNew(command)) return DATA_SETS_FORMAT;
   if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
   if (makesSnapshots(command) || loadsPart(command)) return 6;
   if (selectsPeers(command)) return COPIES_FORMAT;
@@ -141,6 +142,11 @@ function ownsPins(command: Command): boolean {
 function makesSnapshots(command: Command): boolean {
   if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
   return command.kind === 'job.submit' && command.spec.snapshot === true;
+}
+
+function ignoresNew(command: Command): boolean {
+  if (command.kind === 'schedule.set') return command.settings.spec.ignoreNew === true;
+  return command.kind === 'job.submit' && command.spec.ignoreNew === true;
 }
 
 function loadsPart(command: Command): boolean {

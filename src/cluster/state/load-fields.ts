@@ -156,6 +156,15 @@ const ROWS = {
     merge: 'apart',
     later: 'compared',
   },
+  ignoreNew: {
+    ...NO_OPTION,
+    gap: ({ ignoreNew }, asked) =>
+      gapIf(
+        asked.snapshot && ignoreNew !== asked.ignoreNew,
+        'snapshot',
+        ignoreNew ? 'it ignores new files' : 'it does not ignore new files',
+      ),
+  },
   keepSnapshots: {
     gap: ({ keepSnapshots: count, owner }, asked) => {
       if (!asked.snapshot || asked.omitsKeptCount) return undefined;

@@ -83,6 +83,7 @@ export const LOAD_VALUES: Record<SpecField | 'every', readonly unknown[]> = {
   keepSnapshots: [1, 3],
   when: [MARKER],
   ifMissing: [true],
+  ignoreNew: [true],
   bandwidth: [400],
   batchSize: [1],
 };

@@ -36,6 +36,7 @@ const EXCLUSIVE = [
   ['fit', 'metadataOnly'],
   ['modifiedAfter', 'modifiedBefore'],
   ['every', 'keep'],
+  ['when', 'ignoreNew'],
   ['index', 'keep'],
   ...['every', 'index', 'reload', 'skipIfExists'].map((it) => ['ifMissing', it] as const),
   ...['fit', 'metadataOnly', 'keepDeleted', 'index', 'paths'].map(
@@ -86,7 +87,7 @@ class Drawer {
     for (const field of ['snapshot', 'replicas', 'exclude', 'isDetached'])
       this.#shares.set(field, this.#pick([0.05, 0.4, 0.75]));
     this.#shares.set('keep', this.#pick([0.1, 0.7, 0.9]));
-    for (const field of ['when', 'keepSnapshots', 'priority'])
+    for (const field of ['when', 'ignoreNew', 'keepSnapshots', 'priority'])
       this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
     this.#kinds = Object.entries(this.#draws()).flatMap(([kind, [weight]]) => {
       const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
@@ -313,7 +314,7 @@ class Drawer {
           : this.#pick(LOAD_VALUES[field]);
     }
     if (Number(load['replicas']) > this.#hostCount) load['replicas'] = this.#hostCount;
-    const { when: _when, keepSnapshots: _count, ...plain } = load;
+    const { when: _when, keepSnapshots: _count, ignoreNew: _new, ...plain } = load;
     const { paths, index, ...options } = load['snapshot'] ? load : plain;
     const source = index
       ? { index }

@@ -199,7 +199,13 @@ export class Requests {
     judge({ ...answer, started });
     if (started) {
       const { ifMissing: _if, ...options } = load;
-      const { snapshot: _snapshot, keepSnapshots: _count, when: _when, ...plain } = options;
+      const {
+        snapshot: _snapshot,
+        keepSnapshots: _count,
+        when: _when,
+        ignoreNew: _new,
+        ...plain
+      } = options;
       checkOptions(model, spec.snapshot ? options : plain, spec);
       if (load.keep)
         for (const root of spec.paths ?? [spec.path])

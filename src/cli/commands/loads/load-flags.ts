@@ -13,7 +13,7 @@ interface LoadFlag<Value = unknown> extends OptionSpec {
   readonly read?: (input: CommandInput, name: string) => Value;
 }
 type Flags<Field extends keyof SubmitRequest> = { [Name in Field]: LoadFlag<SubmitRequest[Name]> };
-type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when';
+type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew';
 
 const bytesOf = (input: CommandInput, name: string) => input.bytes(name);
 const upTo = (max: number) => (input: CommandInput, name: string) =>
@@ -154,6 +154,10 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   when: {
     flags: '--when <file>',
     description: 'make the snapshot when the store has this file, such as _SUCCESS',
+  },
+  ignoreNew: {
+    flags: '--ignore-new',
+    description: 'make the snapshot although files keep being added; it may lack those',
   },
 };
 

@@ -36,6 +36,8 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly keepSnapshots?: number;
   /** The snapshot waits for this file, whose name is relative to `path`. */
   readonly when?: string;
+  /** The snapshot may lack the files that appear after the start of the load. */
+  readonly ignoreNew?: true;
   readonly metadataOnly?: boolean;
   readonly reload?: boolean;
   readonly verify?: boolean;

@@ -6,6 +6,9 @@
  * Such an instant may still be in the middle of a publisher's work. A marker tells that it is not.
  *
  * The snapshot has the writes through peers that were acknowledged before the second listing began.
+ *
+ * With `ignoreNew`, the second listing leaves out the names that the pass has not listed. The snapshot is then of no
+ * instant, and has only the writes from before its pass: a later one may have made such a name.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError, type WireError } from '../../../base/errors.ts';
@@ -13,6 +16,7 @@ import { digestOf, DigestSum, recordDigestText } from '../../../cache/digest.ts'
 import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
+import type { ListedNames } from '../listing/listed-names.ts';
 import type { FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
@@ -25,6 +29,13 @@ export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest' | 'li
 export interface Settled {
   readonly listed: Listed;
   readonly afterChange: number;
+}
+
+/** A pass with `ignoreNew` that one driver has listed from its start. */
+export interface GrowingPass {
+  readonly names: ListedNames;
+  /** Its number in the log of changes. */
+  readonly number: number;
 }
 
 interface Parts {
@@ -43,9 +54,15 @@ export const CHANGED_PASS_MAX_COUNT = 5;
 const MARKER_POLL_MS = 1000;
 const PAGE_MAX_COUNT = 1000;
 
-export function changingError({ path }: JobSpec): WireError {
-  const message = `no snapshot of ${path} was made: its files changed during each of ${String(CHANGED_PASS_MAX_COUNT)} passes; load it when its writer has finished, or wait for a marker with --when`;
+export function changingError(spec: JobSpec): WireError {
+  const what = spec.ignoreNew ? 'files were replaced or deleted' : 'its files changed';
+  const message = `no snapshot of ${spec.path} was made: ${what} during each of ${String(CHANGED_PASS_MAX_COUNT)} passes; load it when its writer has finished${otherRemediesOf(spec)}`;
   return { code: 'ufs_changed', message };
+}
+
+function otherRemediesOf({ ignoreNew, when }: JobSpec): string {
+  if (ignoreNew ?? when) return ', or leave out the files that change with --exclude';
+  return ', wait for a marker with --when, or use --ignore-new if it only gains files';
 }
 
 /** A snapshot deletes for its readers whatever it lacks, so that has to be deleted in the store. */
@@ -80,17 +97,25 @@ async function hasMarker({ spec, stores, attempts, signals }: Parts): Promise<bo
 }
 
 /**
- * The files that the store has now. Undefined unless they are those of `whole`, one copy of what
+ * The files that the store has now, without those that are new to `growing`. Undefined unless they are those of `whole`, one copy of what
  * the pass has stored, and the marker is there. @throws RingloadError when the store cannot be listed
  */
 export async function listAgain(
   parts: Parts,
   whole: ExpectedInventory,
+  growing: GrowingPass | undefined,
 ): Promise<Settled | undefined> {
   // Before the listing too, since the instant that both listings prove lies between them.
   if (!(await hasMarker(parts))) return undefined;
-  const afterChange = await parts.numberWrites(parts.spec);
-  const listed = await sumListing(parts);
+  let afterChange = await parts.numberWrites(parts.spec);
+  const wasListed = growing?.names.matcher();
+  const accepts: FileFilter = (file) => {
+    if (!parts.accepts(file)) return false;
+    if (!growing || wasListed?.(file)) return true;
+    afterChange = growing.number;
+    return false;
+  };
+  const listed = await sumListing({ ...parts, accepts });
   return listed && listed.digest === whole.recordDigest && (await hasMarker(parts))
     ? { listed, afterChange }
     : undefined;

@@ -124,6 +124,7 @@ const EXCLUSIVE = [
   ['fit', 'metadataOnly'],
   ['snapshot', 'metadataOnly'],
   ['snapshot', 'keepDeleted'],
+  ['when', 'ignoreNew'],
 ] as const;
 
 function checkTogether(request: Request, given: Given): void {
@@ -136,6 +137,7 @@ function checkTogether(request: Request, given: Given): void {
   if (request.snapshot) refuseIfGiven(given, 'index', ONE_PATH_RULE);
   else
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
+  if (request.ignoreNew && !request.snapshot) refuseIfGiven(given, 'ignoreNew', 'needs snapshot');
   // No rule can name the paths of an index file.
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');
   if (given.has('index') && request.ifMissing)

@@ -160,6 +160,9 @@ const LOAD_FIELDS = {
       'number of snapshots that are kept. A load that omits it inherits a higher number from the last snapshot of its principal, but a schedule does not',
     ),
   when: text.optional().describe('the snapshot waits until the store has this file below the path'),
+  ignoreNew: mode.describe(
+    'the snapshot may lack files that appear after the start of the load, so a directory that keeps gaining files gets one; not with `when`',
+  ),
   bandwidth: size
     .transform((bytes) => bytes || undefined)
     .optional()

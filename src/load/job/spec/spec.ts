@@ -47,6 +47,7 @@ export const jobSpec = named('JobSpec', {
   snapshot: optional(yes),
   keepSnapshots: optional(count),
   when: optional(text, 'relative to the path'),
+  ignoreNew: optional(yes),
   owner: optional(text, 'the principal that has submitted it'),
   fileFilterRegex: optional(text),
   include: optional(listOf(text), 'a file must match one of these globs'),

@@ -15,6 +15,7 @@ const WARNED: readonly (readonly [option: RegExp, words: string])[] = [
   [/^partialListing$/, 'listing'],
   [/^metadataOnly$/, 'bytes'],
   [/^keepSnapshots$/, 'snapshots'],
+  [/^ignoreNew$/, 'new files'],
   [/^when$/, 'wait'],
   [/^segmentSize$/, 'segments have'],
   [/^segmented$/, 'places'],
@@ -133,12 +134,14 @@ export function checkEnd(
   if (state !== 'FAILED' || !model.isCalm(sinceMs - 15_000)) return;
   const isEmpty = (root: string): boolean =>
     filesIn(root).every((it) => listed(it).some(({ content }) => content === ABSENT));
+  const isOnlyAdded = (path: string): boolean =>
+    !!spec.ignoreNew && listed(path).length === 2 && listed(path)[0]!.content === ABSENT;
   const mayFail =
     failure?.code === 'path_not_mounted' ||
     roots.some(isEmpty) ||
     files.some(
       (it) =>
-        listed(it).length > 1 ||
+        (listed(it).length > 1 && !isOnlyAdded(it)) ||
         model.rules.of(it, 'quota') ||
         model.rules.of(it, 'freshness') === 'skip',
     ) ||

@@ -190,7 +190,7 @@ export class Model {
   mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
     const { held, mayBePlain } = this.shownOf(path);
     return new Set([
-      ...(held?.versions ?? []),
+      ...[...(held?.versions ?? [])].filter((it) => !this.#isOverwritten(path, it)),
       ...(mayBePlain ? this.#plain(path, sinceMs, isUnsure) : []),
     ]);
   }
@@ -261,6 +261,17 @@ export class Model {
         it !== ABSENT && !this.supplies(path, it, isOfSnapshot);
       if (held.risk && [...held.versions].some(lacks)) held.mayBeLost = true;
     }
+  }
+
+  /** Whether a write through a peer has replaced that version of the current snapshot, as it may with `ignoreNew`. */
+  #isOverwritten(path: string, content: Content): boolean {
+    const { writtenMs } = this.files.get(path)!;
+    const { spec, sinceMs } = this.snapshotsOf(path).find((it) => it.current)!.pass;
+    const later = this.bucket.since(path, writtenMs);
+    return (
+      writtenMs >= sinceMs &&
+      later.every((it) => (passes(spec, path, it) ? it.content : ABSENT) !== content)
+    );
   }
 
   #ownSnapshots({ path, owner }: Spec): Snapshot[] {

@@ -17,6 +17,7 @@ export interface Spec {
   readonly fit?: true | number | undefined;
   readonly snapshot?: true | undefined;
   readonly keepSnapshots?: number | undefined;
+  readonly ignoreNew?: true | undefined;
   readonly when?: string | undefined;
   readonly fileFilterRegex?: string | undefined;
   readonly include?: readonly string[] | undefined;

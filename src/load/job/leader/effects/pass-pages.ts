@@ -2,10 +2,11 @@
 import { fromWireError, toRingloadError } from '../../../../base/errors.ts';
 import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
+import { ListedNames } from '../../listing/listed-names.ts';
 import { directoriesOf } from '../../listing/roots.ts';
 import { RoomCheck } from '../../room/room-check.ts';
 import { lackingPage } from '../catch-up/lacking-page.ts';
-import { listAgain, untilMarker } from '../settled-listing.ts';
+import { listAgain, untilMarker, type GrowingPass } from '../settled-listing.ts';
 import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
 import { listFailed, type EffectContext, type EffectOf } from './effect-context.ts';
@@ -18,6 +19,8 @@ export class PassPages {
   /** Of the current listing. */
   #roomCheck: RoomCheck | undefined;
   #compared: ComparedPages | undefined;
+  /** Undefined also in a pass that goes on from a checkpoint, so a new name causes another pass. */
+  #growing: GrowingPass | undefined;
 
   constructor(context: EffectContext) {
     this.#context = context;
@@ -31,6 +34,7 @@ export class PassPages {
       if (options.start.spec.fit !== undefined && !run.fit) await fitPart(this.#context);
       const compared = this.#comparedOf(after);
       const page = await (compared ?? lister).next(after, limit);
+      this.#growing?.names.add(page.objects.filter(options.start.accepts));
       const error = await this.#checkOf(after)?.take(page.objects, placement());
       this.isListing = false;
       if (error) throw fromWireError(error);
@@ -43,7 +47,9 @@ export class PassPages {
   }
 
   async #begin(): Promise<void> {
-    const { options, lister } = this.#context;
+    const { options, lister, numbers } = this.#context;
+    const number = numbers.current?.own ?? 0;
+    this.#growing = options.start.spec.ignoreNew && { names: new ListedNames(), number };
     const checked = options.checked?.();
     const hasWaited = await untilMarker(this.#listing());
     if (checked && !hasWaited) lister.beginWith(checked);
@@ -110,7 +116,7 @@ export class PassPages {
     try {
       this.#context.dispatch({
         kind: 'listed-again',
-        settled: await listAgain(this.#listing(), whole),
+        settled: await listAgain(this.#listing(), whole, this.#growing),
       });
     } catch (thrown) {
       listFailed(this.#context, thrown);

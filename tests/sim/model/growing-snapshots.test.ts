@@ -1,0 +1,98 @@
+/** Snapshots of a directory that changes during every listing. */
+import test from 'ava';
+import { ABSENT } from './manual/steps.ts';
+import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
+import { ADMIN } from './stage.ts';
+
+const FIRST = { a: 1, m: 2, z: 3 };
+
+/** Makes a change every few milliseconds, until the load has ended. */
+async function loadDuring(
+  scene: SnapshotScene,
+  options: object,
+  change: (turn: number) => unknown,
+) {
+  const load = { hasEnded: false };
+  const changing = (async () => {
+    for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(8)]);
+  })();
+  const job = await scene.publish(options);
+  load.hasEnded = true;
+  await changing;
+  return job;
+}
+
+test.serial(
+  'growing snapshots: the failure names the flag, with which only replaced and deleted files count',
+  inScene(async (t, scene) => {
+    const flag = { ignoreNew: true };
+    const add = (prefix: string) => (turn: number) => scene.store({ [`${prefix}${turn}`]: 4 });
+    scene.store(FIRST);
+    const { failure } = await loadDuring(scene, {}, add('b'));
+    t.regex(failure?.message ?? '', /--ignore-new/);
+
+    const before = await scene.listed();
+    t.is((await loadDuring(scene, flag, add('n'))).state, 'SUCCEEDED');
+    const published = await scene.listed();
+    t.like(published, before);
+
+    const replaced = await loadDuring(scene, flag, (turn) => scene.store({ z: 10 + turn }));
+    const deleted = await loadDuring(scene, flag, (turn) =>
+      scene.store({ [`t${turn}`]: 4, [`t${turn - 1}`]: ABSENT }),
+    );
+    for (const job of [replaced, deleted])
+      t.regex(job.failure?.message ?? '', /files were replaced or deleted/);
+    t.deepEqual(await scene.listed(), published);
+  }),
+);
+
+test.serial(
+  'growing snapshots: an ignored file that was written through a peer stays visible',
+  inScene(async (t, scene) => {
+    scene.store(FIRST);
+    const expected: Record<string, number> = { ...FIRST };
+    const slow = { ignoreNew: true, bandwidth: 2000 };
+    const { state } = await loadDuring(scene, slow, (turn) => {
+      expected[`b${turn}`] = 4;
+      return scene.write({ [`b${turn}`]: 4 });
+    });
+    const { snapshots } = await scene.ask(ADMIN, 'GET /v1/snapshots', {});
+    t.is(state, 'SUCCEEDED');
+    t.true(snapshots[0]!.fileCount < Object.keys(expected).length / 2, 'most files are ignored');
+    t.deepEqual(await scene.listed(), expected);
+  }),
+);
+
+test.serial(
+  'growing snapshots: a resumed load has the files that were added while it was stopped',
+  inScene(async (t, scene) => {
+    const slow = { ignoreNew: true, bandwidth: 400 };
+    scene.store(FIRST);
+    const { jobId: id } = await scene.ask(
+      ADMIN,
+      'POST /v1/jobs',
+      {},
+      { path: ROOT, snapshot: true, ...slow },
+    );
+    const cursorOf = () => [...scene.world.history.state.jobs.values()][0]?.checkpoint?.cursor;
+    t.true(await scene.waitFor(cursorOf, 30_000));
+    t.like(await scene.ask(ADMIN, 'POST /v1/jobs/:id/stop', { id }), { stopped: true });
+    await scene.write({ 0: 4 });
+    t.like(await scene.publish(slow), { jobId: id, state: 'SUCCEEDED' });
+    t.deepEqual(await scene.listed(), { ...FIRST, 0: 4 });
+  }),
+);
+
+test.serial(
+  'growing snapshots: the flag needs a snapshot without a marker, and a schedule keeps it',
+  inScene(async (t, scene) => {
+    scene.store(FIRST);
+    await t.throwsAsync(scene.begin({ ignoreNew: true, when: 'a' }), { message: /exclude each/ });
+    await t.throwsAsync(scene.begin({ ignoreNew: true, snapshot: false }), {
+      message: /needs snapshot/,
+    });
+    const schedule = { path: ROOT, snapshot: true, ignoreNew: true, every: '1h' };
+    await scene.ask(ADMIN, 'POST /v1/schedules', {}, schedule);
+    t.regex(JSON.stringify(await scene.ask(ADMIN, 'GET /v1/cluster/setup', {})), /ignore-?new/i);
+  }),
+);
