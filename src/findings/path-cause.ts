@@ -171,17 +171,21 @@ function lackedRoom({ jobs }: ClusterState, { jobId, state }: PathRecord): boole
   return [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full');
 }
 
-/** Advises this load if it has room, and otherwise what makes room. */
-async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked): Promise<Reason> {
-  const { state, rules, load } = asked;
-  const { path } = wanted;
-  const plan = await asked.planOf?.(wanted);
+export function loadCommandOf(wanted: WantedLoad): string {
   const flags = Object.entries(FILTER_FLAGS).flatMap(([field, flag]) =>
     [wanted[field as keyof LastingFilters] ?? []]
       .flat()
       .map((it) => `${flag} ${shellWord(String(it))}`),
   );
-  const command = ['ringload load', shellWord(path), ...flags].join(' ');
+  return ['ringload load', shellWord(wanted.path), ...flags].join(' ');
+}
+
+/** Advises this load if it has room, and otherwise what makes room. */
+async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked): Promise<Reason> {
+  const { state, rules, load } = asked;
+  const { path } = wanted;
+  const plan = await asked.planOf?.(wanted);
+  const command = loadCommandOf(wanted);
   const others = loadedPathsOf(state).filter(({ paths }) => !touches(paths, path));
   const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? takenBytesOf(state, load) : 0);
   const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');

@@ -60,6 +60,10 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
   const share = waitShareOf(activity);
   const isWaiting = share >= WAITING_MIN_SHARE;
   const failed = failuresOf(activity, around);
+  // Missing files matter more than a wait. They are also the cause of their own errors.
+  const behind =
+    failed?.isCommon && !failed.isAbsence ? undefined : await around.behindOf?.(station);
+  if (behind) return behind;
   if (failed && (failed.isCommon || !isWaiting)) return ['failing', `${has} ${failed.text}`];
   if (!isUsed(station, around)) return ['idle', `${has} no reads`];
   const waits = `${wait} ${Math.round(100 * share)}% of the time`;
@@ -124,7 +128,7 @@ function failuresOf(activity: Activity, around: Surroundings, path = '') {
   const count = sumOf(failed, 'amount');
   const setback = subject === 'ufs_throttled' && around.storeOf?.(directory).setback;
   const text = `${count} failed request${count === 1 ? '' : 's'}: ${message.replace(/\.$/, '')}${setback ? `; the store ${setback}` : ''}`;
-  return { text, isCommon: count >= FAILING_SHARE * ended };
+  return { text, isCommon: count >= FAILING_SHARE * ended, isAbsence: subject === 'ufs_not_found' };
 }
 
 async function reasonAt(station: Measured, read: Entry, around: Surroundings): Promise<Reason> {

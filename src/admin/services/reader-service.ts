@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { entriesOf, joined, sumOf, type Activity } from '../../base/waits/activity.ts';
+import { entriesOf, isInside, joined, sumOf, type Activity } from '../../base/waits/activity.ts';
 import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
 import { byUrgency, headlineOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
 import type { WaitBook } from '../../base/waits/wait-book.ts';
@@ -17,6 +17,8 @@ import type { FuseReport } from '../../contract/requests.ts';
 import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';
 import { rowOf } from '../../findings/reader-row.ts';
+import type { BehindSnapshots } from './behind-snapshots.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { Member } from '../../cluster/state/records/member.ts';
 
 type Span = 'recent' | 'total';
@@ -27,6 +29,8 @@ interface Told extends Station {
   readonly failingStores?: readonly string[];
   /** By store: see {@link StoreFacts.setback}. */
   readonly setbacks?: readonly (readonly [store: string, text: string])[];
+  /** Some names that its clients have missed in snapshots. */
+  readonly lacked?: readonly string[];
   /** Of a FUSE mount: its path, the principal of its token, and the age of its report. */
   readonly fuse?: { readonly path: string; readonly principal: string; readonly ageMs: number };
 }
@@ -54,7 +58,10 @@ export interface ReaderServiceOptions {
   readonly silentGuests: (sinceMs: number) => readonly string[];
   readonly causeOf: (need: Need) => Promise<Reason>;
   readonly limit?: StoreFacts['limit'];
-  readonly troubles: (span: Span) => Pick<Told, 'failingStores' | 'setbacks' | 'leftOutBytes'>;
+  readonly troubles: (
+    span: Span,
+  ) => Pick<Told, 'failingStores' | 'setbacks' | 'leftOutBytes' | 'lacked'>;
+  readonly behind: Pick<BehindSnapshots, 'judgeOf'>;
   readonly clock: Clock;
 }
 
@@ -112,7 +119,7 @@ export class ReaderService {
 
   /** The parameters are those of the schema `WaitQuestion`. */
   async explain(viewer: Principal, fuse?: FuseReport, runMs?: number): Promise<ReaderRow> {
-    const { self, book } = this.#options;
+    const { self, book, troubles } = this.#options;
     const span = runMs === undefined ? 'recent' : 'total';
     const inRun = (station: Told): Told =>
       runMs === undefined || typeof station.activity === 'string'
@@ -120,8 +127,18 @@ export class ReaderService {
         : { ...station, activity: { ...station.activity, spanMs: runMs } };
     const around = this.#around((await this.#gather(viewer, span)).map(inRun), viewer);
     const station: Told = fuse
-      ? { kind: 'fuse', name: fuse.name, activity: fuse[span] }
-      : { kind: self.kind, name: self.address, activity: seenBy(viewer, book[span]()) };
+      ? {
+          kind: 'fuse',
+          name: fuse.name,
+          activity: fuse[span],
+          fuse: { path: fuse.path, principal: viewer.name, ageMs: 0 },
+        }
+      : {
+          kind: self.kind,
+          name: self.address,
+          activity: seenBy(viewer, book[span]()),
+          lacked: troubles(span).lacked ?? [],
+        };
     return rowOf(inRun(station), { ...around, isPast: span === 'total' });
   }
 
@@ -170,7 +187,11 @@ export class ReaderService {
       fuse || activity === 'silent' ? [] : { ...activity, entries: entriesOf(activity, 'check') },
     );
     const setbacks = stations.flatMap((it) => it.setbacks ?? []);
+    const isSeen = (path: string): boolean => mayUse(viewer, path);
+    const lacked = [...new Set(stations.flatMap((it) => it.lacked ?? []))].filter(isSeen);
+    const judgeLacked = this.#options.behind.judgeOf(viewer, lacked);
     return {
+      behindOf: (station) => judgeLacked(lackedBy(station, lacked).filter(isSeen)),
       peerAt: (subject) => peers.get(bare(subject)),
       checks: joined(activities).entries,
       silent: stations.find(({ kind, activity }) => kind === 'member' && activity === 'silent')
@@ -197,6 +218,21 @@ async function askEach(
 ): Promise<Told[]> {
   const responses = peers.map((peer) => ask(peer.id).catch(() => [toldOf(peer, kind, 'silent')]));
   return (await Promise.all(responses)).flat();
+}
+
+/** A FUSE mount tells only where it has missed names. Its peers know which. */
+function lackedBy(
+  { fuse, activity, lacked = [] }: Told,
+  all: readonly string[],
+): readonly string[] {
+  if (!fuse || activity === 'silent') return lacked;
+  const missed = entriesOf(activity, 'lookup').filter(({ amount }) => amount > 0);
+  const id = snapshotPlaceOf(fuse.path)?.id;
+  return all.filter(
+    (path) =>
+      missed.some(({ directory }) => isInside(directory, livePathOf(path))) &&
+      snapshotPlaceOf(path)?.id === id,
+  );
 }
 
 function isIdle(activity: Station['activity']): boolean {

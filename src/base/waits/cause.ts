@@ -4,7 +4,7 @@ import type { Activity, Entry } from './activity.ts';
 export const CAUSES = [
   ...(['idle', 'program', 'not-loaded', 'loading', 'evicted', 'store'] as const),
   ...(['metadata', 'room', 'disk', 'link', 'cpu', 'peer', 'unknown'] as const),
-  ...(['failing', 'writing', 'rule', 'setting'] as const),
+  ...(['failing', 'writing', 'rule', 'setting', 'behind'] as const),
 ] as const;
 export type Cause = (typeof CAUSES)[number];
 
@@ -47,6 +47,8 @@ export interface Surroundings {
   readonly peerAt: (subject: string) => Station | undefined;
   /** Undefined: the cluster could not be asked. */
   readonly causeOf?: (need: Need) => Promise<Reason | undefined>;
+  /** Undefined unless the station asks for files that the store has and their snapshot lacks. */
+  readonly behindOf?: (station: Station) => Promise<Reason | undefined>;
   readonly storeOf?: (path: string) => StoreFacts;
   /** Of all peers together. */
   readonly checks?: readonly Entry[];

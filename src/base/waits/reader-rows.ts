@@ -29,7 +29,7 @@ export function byUrgency(a: ReaderRow, b: ReaderRow): number {
     if (!row.figures) return 2;
     if (row.cause === 'idle') return 0;
     const near = row.kind === 'fuse' ? 1 : 0;
-    if (row.cause === 'failing') return 4 + near;
+    if (row.cause === 'failing' || row.cause === 'behind') return 4 + near;
     // Steps of 10 % keep the rows of a live view in their places.
     return isWaiting(row) ? 3 + near + Math.round(10 * row.figures.waitShare) / 10 : 1 + near / 2;
   };

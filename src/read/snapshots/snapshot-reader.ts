@@ -47,6 +47,7 @@ import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import { withOwnOrder, levelOf, levelRunOf, storeRunOf, type LevelRun } from './levels.ts';
+import { LackedNames } from './lacked-names.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
@@ -87,6 +88,7 @@ interface ReadWays<T> {
 const NOTHING: NameLevel = { objects: [], groups: [], done: true };
 
 export class SnapshotReader extends FileReader {
+  readonly lacked: LackedNames;
   readonly #options: FileReaderOptions;
   readonly #parts: SnapshotParts;
   readonly #written: WrittenSources;
@@ -107,6 +109,7 @@ export class SnapshotReader extends FileReader {
     });
     this.#options = options;
     this.#parts = parts;
+    this.lacked = new LackedNames(options.clock);
     this.#written = new WrittenSources(options, parts, {
       find: (path) => super.find(path),
       listRecords: (request) => this.listRecords(request),
@@ -306,6 +309,7 @@ export class SnapshotReader extends FileReader {
     const record = await names.get(snapshot, place?.livePath ?? path).catch(this.#failCaughtUp);
     const kept = record && shown(record, snapshot);
     if (!kept) {
+      this.lacked.note(snapshot.id, path);
       const message = `snapshot ${snapshot.id} has no file ${path}`;
       return this.#failCaughtUp(new RingloadError('ufs_not_found', message));
     }

@@ -40,6 +40,7 @@ function clusterOf(
     return new ReaderService({
       silentGuests: () => (name === 'host' ? ['vanished'] : []),
       troubles: () => ({}),
+      behind: { judgeOf: () => () => Promise.resolve(undefined) },
       self: { ...addressed(name), kind: members.includes(name) ? 'member' : 'guest' },
       calls: callBinder(peerId(name), transport as CallTransport)(READER_CALLS),
       book: { recent: activity, total: activity },

@@ -51,7 +51,7 @@ test.serial(
   inScene(async (t, scene) => {
     scene.store(FIRST);
     const expected: Record<string, number> = { ...FIRST };
-    const slow = { ignoreNew: true, bandwidth: 2000 };
+    const slow = { ignoreNew: true, bandwidth: 3000 };
     const { state } = await loadDuring(scene, slow, (turn) => {
       expected[`b${turn}`] = 4;
       return scene.write({ [`b${turn}`]: 4 });
@@ -78,7 +78,7 @@ test.serial(
     t.true(await scene.waitFor(cursorOf, 30_000));
     t.like(await scene.ask(ADMIN, 'POST /v1/jobs/:id/stop', { id }), { stopped: true });
     await scene.write({ 0: 4 });
-    t.like(await scene.publish(slow), { jobId: id, state: 'SUCCEEDED' });
+    t.like(await scene.publish(slow), { id, state: 'SUCCEEDED' });
     t.deepEqual(await scene.listed(), { ...FIRST, 0: 4 });
   }),
 );

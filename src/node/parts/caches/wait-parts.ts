@@ -3,6 +3,8 @@ import { ReaderService, READER_CALLS } from '../../../admin/services/reader-serv
 import { WaitBook } from '../../../base/waits/wait-book.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import { BehindSnapshots } from '../../../admin/services/behind-snapshots.ts';
+import type { SnapshotReader } from '../../../read/snapshots/snapshot-reader.ts';
 import { pathCauses } from '../../../admin/services/path-causes.ts';
 import type { PlanService } from '../../../admin/services/plan-service.ts';
 import { WaitSampler } from '../../../read/engine/sources/wait-sampler.ts';
@@ -21,7 +23,7 @@ export function openWaitBook({ platform, local: { clock, loader }, closer }: Wir
 
 export function openReaders(
   { local, later, cluster, metrics, loaded }: Wiring,
-  book: WaitBook,
+  { waitBook: book, files }: { readonly waitBook: WaitBook; readonly files: SnapshotReader },
   rules: RulesInForce,
   plans: PlanService,
 ): ReaderService {
@@ -43,6 +45,7 @@ export function openReaders(
       segmentSizeBytes: load.segmentSizeBytes,
       clock: local.clock,
     }),
+    behind: new BehindSnapshots({ state, files, stores: local.stores, clock: local.clock }),
     limit: setting && [`ufs.${setting}`, ufs[setting]],
     troubles: (span) => ({
       setbacks: local.stores.mounts.flatMap((store) => {
@@ -52,6 +55,7 @@ export function openReaders(
       failingStores: local.health
         .states()
         .flatMap(({ path, isReachable }) => (isReachable ? [] : path)),
+      lacked: files.lacked.ofLast(SETBACK_MS[span]),
       leftOutBytes: later.guest.usage().leftOutBytes,
     }),
     clock: local.clock,

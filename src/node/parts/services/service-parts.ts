@@ -111,7 +111,7 @@ export function openServices(context: Context): ServiceParts {
     changes,
     appends: new AppendRelay(cluster, changes),
     usage: openUsage(wiring, reads.readBook, rules),
-    readers: openReaders(wiring, reads.waitBook, rules, plans),
+    readers: openReaders(wiring, reads, rules, plans),
     doctor: openDoctor({
       wiring,
       listings: files.mixedListings,
