@@ -50,7 +50,8 @@ export function checkIds({ volumeId, target }: UnpublishRequest): void {
 
 /** @throws invalid_argument */
 export function volumeOf(request: PublishRequest): Volume {
-  const { volumeId: id, target, attributes } = request;
+  const { volumeId: id, target } = request;
+  const attributes = asWritten(request.attributes);
   checkIds(request);
   const isReadOnly = checkCapability(request) || request.readonly;
   const unknown = Object.keys(attributes).filter(
@@ -128,6 +129,16 @@ export function volumeOf(request: PublishRequest): Volume {
     pod: namespace && name && uid ? { namespace, name, uid } : undefined,
     isInline: info('ephemeral') === 'true',
   };
+}
+
+/** kubectl and Helm read YAML 1.1, where the key `on` without quotes is `true`. */
+function asWritten({
+  true: on,
+  ...others
+}: PublishRequest['attributes']): PublishRequest['attributes'] {
+  if (on === undefined) return others;
+  if ('on' in others) throw invalidArgument('the attribute on is given twice');
+  return { ...others, on };
 }
 
 /** @returns whether the access mode is one of readers */

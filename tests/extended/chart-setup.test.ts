@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Kubelet, NO_NODE } from '../fuse/kubelet.ts';
 import { PREVIOUS, releasedProgram } from '../released/releases.ts';
@@ -107,6 +107,62 @@ requires(missing)('chart: each peer gets the labels of its number', async (t) =>
   t.is(await flagsOf('my-0-ringload-11'), '--label team=a --label gpu/model=x');
   t.is(await flagsOf('my-0-ringload-1'), '--label gpu/model=x');
   await t.throwsAsync(rendered('--set', 'peerLabels[0].label=team'), { message: /peerLabels/ });
+});
+
+async function renderedWith(values: string): Promise<string> {
+  await using folder = await tempFolder('chart');
+  await writeFile(join(folder.path, 'values.yaml'), values);
+  return await rendered('--values', join(folder.path, 'values.yaml'));
+}
+
+requires(missing)('chart: it refuses values that cannot work', async (t) => {
+  for (const [values, message] of [
+    ['{ secrets: { access: a }, loads: [{ name: a, path: x }] }', /loads needs loadToken/],
+    ['image: { repository: "host:5000/ringload:0.7.0" }', /put the tag into image\.tag/],
+    ['image: { repository: "ringload@sha256:0f" }', /put the tag into image\.tag/],
+    ['settings: { peer: { restPort: 8080 } }', /settings\.peer\.restPort must stay 19999/],
+    ['guests: { settings: { s3: { port: 0 } } }', /guests\.settings\.s3\.port must stay 29998/],
+    ['settings: { peer: { host: 127.0.0.1 } }', /loopback/],
+    ['settings: { tls: { required: true } }', /needs secrets\.tls/],
+    ['settings: { cache: { sendfile: off } }', /write 'off' in quotes/],
+  ] as const)
+    await t.throwsAsync(renderedWith(values), { message }, values);
+  for (const values of [
+    'image: { repository: "host:5000/ringload@sha256", tag: 0f }',
+    "settings: { peer: { restPort: 19999 }, cache: { sendfile: 'off' } }",
+    'enabled: true',
+  ])
+    await t.notThrowsAsync(renderedWith(values), values);
+});
+
+requires(missing)('chart: an empty value means its default, or is named as missing', async (t) => {
+  const defaults = parse(
+    await readFile('deploy/kubernetes/ringload/values.yaml', 'utf8'),
+  ) as object;
+  const needed = ['image', 'replicas', 'clusterDomain', 'storage'];
+  for (const name of needed)
+    await t.throwsAsync(
+      renderedWith(`${name}:`),
+      { message: /don't meet the specifications/ },
+      name,
+    );
+  const others = Object.keys(defaults).filter((name) => !needed.includes(name));
+  t.notRegex(await renderedWith(others.map((name) => `${name}:\n`).join('')), /<no value>|<nil>/);
+  const all = `{ settings: , secrets: , loads: [{ name: a, path: x }], setup: { rules: [] },
+    csi: { enabled: true }, guests: { enabled: true, disks: [{ path: /mnt }] } }`;
+  await t.notThrowsAsync(renderedWith(all));
+});
+
+requires(missing)('chart: a schedule keeps its key `on`, and peers mount no token', async (t) => {
+  const text = await renderedWith(`{ secrets: { access: a }, setupToken: a,
+    setup: { schedules: [{ path: x, every: 1h, on: pool=h100 }] } }`);
+  t.deepEqual(parse(String(setupFiles(text).setup)), {
+    schedules: [{ path: 'x', every: '1h', on: 'pool=h100' }],
+  });
+  const { volumes } = new Manifests(text).find('StatefulSet', /./).spec!.template.spec;
+  t.like(volumes!.find(({ name }) => name === 'access')!.secret, {
+    items: [{ key: 'access.yaml' }],
+  });
 });
 
 requires(missing)('chart: with zones, a peer gets the zone of its pod', async (t) => {

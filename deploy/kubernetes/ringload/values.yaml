@@ -1,7 +1,7 @@
 # Values of the chart. `helm install` needs image.repository only.
 
 image:
-  # Where you have pushed the image that deploy/container/Dockerfile builds.
+  # Where you have pushed the image that deploy/container/Dockerfile builds, without its tag.
   repository: ringload
   tag: latest
   pullPolicy: IfNotPresent
@@ -59,6 +59,7 @@ storage:
   className: ''
 
 # Further settings of the peers, as in a configuration file: docs/reference/configuration.md.
+# The ports for REST and S3 cannot be changed. Write the value 'off' in quotes.
 settings: {}
 #  ufs:
 #    mounts: [{ path: s3://datasets, region: eu-central-1 }]
@@ -99,6 +100,7 @@ extraVolumeMounts: []
 extraEnv: []
 #  - { name: SSL_CERT_FILE, value: /etc/store/ca.crt }
 
+# The limit is enough for about 2.5 million small files on each peer. `ringload doctor` says when it is too low.
 resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 4Gi }

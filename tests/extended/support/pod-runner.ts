@@ -215,6 +215,7 @@ export class PodRunner implements AsyncDisposable {
     if (secret) files = await this.#contents('secrets', secret.secretName);
     if (configMap) files = await this.#contents('configmaps', configMap.name);
     for (const [key, text] of Object.entries(files)) {
+      if (secret?.items?.every((item) => item.key !== key)) continue;
       await writeFile(join(source, key), inside(text), { mode: secret?.defaultMode ?? 0o644 });
     }
     return source;

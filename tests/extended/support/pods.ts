@@ -27,7 +27,11 @@ export interface PodSpec {
       readonly name: string;
       readonly items?: readonly { readonly key: string }[];
     };
-    readonly secret?: { readonly secretName: string; readonly defaultMode: number };
+    readonly secret?: {
+      readonly secretName: string;
+      readonly defaultMode: number;
+      readonly items?: readonly { readonly key: string }[];
+    };
   }[];
 }
 

@@ -14,7 +14,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "ringload.clusterSecret" -}}
-{{ .Values.secrets.cluster | default (printf "%s-cluster" .Release.Name) }}
+{{ (.Values.secrets).cluster | default (printf "%s-cluster" .Release.Name) }}
 {{- end }}
 
 {{/* Domain of the pods' own names. */}}
@@ -40,14 +40,14 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $limit := printf "%dGiB" (sub (int .Values.storage.sizeGiB) 2) -}}
 {{- $cache := dict "directories" (list (dict "path" "/var/lib/ringload/cache" "capacityBytes" "100%" "maxBytes" $limit)) -}}
 {{- $all := dict "peer" $peer "cluster" $cluster "cache" $cache -}}
-{{- if .Values.secrets.access -}}
+{{- if (.Values.secrets).access -}}
 {{- $_ := set $all "access" (dict "file" "/etc/ringload/access/access.yaml") -}}
 {{- end -}}
-{{- if .Values.secrets.tls -}}
+{{- if (.Values.secrets).tls -}}
 {{- $files := dict "certFile" "/etc/ringload/tls/tls.crt" "keyFile" "/etc/ringload/tls/tls.key" "caFile" "/etc/ringload/tls/ca.crt" -}}
 {{- $_ := set $all "tls" $files -}}
 {{- end -}}
-{{- mergeOverwrite $all (deepCopy .Values.settings) | toYaml -}}
+{{- mergeOverwrite $all (deepCopy (.Values.settings | default dict)) | toYaml -}}
 {{- end }}
 
 {{/* HTTPS once the peers refuse everything else. */}}

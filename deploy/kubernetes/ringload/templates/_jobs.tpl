@@ -58,7 +58,7 @@ spec:
   volumes:
     - name: tls
       secret:
-        secretName: {{ $values.secrets.tls }}
+        secretName: {{ ($values.secrets).tls }}
         items: [{ key: ca.crt, path: ca.crt }]
   {{- end }}
 {{- end }}

@@ -134,10 +134,10 @@ to restart after the ConfigMap has changed, as it does with the number of replic
 {{- define "ringload.configMounts" -}}
 - { name: config, mountPath: /etc/ringload }
 - { name: cluster, mountPath: /etc/ringload/cluster }
-{{- if .Values.secrets.access }}
+{{- if (.Values.secrets).access }}
 - { name: access, mountPath: /etc/ringload/access }
 {{- end }}
-{{- if .Values.secrets.tls }}
+{{- if (.Values.secrets).tls }}
 - { name: tls, mountPath: /etc/ringload/tls }
 {{- end }}
 {{- with .Values.extraVolumeMounts }}
@@ -156,11 +156,12 @@ to restart after the ConfigMap has changed, as it does with the number of replic
   configMap: { name: {{ .Release.Name }}, items: [{ key: {{ $key }}, path: ringload.yaml }] }
 - name: cluster
   secret: { secretName: {{ include "ringload.clusterSecret" . }}, defaultMode: 0440 }
-{{- with .Values.secrets.access }}
+{{- with (.Values.secrets).access }}
 - name: access
-  secret: { secretName: {{ . }}, defaultMode: 0440 }
+  # The Secret may also have the token of an admin.
+  secret: { secretName: {{ . }}, defaultMode: 0440, items: [{ key: access.yaml, path: access.yaml }] }
 {{- end }}
-{{- with .Values.secrets.tls }}
+{{- with (.Values.secrets).tls }}
 - name: tls
   secret: { secretName: {{ . }}, defaultMode: 0440 }
 {{- end }}

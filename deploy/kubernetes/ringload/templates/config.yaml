@@ -13,7 +13,7 @@ data:
   guest.yaml: |
     {{- mergeOverwrite (dict "peer" (dict "join" $join)) (include "ringload.guestSettings" . | fromYaml) | toYaml | nindent 4 }}
   {{- end }}
-{{- if not .Values.secrets.cluster }}
+{{- if not (.Values.secrets).cluster }}
 {{- $name := include "ringload.clusterSecret" . }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
 ---

@@ -182,7 +182,7 @@ spec:
         {{- if $isSecure }}
         - name: tls
           secret:
-            secretName: {{ $.Values.secrets.tls }}
+            secretName: {{ ($.Values.secrets).tls }}
             items: [{ key: ca.crt, path: ca.crt }]
         {{- end }}
 {{- end }}

@@ -2,7 +2,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- $from := int .Values.replicas }}
 {{- $to := int (dig "spec" "replicas" 0 $running) }}
-{{- $mayDrain := or .Values.setupToken (not .Values.secrets.access) }}
+{{- $mayDrain := or .Values.setupToken (not (.Values.secrets).access) }}
 {{- if and (gt $to $from) (not $mayDrain) }}
 {{- /* A peer that was removed by hand is not ready. */}}
 {{- range untilStep $from $to 1 }}

@@ -175,7 +175,7 @@ spec:
               # Kubelet evicts pods when less than 15 % of its disk is free.
               export RINGLOAD_CACHE_KEEP_FREE_PERCENT="${RINGLOAD_CACHE_KEEP_FREE_PERCENT:-20}"
               {{- end }}
-              {{- if .Values.secrets.tls }}
+              {{- if (.Values.secrets).tls }}
               # A certificate cannot name the addresses of all pods, but it can name their domain.
               RINGLOAD_PEER_ADVERTISE_HOST=$(echo "$POD_IP" | tr -- .: --).{{ .Release.Namespace }}.pod.{{ .Values.clusterDomain }}
               {{- end }}
@@ -189,7 +189,7 @@ spec:
             - { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: /run/ringload-local/guest }
             {{- end }}
             {{- include "ringload.peerEnv" . | nindent 12 }}
-          {{- with .Values.secrets.store }}
+          {{- with (.Values.secrets).store }}
           envFrom:
             - secretRef: { name: {{ . }} }
           {{- end }}

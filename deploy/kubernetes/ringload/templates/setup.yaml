@@ -1,6 +1,12 @@
 {{- with .Values.setup }}
-{{- if and $.Values.secrets.access (not $.Values.setupToken) }}
-{{- fail "setup needs setupToken, a secret with the token of an admin, because secrets.access is set" }}
+{{- $setup := deepCopy . }}
+{{- if and (kindIs "map" $setup) (kindIs "slice" $setup.schedules) }}
+{{- /* Helm reads the key `on` without quotes as `true`. */}}
+{{- range $schedule := $setup.schedules }}
+{{- if and (kindIs "map" $schedule) (hasKey $schedule "true") }}
+{{- $_ := unset (set $schedule "on" (get $schedule "true")) "true" }}
+{{- end }}
+{{- end }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
@@ -9,7 +15,7 @@ metadata:
   labels: {{- include "ringload.labels" $ | nindent 4 }}
 binaryData:
   # The bytes as they were given, so that messages have the lines of that file.
-  cluster.yaml: {{ kindIs "string" . | ternary . (toYaml .) | b64enc }}
+  cluster.yaml: {{ kindIs "string" . | ternary . (toYaml $setup) | b64enc }}
 data:
   # It runs beside the first peer, because a peer without an access file takes a setup only from its own
   # host. It never ends: a container that has ended would take its peer out of the service.

@@ -112,7 +112,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.label }}']" } }
             {{- end }}
             {{- include "ringload.peerEnv" . | nindent 12 }}
-          {{- with .Values.secrets.store }}
+          {{- with (.Values.secrets).store }}
           envFrom:
             - secretRef: { name: {{ . }} }
           {{- end }}

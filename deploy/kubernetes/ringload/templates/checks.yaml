@@ -1,0 +1,32 @@
+{{- /* Refuses values that would render, and could not work. */ -}}
+{{- $secrets := .Values.secrets | default dict }}
+{{- $repository := .Values.image.repository }}
+{{- /* A repository that ends with @sha256 takes the digest from image.tag. */}}
+{{- if and (regexMatch "[:@][^/]*$" $repository) (not (hasSuffix "@sha256" $repository)) }}
+{{- fail (printf "image.repository %s has a tag or a digest: put the tag into image.tag" $repository) }}
+{{- end }}
+{{- if and $secrets.access .Values.loads (not .Values.loadToken) }}
+{{- fail "loads needs loadToken, a secret with a token of the role load, because secrets.access is set" }}
+{{- end }}
+{{- if and $secrets.access .Values.setup (not .Values.setupToken) }}
+{{- fail "setup needs setupToken, a secret with the token of an admin, because secrets.access is set" }}
+{{- end }}
+{{- range $name, $settings := dict "settings" .Values.settings "guests.settings" (.Values.guests).settings }}
+{{- range $key, $port := dict "peer.restPort" 19999 "s3.port" 29998 }}
+{{- $given := get (get ($settings | default dict) (splitList "." $key | first) | default dict) (splitList "." $key | last) }}
+{{- if not (has (toString $given) (list "" (toString $port))) }}
+{{- fail (printf "%s.%s must stay %d, which the Services and probes of the chart use" $name $key $port) }}
+{{- end }}
+{{- end }}
+{{- if regexMatch "^(localhost|127\\..*|::1)$" (toString (($settings).peer).host) }}
+{{- fail (printf "%s.peer.host is a loopback address, which neither probes nor other peers can reach: leave it out" $name) }}
+{{- end }}
+{{- if and (($settings).tls).required (not (or $secrets.tls (($settings).tls).certFile (($.Values.settings).tls).certFile)) }}
+{{- fail (printf "%s.tls.required needs secrets.tls" $name) }}
+{{- end }}
+{{- range $key := list "sendfile" "directIo" "localSocket" }}
+{{- if kindIs "bool" (get (($settings).cache | default dict) $key) }}
+{{- fail (printf "%s.cache.%s is true or false, as Helm reads the words on and off: write 'off' in quotes" $name $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
