@@ -188,6 +188,9 @@ step('hub: files are found by the xet ids of the hub, in their own repository', 
   t.is(await xorbById('org/model', smallId), '404');
   await load('hf://org/ids');
   t.is(await xetIdAt(`${nextPeer().restUrl}/hf`, 'org/model'), await xetIdAt(hub.url, 'org/model'));
+  hub.commit('org/listed', { weights: WEIGHTS });
+  t.notRegex(JSON.stringify(await json('api/models/org/listed/tree/main')), /xetHash/);
+  t.regex(await firstXorbOf('org/listed/resolve/main/weights'), /\/xorbs\//, 'a HEAD gives an id');
 });
 
 step('hub: kernels and spaces are served, and what is public of a publisher', async (t) => {

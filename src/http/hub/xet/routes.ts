@@ -68,8 +68,8 @@ export function xetRoutes(repositories: HubRepositories, grants: Grants): readon
 }
 
 /**
- * The ids for a tree. Undefined: the file is not offered by xet. A client may take the tree to the hub, so a
- * loaded file has the hub's id.
+ * The ids for a tree. A client keeps the tree and may take it to the hub, so a file of the hub has the hub's
+ * id or none. Without an id, the client asks for one with a HEAD, whose response it does not keep.
  */
 export async function xetHashesOf(asked: Asked): Promise<(file: HubFile) => string | undefined> {
   const { reader, repositories, repository } = asked;
@@ -78,7 +78,8 @@ export async function xetHashesOf(asked: Asked): Promise<(file: HubFile) => stri
     repository.hub && repository.files.some(isOffered)
       ? await repositories.ids.loaded(reader, repository).catch(() => undefined)
       : undefined;
-  return (file) => (isOffered(file) ? (ids?.get(file.path) ?? idIn(repository, file)) : undefined);
+  const idOf = (file: HubFile) => (repository.hub ? ids?.get(file.path) : idIn(repository, file));
+  return (file) => (isOffered(file) ? idOf(file) : undefined);
 }
 
 /** For the response to a HEAD that has found this version of the file. */
