@@ -113,7 +113,8 @@ export interface Machine {
   readonly watchProcess: BenchHostOptions['watch'];
   /** With which the peer still works, such as a certificate that expires soon. */
   readonly troubles: () => readonly string[];
-  readonly checkLimits: () => readonly CheckResult[];
+  /** @param fileCount of the peer's catalogue */
+  readonly checkLimits: (fileCount: number) => readonly CheckResult[];
   readonly checkSending: () => readonly CheckResult[];
 }
 

@@ -214,6 +214,16 @@ const OPEN_FILE_COUNT = 4096;
 /** For the process itself, its buffers, and the pages of files that are being read. */
 const MEMORY_BYTES = 1024 * MIB;
 
+/** What a peer takes at its peak, as the manual's sizing has it. */
+const PEAK_BYTES = { base: 500_000_000, perFile: 1000 };
+
+/** What takes the memory of a peer. */
+export interface MemoryUse {
+  readonly fileCount: number;
+  /** The most that data which is read repeatedly may take. */
+  readonly hotBytes: number;
+}
+
 /** @param whyCopying undefined: the peer uses `sendfile` */
 export function checkSending(whyCopying: string | undefined): CheckResult {
   if (whyCopying === undefined) return ok(SENDING, 'repeated reads leave by sendfile');
@@ -225,6 +235,7 @@ export function checkSending(whyCopying: string | undefined): CheckResult {
 
 /** Checks what the system lets this process use: open files, memory, processors, system calls. */
 export function checkLimits(
+  { fileCount, hotBytes }: MemoryUse,
   openFileCount = openFileLimit(),
   memoryBytes = memoryLimit(),
   addressBytes = addressSpaceLimit(),
@@ -238,6 +249,13 @@ export function checkLimits(
   if (memoryBytes < MEMORY_BYTES) {
     const text = `${formatSize(memoryBytes)} of memory are little for loads and many readers`;
     results.push(note(LIMITS, text, 'give the machine or container 1 GiB or more'));
+  }
+  const peakBytes = PEAK_BYTES.base + PEAK_BYTES.perFile * fileCount + hotBytes;
+  if (memoryBytes >= MEMORY_BYTES && memoryBytes < peakBytes) {
+    const text = `${fileCount} files and the data that is read repeatedly can take ${formatSize(peakBytes)} of memory, and the peer has ${formatSize(memoryBytes)}`;
+    const remedy =
+      'give the machine or container more memory (resources.limits.memory in the Helm chart), lower cache.memoryBytes, or add peers';
+    results.push(note(LIMITS, text, remedy));
   }
   if (addressBytes < Infinity) {
     const text = `the address space is limited to ${formatSize(addressBytes)}: checksums take more CPU time, and there may be fewer threads`;

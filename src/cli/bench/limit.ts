@@ -117,24 +117,26 @@ function storeLimit(
   const whom = figures.length > 1 ? `all ${figures.length} peers together` : slowest.host;
   const doubt = slowest.isBrief ? ', or more with a larger sample' : '';
   const text = `the store gives ${whom} ${formatRate(total)}${doubt}`;
+  const setback = figures.find((it) => it.setback !== undefined)?.setback;
   const { host: _host, ...limit } = at(
     'store',
-    { ...slowest, value: total },
+    { ...slowest, value: total, ...(setback !== undefined && { setback }) },
     text,
     total / figures.length,
   );
   return limit;
 }
 
-/** The part itself, unless a setting or a thread has held it back. */
+/** The part itself, unless a setting or a thread has held it back. A store that throttles comes first. */
 function at(
   part: Limit['part'],
   figure: BenchFigure,
   text: string,
   rank = figure.value,
 ): Candidate {
-  const { host, value: bytesPerSecond, setting, busyShare = 0 } = figure;
+  const { host, value: bytesPerSecond, setting, setback, busyShare = 0 } = figure;
   const facts = { host, bytesPerSecond, rank };
+  if (setback !== undefined) return { part, text: `${text}, and ${setback}`, ...facts };
   if (setting !== undefined)
     return { part: 'setting', text: `the setting ${setting}, with which ${text}`, ...facts };
   if (busyShare < BUSY_SHARE) return { part, text, ...facts };

@@ -29,6 +29,7 @@ import { hostDisks } from './host-disks.ts';
 import { HostStores } from './host-stores.ts';
 import {
   type HotMemories,
+  hotBytesOf,
   hotMemories,
   memoryFigures,
   whyCopying,
@@ -92,7 +93,7 @@ function machineOf(
   hot: HotMemories,
   certificate: Watched,
 ): Machine {
-  const { peer, tls } = loaded.config;
+  const { peer, tls, cache } = loaded.config;
   return {
     name: isLoopback(peer.host) ? '' : hostname(),
     cpuCount: usableCpuCount(),
@@ -106,7 +107,7 @@ function machineOf(
     }),
     watchProcess: () => watchProcess(process.pid),
     troubles: () => (certificate.trouble === undefined ? [] : [certificate.trouble]),
-    checkLimits,
+    checkLimits: (fileCount) => checkLimits({ fileCount, hotBytes: hotBytesOf(cache) }),
     checkSending: () => [checkSending(whyCopying(hot))],
   };
 }

@@ -27,13 +27,20 @@ const RECORDS_SHARE = 1 / 16;
  * @param hasTls then bytes are encrypted on their way, and `sendfile` is of no use
  */
 export function hotMemories(
-  { memoryBytes }: Pick<CacheConfig, 'memoryBytes'>,
+  config: Pick<CacheConfig, 'memoryBytes'>,
   limitBytes = memoryLimit(),
   hasTls = false,
 ): HotMemories {
-  const bytes = Math.min(memoryBytes, MACHINE_SHARE * limitBytes);
-  const each = Math.floor(bytes / 2);
+  const each = Math.floor(hotBytesOf(config, limitBytes) / 2);
   return { s3: hotMemory(each, !hasTls), data: hotMemory(each, !hasTls) };
+}
+
+/** The most that both halves take. */
+export function hotBytesOf(
+  { memoryBytes }: Pick<CacheConfig, 'memoryBytes'>,
+  limitBytes = memoryLimit(),
+): number {
+  return Math.min(memoryBytes, MACHINE_SHARE * limitBytes);
 }
 
 /** The most that the records of the serving threads take. */

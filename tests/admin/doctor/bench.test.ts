@@ -39,6 +39,7 @@ function open(count: number, rates: Record<string, number> = {}) {
   }));
   const handlers = new Map<string, RequestHandler>();
   const world = { fetchedBytes: 0, fillCount: 0, runCount: 0, hung: new Set<string>() };
+  const throttled = new Set<string>();
   const rateOf = (name: string) => (rates[name] ?? 40) * MIB;
 
   const planeOf = (self: string): Pick<DataPlane, 'fillAll'> => {
@@ -108,6 +109,7 @@ function open(count: number, rates: Record<string, number> = {}) {
       ...{ requestCount: () => 0, onFetched: () => undefined },
       facts: () => ({ software: '', cpuCount: 1, memoryBytes: 1 }),
       storeOf: () => ({ list: () => Promise.resolve({ objects: [fileOf('a', GIB)], done: true }) }),
+      setbackOf: () => (throttled.has(self.id) ? 'limits requests' : undefined),
       watch: () => Promise.resolve(() => Promise.resolve({ busyShare: 0.1 })),
       cache: {
         measureDisks: (ms) => sleep(clock, ms).then(() => [disk]),
@@ -138,7 +140,7 @@ function open(count: number, rates: Record<string, number> = {}) {
     }
     throw new Error('no report');
   };
-  return { clock, world, handlers, run };
+  return { clock, world, handlers, throttled, run };
 }
 
 for (const [part, count] of [
@@ -165,6 +167,15 @@ for (const [part, count] of [
     t.true(clock.nowMs() < 45_000);
   });
 }
+
+test('bench: a store that throttles is named in the limit and in a note', async (t) => {
+  const { clock, throttled, run } = open(3, { 'store h0': 2, 'store h1': 2, 'store h2': 2 });
+  t.notRegex(JSON.stringify(await clock.until(run())), /limits requests/);
+  throttled.add('h2');
+  const { rows, notes } = await clock.until(run());
+  t.regex(limitOf(rows)!.text, /^the store gives all 3 peers together .*, and limits requests\./);
+  t.deepEqual(notes, ['h2: the store limits requests']);
+});
 
 test('bench: a host that hangs and one of an earlier release are named, and delay it once', async (t) => {
   const { clock, world, handlers, run } = open(5);

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import { peerId } from '../../../src/base/ids.ts';
+import { GIB } from '../../../src/base/units.ts';
 import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { checkOpenFileLimit } from '../../../src/admin/config/system-limits.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
@@ -13,7 +14,19 @@ import { freePort } from '../../support/free-port.ts';
 test('limit checks: a running peer makes no report, which would look up each socket in DNS', (t) => {
   checkOpenFileLimit();
   process.report.getReport = () => t.fail('a report was made');
-  t.regex(checkLimits().at(-1)?.text ?? '', /open files/);
+  t.regex(checkLimits({ fileCount: 0, hotBytes: 0 }).at(-1)?.text ?? '', /open files/);
+});
+
+test('limit checks: the memory is compared with the number of files', (t) => {
+  const notesOf = (fileCount: number, hotBytes: number): string[] =>
+    checkLimits({ fileCount, hotBytes }, 65_536, 4 * GIB, Infinity)
+      .slice(0, -1)
+      .map(({ text }) => text);
+  t.deepEqual([notesOf(2_500_000, GIB), notesOf(3_000_000, 0)], [[], []]);
+  t.regex(
+    notesOf(3_000_000, GIB).join(),
+    /^3000000 files .* take 4\.\d+ GiB .* has 4(?:\.0+)? GiB$/,
+  );
 });
 
 const ADVICE: readonly (readonly [string, 'cluster' | 'configuration', ErrorCode, RegExp])[] = [

@@ -40,6 +40,8 @@ export interface BenchHostOptions extends ReceiverParts {
   readonly calls: BenchCalls;
   readonly facts: () => HostFacts;
   readonly storeOf: (path: string) => Pick<UnderStore, 'list'>;
+  /** As `MountHealth` has it, for the store of a path. */
+  readonly setbackOf: (path: string, withinMs: number) => string | undefined;
   readonly segmentSizeBytes: number;
   readonly cache: BenchCache;
   /** Begins to watch this process. */
@@ -85,14 +87,13 @@ export class BenchHost {
       return { files: sample.length, bytes: bytesOf(sample), filesPerSecond };
     });
     this.#handle(calls.firstByte, ({ ms }, hold) => this.#firstByte(ms, hold));
-    this.#handle(calls.fetch, (order, { sample, end }) =>
-      receiveSome(
-        options,
-        () => fetchesOf(rangesOf(sample, segmentSizeBytes, order)),
-        order.ms,
-        end.signal,
-      ),
-    );
+    this.#handle(calls.fetch, async (order, { sample, end }) => {
+      const beganMs = clock.nowMs();
+      const fetches = () => fetchesOf(rangesOf(sample, segmentSizeBytes, order));
+      const received = await receiveSome(options, fetches, order.ms, end.signal);
+      const setback = sample[0] && options.setbackOf(sample[0].path, clock.nowMs() - beganMs);
+      return setback === undefined ? received : { ...received, setback };
+    });
     this.#handle(calls.disks, async ({ ms }, { end }) => ({
       disks: await cache.measureDisks(ms, end.signal),
     }));

@@ -152,6 +152,7 @@ export class BenchRun {
           ...(kindOf(path)?.isDirectory && isFromMemory(it, it.bytes) && { isFromMemory: true }),
           ...(isBrief(it) && { isBrief: true }),
           ...(it.setting !== undefined && { setting: it.setting }),
+          ...(it.setback !== undefined && { setback: it.setback }),
         }));
     const longestMs = Math.max(...all.map(({ elapsedMs }) => elapsedMs));
     const total = all.reduce((sum, it) => sum + (it.bytesPerSecond * it.elapsedMs) / longestMs, 0);
@@ -160,8 +161,9 @@ export class BenchRun {
       { part: 'allPeers', figures: figuresOf(all), total },
     );
     for (const result of [...all, ...alone]) {
-      const { peer, bytes } = result;
+      const { peer, bytes, setback } = result;
       this.#fetchedBytes += bytes;
+      if (setback !== undefined) this.#notes.add(`the store ${setback}`, peer);
       if (!isBrief(result)) continue;
       const remedy = bytes < maxBytes ? 'take a path with more data' : 'raise --size';
       this.#notes.add(

@@ -4,6 +4,7 @@ import { BenchHost } from '../../../admin/doctor/bench/bench-host.ts';
 import { BenchService } from '../../../admin/doctor/bench/bench-service.ts';
 import { isPresent } from '../../../cluster/state/records/member.ts';
 import type { NameSource } from '../../../read/engine/door.ts';
+import { mountOf } from '../../../stores/path.ts';
 import { NodeBenchCache } from './bench-cache.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
@@ -22,6 +23,7 @@ export function openBench(
     calls,
     facts: platform.machine.facts,
     storeOf: (path) => local.stores.storeOf(path),
+    setbackOf: (path, ms) => local.health.setbackOf(mountOf(path, local.stores.mounts) ?? path, ms),
     segmentSizeBytes: load.segmentSizeBytes,
     cache: new NodeBenchCache(wiring, isSkipped),
     watch: platform.machine.watchProcess,

@@ -74,7 +74,7 @@ export function openDoctor(context: Context): DoctorService {
           }),
       ],
       ['guests', () => checkGuestReach(cluster)],
-      ['limits', () => Promise.resolve(machine.checkLimits())],
+      ['limits', async () => machine.checkLimits(await local.catalog.count())],
       ['sending', () => Promise.resolve(machine.checkSending())],
       [
         'mount',
