@@ -1,11 +1,11 @@
-/** The log of a mount. A message that repeats is written once a second, with the number left out. */
+/** The log of a mount. A line that repeats is written ever more rarely, with the number left out. */
 import { mkdirSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { RingloadError } from '../base/errors.ts';
 import type { LogFields, Logger } from '../base/logger.ts';
+import { LogRepeats } from './log-repeats.ts';
 import type { FuseSettings } from './settings.ts';
 
-const QUIET_MS = 1000;
 const STDERR = 2;
 
 /** @throws config_invalid */
@@ -22,16 +22,12 @@ export function openLogFile(file: string): number {
 /** Writes lines of JSON, as a peer does. The keeper has to stay small, so it does without `pino`. */
 export function mountLogger({ mountpoint, logFile }: FuseSettings): Logger {
   const fd = logFile === undefined ? STDERR : openLogFile(logFile);
-  const last = new Map<string, { atMs: number; leftOut: number }>();
+  const repeats = new LogRepeats();
   const loggerWith = (own: LogFields): Logger => {
     const at = (level: string) => (msg: string, fields?: LogFields) => {
-      const before = last.get(msg);
-      if (before && performance.now() - before.atMs < QUIET_MS) {
-        before.leftOut++;
-        return;
-      }
-      last.set(msg, { atMs: performance.now(), leftOut: 0 });
-      const leftOut = before && before.leftOut > 0 ? before.leftOut : undefined;
+      const count = repeats.admit(level, msg, { ...own, ...fields }, performance.now());
+      if (count === undefined) return;
+      const leftOut = count > 0 ? count : undefined;
       const line = { level, ts: new Date().toISOString(), msg, ...own, ...fields, leftOut };
       try {
         writeSync(fd, `${JSON.stringify(line)}\n`);

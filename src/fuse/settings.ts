@@ -27,6 +27,8 @@ export interface FuseSettings {
    */
   readonly isKilledAtOnce?: boolean;
   readonly allowOther: boolean;
+  /** The kernel runs no program of the mount. */
+  readonly isNoExec?: boolean;
   readonly uid: number;
   readonly gid: number;
   /** The permission bits of all files, and of all directories. Default: 0644 and 0755. */

@@ -110,3 +110,18 @@ requires(missing('/usr/bin/python3'))(
     t.regex(stdout, /valid/);
   },
 );
+
+requires(missing('/usr/bin/perl'))(
+  'deploy: needrestart leaves only the folders alone',
+  async (t) => {
+    // As needrestart reads its snippets, and decides for each service.
+    const script = `use strict; our %nrconf = (override_rc => { qr(^dbus) => 0 });
+    eval do { local (@ARGV, $/) = 'deploy/systemd/ringload-needrestart.conf'; <> }; die $@ if $@;
+    for my $unit (@ARGV) {
+      print "$unit " if grep { $unit =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
+    }`;
+    const units = ['ringload-fuse@mnt-data.service', 'ringload.service', 'dbus.service'];
+    const { stdout } = await run('/usr/bin/perl', ['-e', script, ...units]);
+    t.is(stdout, 'ringload-fuse@mnt-data.service dbus.service ');
+  },
+);

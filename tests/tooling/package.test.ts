@@ -108,7 +108,11 @@ test.serial('package: the wheel and the tarball work on a host without Node', as
   const tree = tarball.replace('.tar.gz', '');
   await symlink(join(tree, 'bin/ringload'), join(bin, 'unpacked'));
   for (const top of [join(folder.path, 'venv'), tree]) {
-    for (const unit of ['ringload.service', 'ringload-fuse@.service']) {
+    for (const unit of [
+      'ringload.service',
+      'ringload-fuse@.service',
+      'ringload-needrestart.conf',
+    ]) {
       t.true(existsSync(join(top, 'share/ringload/systemd', unit)), `${top}: ${unit}`);
     }
   }

@@ -13,7 +13,9 @@ import {
   usableCpuCount,
 } from '../../base/limits/process-limits.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { silentLogger } from '../../base/logger.ts';
 import { MIB } from '../../base/units.ts';
+import { retried } from '../../client/retried.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';
 import type { DaemonOrder, KeeperOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
@@ -34,7 +36,7 @@ const TIMEOUT_DEFAULT_MS = 30_000;
 const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };
 /** Options of `mount` and systemd that mean nothing to the daemon. */
 const GENERIC_OPTION =
-  /^(?:defaults|r[ow]|_netdev|nofail|users?|(?:no)?owner|group|async|(?:no)?(?:auto|dev|suid|exec|(?:dir|rel|strict)?atime|lazytime)|x-.*|comment=.*)$/;
+  /^(?:defaults|default_permissions|r[ow]|_netdev|nofail|users?|(?:no)?owner|group|async|(?:no)?(?:auto|dev|suid|exec|(?:dir|rel|strict)?atime|lazytime)|x-.*|comment=.*)$/;
 /** `ro` overrules them. */
 const WRITE_OPTION = /^(?:write|keep[_-]written|(?:spool[_-](?:dir|size)|max[_-]log[_-]pause)=.*)$/;
 
@@ -49,6 +51,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
     throw invalidArgument('--snapshot and --write exclude each other: a snapshot is read-only');
   }
   if (!input.flag('cover')) await prepareMountpoint(settings.mountpoint);
+  if (input.flag('awaitPeer')) await awaitPeer(context, settings);
   if (id === undefined) return startMount(context, input, settings);
   const { takeHold, releaseHold } = await import('../../fuse/hold.ts');
   const held = await takeHold(await context.connect(), settings, id);
@@ -56,6 +59,13 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
     await releaseHold(held);
     throw thrown;
   });
+}
+
+/** At boot, the peer of this host may start after the mount. The next request reports a lasting failure. */
+async function awaitPeer(context: CliContext, { path, timeoutMs }: FuseSettings): Promise<void> {
+  const client = await context.connect();
+  const ask = () => client.listFiles({ root: path, limit: 1 });
+  await retried(performance.now() + timeoutMs, silentLogger, ask).catch(() => undefined);
 }
 
 async function startMount(
@@ -106,6 +116,7 @@ async function settingsOf(
     // Slurm kills the whole cgroup of a step, and drains a node on which a thread stays.
     ...(context.env['SLURM_JOB_ID'] && { isKilledAtOnce: true }),
     allowOther: input.flag('allowOther'),
+    ...(input.flag('noexec') && { isNoExec: true }),
     uid: input.integer('uid', ID_BOUNDS) ?? process.getuid?.() ?? 0,
     gid: input.integer('gid', ID_BOUNDS) ?? process.getgid?.() ?? 0,
     fileMode: modeOf('--file-mode', input.text('fileMode')),
@@ -291,8 +302,9 @@ export function wordsOfFstab([path = '', folder = '', , list = '']: readonly str
   const flags = options
     .filter((option) => !isPeer(option))
     .map((option) => `--${option.replace(/^[^=]+/, (name) => name.replaceAll('_', '-'))}`);
+  if (all.findLast((option) => /^(?:no)?exec$/.test(option)) === 'noexec') flags.push('--noexec');
   if (peers.length > 0) flags.push(`--peer=${peers.join(',')}`);
-  return ['fuse', 'mount', path, folder, ...flags];
+  return ['fuse', 'mount', path, folder, '--await-peer', ...flags];
 }
 
 /** Hosts with more cores have faster links. */

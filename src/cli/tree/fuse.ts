@@ -58,6 +58,9 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
     description:
       'where to log (default ~/.local/state/ringload/fuse.log; with --foreground stderr)',
   },
+  // These are for `/etc/fstab`.
+  { flags: '--await-peer', description: 'wait for a peer, up to --timeout', hidden: true },
+  { flags: '--noexec', description: 'run no program of the mount', hidden: true },
   // These are for `csi mounter`.
   { flags: '--cover', description: 'mount on top of an existing mount', hidden: true },
   { flags: '--needs-files', description: 'refuse a path without files', hidden: true },

@@ -29,7 +29,7 @@ const HELPER = 'fusermount3';
 const HELPER_PROFILE = `/etc/apparmor.d/${HELPER}`;
 const CONFINED = `AppArmor lets ${HELPER} mount only below your home, /mnt, /media, /tmp and /run/user: mount there, or have root allow the directory in /etc/apparmor.d/local/${HELPER}`;
 const IN_CONTAINER = `a container needs --device ${DEVICE} --cap-add SYS_ADMIN, and under AppArmor --security-opt apparmor=unconfined`;
-const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOATIME] = [1, 2, 4, 1024];
+const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_NOATIME] = [1, 2, 4, 8, 1024];
 const [MNT_FORCE, MNT_DETACH, UMOUNT_NOFOLLOW] = [1, 2, 8];
 const MFD_CLOEXEC = 1;
 const O_PATH = 0x200000;
@@ -107,7 +107,7 @@ function declare(koffi: Koffi) {
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
 export function mountDevice(settings: FuseSettings): number {
-  const { path, mountpoint, allowOther, write } = settings;
+  const { path, mountpoint, allowOther, isNoExec, write } = settings;
   const { mount } = system();
   const options = [
     // INIT bounds a read in pages, which have up to 64 KiB.
@@ -117,7 +117,8 @@ export function mountDevice(settings: FuseSettings): number {
   ];
   const fd = openDevice();
   const owner = `user_id=${process.getuid?.() ?? 0},group_id=${process.getgid?.() ?? 0}`;
-  const flags = (write ? 0 : MS_RDONLY) | MS_NOSUID | MS_NODEV | MS_NOATIME;
+  const flags =
+    (write ? 0 : MS_RDONLY) | (isNoExec ? MS_NOEXEC : 0) | MS_NOSUID | MS_NODEV | MS_NOATIME;
   // The root keeps this mode if a notification overtakes the response to its first GETATTR.
   const data = [`fd=${fd},rootmode=${modeOf(true, settings).toString(8)}`, owner, ...options].join(
     ',',
@@ -132,6 +133,7 @@ export function mountDevice(settings: FuseSettings): number {
   const name = `fsname=${path.replace(/[\\,]/g, '\\$&')}`;
   return mountByHelper(mountpoint, [
     write ? 'rw' : 'ro',
+    ...(isNoExec ? ['noexec'] : []),
     'noatime',
     'subtype=ringload',
     name,

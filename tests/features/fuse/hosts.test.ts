@@ -78,28 +78,29 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
 
   // `mount` runs the program that the type names.
   const escaped = (text: string): string => text.replaceAll(' ', '\\040');
-  const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail,nodiratime,ro,write`;
+  const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail,nodiratime,ro,write,noexec,default_permissions`;
   const line = `${escaped(root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
   await writeFile(join(scratch, 'fstab'), line);
   await symlink(program, join(scratch, 'bin/ringload'));
   const mounted = await folder.sh(
     `mount --bind "$T/bin" /usr/local/sbin; trap 'umount "$M"' EXIT
     mount --fstab "$T/fstab" "$M" >/dev/null; ${NOBODY.join(' ')} bash -c '${read}'
-    touch "$M/new" 2>&1 | grep -o Read-only || true`,
+    findmnt -no OPTIONS "$M" | grep -o noexec; touch "$M/new" 2>&1 | grep -o Read-only || true`,
     { prefix: ['unshare', '-m'] },
   );
-  t.is(mounted, 'bytes 5 0\nRead-only\n');
+  t.is(mounted, 'bytes 5 0\nnoexec\nRead-only\n');
   t.deepEqual(wordsOfFstab(['s3://b', '/m', '-o', 'rw,peer=a:1,peer=b:2,token_file=/a_b,dev']), [
-    ...['fuse', 'mount', 's3://b', '/m'],
+    ...['fuse', 'mount', 's3://b', '/m', '--await-peer'],
     ...['--token-file=/a_b', '--peer=a:1,b:2'],
   ]);
-  const flagsOf = (list: string): string[] => wordsOfFstab(['s3://b', '/m', '-o', list]).slice(4);
+  const flagsOf = (list: string): string[] => wordsOfFstab(['s3://b', '/m', '-o', list]).slice(5);
   t.deepEqual(
     flagsOf('ro,write,keep_written,spool_dir=/s,max_log_pause=1m,lazytime,strictatime,async'),
     [],
   );
   t.deepEqual(flagsOf('ro,rw,write,spool_dir=/s'), ['--write', '--spool-dir=/s']);
   t.deepEqual(flagsOf('write,max_log_pause=1m'), ['--write', '--max-log-pause=1m']);
+  t.deepEqual([flagsOf('exec,noexec'), flagsOf('noexec,exec')], [['--noexec'], []]);
   t.throws(() => flagsOf('rw,remount'), { message: /remount: .*unmount it/ });
 
   // A host without the device, and wrong arguments.
