@@ -57,6 +57,8 @@ export interface OptionSpec {
   readonly advanced?: boolean;
   /** May be given more than once; the value is then a list. */
   readonly repeatable?: boolean;
+  /** Whether a number alone counts as milliseconds. Default: it does for a `<duration>`. */
+  readonly bareDuration?: 'taken' | 'refused';
   /** Values that shell completion suggests. */
   readonly choices?: readonly string[];
 }

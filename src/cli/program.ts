@@ -5,6 +5,7 @@
 import { Command, CommanderError, Option } from 'commander';
 import { invalidArgument, type RingloadError, toRingloadError } from '../base/errors.ts';
 import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from './command.ts';
+import { withUnits } from './durations.ts';
 import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
 import { printable } from './text/format.ts';
@@ -109,7 +110,7 @@ class Run {
     }
     if (spec.run) {
       addOptions(command, commonOptions(spec));
-      command.action(async () => this.#run(command, spec));
+      command.action(async () => this.#run(command, spec, options));
     }
     return command;
   }
@@ -135,7 +136,7 @@ class Run {
     this.#context?.release();
   }
 
-  async #run(command: Command, spec: CommandSpec): Promise<void> {
+  async #run(command: Command, spec: CommandSpec, options: readonly OptionSpec[]): Promise<void> {
     this.#usageExitCode = spec.usageExitCode ?? USAGE_EXIT_CODE;
     const argumentSpecs = spec.arguments ?? [];
     const isOpen = argumentSpecs.at(-1)?.name.includes('...') === true;
@@ -146,7 +147,8 @@ class Run {
         `unexpected argument '${excess}': ${spec.name} takes ${names || 'no arguments'}`,
       );
     }
-    const input = new CommandInput(command.args, givenValues(command));
+    const values = withUnits(givenValues(command), [...options, ...PEER_OPTIONS], this.#terminal);
+    const input = new CommandInput(command.args, values);
     this.#context = new CliContext(this.#terminal, this.#env, input);
     this.exitCode = (await spec.run?.(this.#context, input)) ?? 0;
   }

@@ -1,4 +1,5 @@
 /** `ringload serve`: runs one peer in one process, until a signal or a failure. */
+import { storeDurationWarnings } from '../base/text/bare-durations.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { allowLinkLocal } from '../base/net/io/address-book.ts';
 import { readMountEnv, trimMountEnv } from '../admin/config/sources/text-sources.ts';
@@ -45,6 +46,8 @@ export async function runNode(
   const remedy = smallPoolRemedy(loaded.config.cache.directories.length);
   if (remedy)
     logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
+  for (const reason of storeDurationWarnings(loaded.config.ufs.mounts))
+    logger.warn('a duration has no unit', { reason });
   const reloads = new Reloads(loaded, reload, logger);
   reloads.add('log level', ['log.level'], ({ config }) => {
     logger.setLevel(config.log.level);

@@ -1,4 +1,6 @@
 /** `serve`, which runs a peer in this process, and `config`. Their flags come from the schema. */
+import { storeDurationWarnings } from '../../base/text/bare-durations.ts';
+import { printWarnings } from '../text/warn.ts';
 import { loadConfig, type LoadedConfig } from '../../admin/config/load.ts';
 import {
   envValue,
@@ -111,6 +113,7 @@ export async function runServe(_context: CliContext, input: CommandInput): Promi
 export async function runConfigCheck(context: CliContext, input: CommandInput): Promise<number> {
   const { config, configPath, preset } = await load(input);
   await checkTlsFiles(config);
+  printWarnings(context.terminal, storeDurationWarnings(config.ufs.mounts));
   const file = configPath ?? null;
   const source = configPath === undefined ? 'no file' : `file ${printable(configPath)}`;
   await context.print({ valid: true, file, preset }, () => [

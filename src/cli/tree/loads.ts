@@ -277,6 +277,7 @@ export const cache: CommandSpec = {
         },
         {
           flags: '--freshness <rule>',
+          bareDuration: 'taken',
           description:
             'when to ask the store whether a file has changed: immutable (never), always, or after a duration such as 30s; skip (do not cache); or none',
           choices: ['immutable', 'always', 'skip'],

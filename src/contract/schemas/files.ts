@@ -213,6 +213,9 @@ export const rule = object({
 
 export const ruleAnswer = named('RuleAnswer', {
   rule: orNull(rule),
-  warning: optional(text, 'the path has snapshots, which this change does not end'),
+  warning: optional(
+    text,
+    'a duration has no unit, or the path has snapshots, which this change does not end',
+  ),
 });
 export const ruleList = named('RuleList', { rules: listOf(rule) });

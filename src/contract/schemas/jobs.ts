@@ -60,7 +60,7 @@ export const followUpJobId = optional(
 
 export const loadWarnings = optional(
   listOf(text),
-  'options that have no effect, and filters or a marker that differ from those of the current snapshot',
+  'options that have no effect, durations without a unit, and filters or a marker that differ from those of the current snapshot',
 );
 
 export const jobAccepted = named('JobAccepted', {

@@ -1,5 +1,6 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
 import type { PeerId } from '../../../base/ids.ts';
+import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
 import type { MountList, MountRecord, MountView } from '../../../contract/values.ts';
@@ -13,6 +14,7 @@ import {
   printable,
   tableLines,
 } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 
 /** The settings are arguments of their own, or follow the path as in `serve --mount`. */
@@ -27,6 +29,7 @@ export async function runMountChange(
   change: 'add' | 'set',
 ): Promise<number> {
   const request = requestOf(input);
+  printWarnings(context.terminal, storeDurationWarnings([request]));
   const client = await context.connect();
   const response = await client.mounts[change](request);
   const { mount, waitingFor } = response;

@@ -1,6 +1,7 @@
 /** `cluster export` and `cluster apply`: the mounts, rules and schedules of a cluster as a YAML file. */
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
+import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { formatSetupFile, SetupFile } from '../../../admin/config/sources/setup-file.ts';
 import type { CliContext } from '../../context.ts';
@@ -20,6 +21,7 @@ export async function runClusterExport(context: CliContext): Promise<number> {
 
 export async function runClusterApply(context: CliContext, input: CommandInput): Promise<number> {
   const file = await readSetup(input.argument(0));
+  printWarnings(context.terminal, storeDurationWarnings(mountsIn(file.content)));
   const [dryRun, prune] = [input.flag('dryRun'), input.flag('prune')];
   const { setup } = await context.connect();
   const planned = await setup
@@ -60,4 +62,10 @@ function changeLine({ action, kind, path, fields }: SetupChange): string {
   const isFreed = action === 'remove' && kind === 'mount';
   const note = isFreed ? 'and what is cached of it' : fields.join(', ');
   return printable(`${action.padEnd(6)}  ${kind.padEnd(8)}  ${path}${note && `  (${note})`}`);
+}
+
+/** Of a file that no peer has checked yet. */
+function mountsIn(content: unknown): object[] {
+  const mounts: unknown = (content as { readonly mounts?: unknown } | null)?.mounts;
+  return Array.isArray(mounts) ? mounts.filter((it): it is object => it instanceof Object) : [];
 }

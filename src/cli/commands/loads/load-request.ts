@@ -58,6 +58,7 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
   ...Object.values(OWN_LOAD_FLAGS),
   {
     flags: '--every <duration>',
+    bareDuration: 'refused',
     description: 'repeat the load on a schedule, with this pause between runs, such as 10m',
   },
   {

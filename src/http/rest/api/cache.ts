@@ -1,4 +1,6 @@
 /** Routes for the caches: `/v1/cache/free`, `/check`, `/usage`, `/rules`. */
+import { bareDurationWarnings } from '../../../base/text/bare-durations.ts';
+import type { JsonObject } from '../../../contract/strict-json.ts';
 import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/model/path-rule.ts';
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
 import { boolean, json, lines, oneOf, route, type Route, type Call } from '../route.ts';
@@ -81,20 +83,31 @@ export const CACHE_ROUTES = [
     change: 'keyed',
     summary:
       "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may pin for a time with `keep`, and end its own pins",
-    body: ruleChange,
+    body: {
+      schema: ruleChange.schema,
+      parse: (body: JsonObject) => {
+        const { ttl, freshness, keep } = body;
+        return {
+          ...ruleChange.parse(body),
+          ofUnits: bareDurationWarnings({ ttl, freshness, keep }),
+        };
+      },
+    },
     output: { 200: json(schemas.ruleAnswer, 'the new rule, or null if it was deleted') },
-    run: async ({ body: { path, pinned, priority, ttl, quota, freshness, keep } }, call) => {
+    run: async ({ body }, call) => {
+      const { path, pinned, priority, ttl, quota, freshness, keep, ofUnits } = body;
       const changes = present({ pinned, priority, ttlMs: ttl, quotaBytes: quota, freshness });
       const rule = await (keep
         ? call.services.cache.keep(path, keep, ownerOf(call), call.attempt)
         : setRule(call, path, changes));
       const details = JSON.stringify({ ...changes, keepMs: keep });
       call.note({ action: 'rule', subject: path, details });
-      const warning = call.services.snapshots.expiryWarning(
+      const ofExpiry = call.services.snapshots.expiryWarning(
         keep ? 'keep' : expiryOf(changes),
         path,
       );
-      return { rule: rule && ruleView(rule), ...(warning !== undefined && { warning }) };
+      const warning = ofUnits.concat(ofExpiry ?? []).join('; ');
+      return { rule: rule && ruleView(rule), ...(warning !== '' && { warning }) };
     },
   }),
 ] satisfies readonly Route[];

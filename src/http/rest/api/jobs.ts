@@ -1,5 +1,6 @@
 /** Routes for load jobs: `/v1/jobs`, `/v1/loads`, `/v1/plan`. */
 import * as z from 'zod';
+import { bareDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../../base/ids.ts';
 import { parseDurationMs } from '../../../base/units.ts';
@@ -41,9 +42,19 @@ export const JOB_ROUTES = [
     change: 'keyed',
     summary:
       'Load paths, or the files that an index file lists. If an active job loads the same, return it',
-    body: spec,
+    body: {
+      ...spec,
+      parse: (body: JsonObject, deps: HttpDeps) => ({
+        asked: spec.parse(body, deps),
+        ofUnits: bareDurationWarnings({ keep: body['keep'] }),
+      }),
+    },
     output: accepted,
-    run: async ({ body }, { services, ctx }) => located(ctx, await services.jobs.submit(body)),
+    run: async ({ body: { asked, ofUnits } }, { services, ctx }) => {
+      const answer = await services.jobs.submit(asked);
+      const warnings = [...ofUnits, ...(answer.warnings ?? [])];
+      return located(ctx, { ...answer, ...(warnings.length > 0 && { warnings }) });
+    },
   }),
 
   route('GET /v1/jobs', {

@@ -55,6 +55,16 @@ test('cache: check tells each file and a report', async (t) => {
   }
 });
 
+test('cache: the response says how a duration without a unit was read', async (t) => {
+  await using server = await TestServer.start();
+  const response = await send(server, '/v1/cache/rules', { path: 's3://b/a', ttl: 3600 });
+  t.like(await response.json(), {
+    rule: { ttlMs: 3600 },
+    warning:
+      'ttl 3600 has no unit, so it means 3600 milliseconds (3.6 s); for seconds, write 3600s',
+  });
+});
+
 test('cache: rules are set field by field, listed, and found for a path', async (t) => {
   await using server = await TestServer.start();
   const set = async (body: object): Promise<unknown> =>

@@ -14,6 +14,13 @@ function post(server: TestServer, target: string, body?: unknown): Promise<Respo
   });
 }
 
+test('jobs: a submit is warned of a duration without a unit', async (t) => {
+  await using server = await TestServer.start();
+  const response = await post(server, '/v1/jobs', { path: 's3://b/p', keep: '3600' });
+  t.regex(await response.text(), /"warnings":\["keep 3600 has no unit, so it means 3600 milli/);
+  t.like(server.services.jobs.submitted[0], { keepMs: 3600 });
+});
+
 test('jobs: a submit is accepted once and located', async (t) => {
   await using server = await TestServer.start();
   const first = await post(server, '/v1/jobs', {
