@@ -89,14 +89,15 @@ export class RetryLoop {
    */
   async waitOrThrow(failure: Failure, signal: StopSignal): Promise<void> {
     const { clock, random, retryMaxCount, retryDelayMs, retryDelayMaxMs } = this.#policy;
+    // The store has throttled, even if nobody waits for the call any more.
+    if (failure.again === 'later') this.#policy.onSetback(failure.error);
     throwIfCancelled(signal);
     // The first such change is no retry: it is followed at once, also where no retry is allowed.
     if (failure.again === 'moved' && !this.#wasMoved) {
       this.#wasMoved = true;
       return;
     }
-    if (failure.again === 'later' || failure.again === 'soon')
-      this.#policy.onSetback(failure.error);
+    if (failure.again === 'soon') this.#policy.onSetback(failure.error);
     // A long wait is the caller's: a job has patience for it, and a reader has not.
     const { waitMs = 0 } = failure;
     const isOver = this.#count >= retryMaxCount || waitMs > retryDelayMaxMs;

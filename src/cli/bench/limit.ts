@@ -117,7 +117,7 @@ function storeLimit(
   const whom = figures.length > 1 ? `all ${figures.length} peers together` : slowest.host;
   const doubt = slowest.isBrief ? ', or more with a larger sample' : '';
   const text = `the store gives ${whom} ${formatRate(total)}${doubt}`;
-  const setback = figures.find((it) => it.setback !== undefined)?.setback;
+  const setback = [...figures, ...alone].find((it) => it.setback !== undefined)?.setback;
   const { host: _host, ...limit } = at(
     'store',
     { ...slowest, value: total, ...(setback !== undefined && { setback }) },

@@ -39,7 +39,7 @@ const figure = named('BenchFigure', {
   isFromMemory: optional(flag, 'the page cache had the bytes'),
   isBrief: optional(flag, 'the sample ended too soon to show the full rate'),
   setting: optional(text, 'the limit of bandwidth that has held them back'),
-  setback: optional(text, 'how the store has throttled or failed requests meanwhile'),
+  setback: optional(text, 'how the store has throttled or failed requests during the run'),
 });
 
 const row = named('BenchRow', {

@@ -175,6 +175,10 @@ test('bench: a store that throttles is named in the limit and in a note', async 
   const { rows, notes } = await clock.until(run());
   t.regex(limitOf(rows)!.text, /^the store gives all 3 peers together .*, and limits requests\./);
   t.deepEqual(notes, ['h2: the store limits requests']);
+  const late = rows.map((row) =>
+    row.part === 'allPeers' ? { ...row, figures: [{ host: 'h2', value: MIB }] } : row,
+  );
+  t.regex(limitOf(late)!.text, /and limits requests/, 'heard of only in the step of one peer');
 });
 
 test('bench: a host that hangs and one of an earlier release are named, and delay it once', async (t) => {

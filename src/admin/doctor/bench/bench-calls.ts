@@ -20,7 +20,7 @@ export interface Received extends BenchUse {
   readonly bytesPerSecond: number;
   /** The limit of bandwidth that has held bytes back. */
   readonly setting?: string;
-  /** What the store has done meanwhile, as it follows "the store". */
+  /** What the store has done since the run began, as it follows "the store". */
   readonly setback?: string;
   /** Why the first request has failed, if any has. */
   readonly failure?: string;

@@ -51,6 +51,7 @@ export interface BenchHostOptions extends ReceiverParts {
 interface Hold {
   readonly run: string;
   readonly leader: string;
+  readonly beganMs: number;
   readonly end: AbortController;
   lapse?: Timer;
   sample: readonly UfsObject[];
@@ -87,10 +88,10 @@ export class BenchHost {
       return { files: sample.length, bytes: bytesOf(sample), filesPerSecond };
     });
     this.#handle(calls.firstByte, ({ ms }, hold) => this.#firstByte(ms, hold));
-    this.#handle(calls.fetch, async (order, { sample, end }) => {
-      const beganMs = clock.nowMs();
+    this.#handle(calls.fetch, async (order, { sample, end, beganMs }) => {
       const fetches = () => fetchesOf(rangesOf(sample, segmentSizeBytes, order));
       const received = await receiveSome(options, fetches, order.ms, end.signal);
+      // A busy host may hear of a refusal only after the step that has met it.
       const setback = sample[0] && options.setbackOf(sample[0].path, clock.nowMs() - beganMs);
       return setback === undefined ? received : { ...received, setback };
     });
@@ -116,7 +117,8 @@ export class BenchHost {
   }
 
   #take(run: string, leader: string): void {
-    const hold = (this.#hold ??= { run, leader, end: new AbortController(), sample: [] });
+    const beganMs = this.#options.clock.nowMs();
+    const hold = (this.#hold ??= { run, leader, beganMs, end: new AbortController(), sample: [] });
     if (hold.run !== run)
       throw new RingloadError(
         'conflict',
