@@ -60,7 +60,7 @@ export const SNAPSHOT_DEFECTS = [
     name: 'shared snapshots: a lost counter begins at 1',
     breaks: 'rules',
     file: 'cache/sharing/snapshot-records.ts',
-    find: 'Math.floor(this.#clock.wallMs())',
+    find: 'Math.floor(this.#options.clock.wallMs())',
     replace: '0',
     tests: ['cache/sharing.test.js'],
   },
