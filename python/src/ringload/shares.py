@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import random
+from array import array
 from collections.abc import Sequence
 
 
 def share_of(
-    paths: Sequence[str], rank: int, world_size: int, seed: int | None = None, epoch: int = 0
-) -> list[str]:
-    """Every ``world_size``-th file of an epoch.
+    file_count: int, rank: int, world_size: int, seed: int | None = None, epoch: int = 0
+) -> Sequence[int]:
+    """The indexes of every ``world_size``-th file of an epoch. Saved states depend on this order.
 
     All ranks get the same number of files: the first ones of the epoch are repeated where the
     number does not divide.
 
     :param seed: shuffles, anew for each epoch; ``None`` keeps the order
     """
-    order = list(range(len(paths)))
+    # Each worker computes the whole order, and a list would take ten times the memory.
+    order = array("I", range(file_count))
     if seed is not None:
         random.Random(f"{seed} {epoch}").shuffle(order)
-    count = -(-len(order) // world_size)
-    return [paths[order[(rank + step * world_size) % len(order)]] for step in range(count)]
+    steps = range(-(-file_count // world_size))
+    return array("I", (order[(rank + step * world_size) % file_count] for step in steps))

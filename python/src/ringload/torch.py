@@ -10,12 +10,14 @@ import hashlib
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from ringload.batch import batches, read_many
 from ringload.errors import NotFoundError
 from ringload.fs import RingloadFileSystem
 from ringload.holds import holds_on
+from ringload.packed_paths import PackedPaths
 from ringload.paths import full_path
 from ringload.peers import Peers
 from ringload.shares import share_of
@@ -163,8 +165,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
     def _order(self) -> dict[str, Any]:
         """All that decides which files this process gives in an epoch, and in which order."""
         if not self._digest:
-            names = "\0".join(map(full_path, self.paths))
-            self._digest = hashlib.sha256(names.encode()).hexdigest()[:16]
+            self._digest = _digest_of(self.paths)
         worker = get_worker_info()
         return {
             "files": f"{len(self.paths)} with the digest {self._digest}",
@@ -202,19 +203,20 @@ class FileStream(IterableDataset[Item], Generic[Item]):
         self._at = at = dict(self._at or self._start())
         self._shared[IN_WORKERS] = int(worker is not None)
         number, count = (worker.id, worker.num_workers) if worker else (0, 1)
-        share = share_of(self.paths, self.rank, self.world_size, self.seed, at["epoch"])
+        share = share_of(len(self.paths), self.rank, self.world_size, self.seed, at["epoch"])
         rest = share[number::count][at["position"] :]
         if not rest:
             # A loader that knows that the epoch is over never advances this iterator.
             self._resumed = None
         return self._items(rest, at, self._resumed)
 
-    def _items(self, paths: Sequence[str], at: dict[str, int], resumed: object) -> Iterator[Item]:
+    def _items(self, share: Sequence[int], at: dict[str, int], resumed: object) -> Iterator[Item]:
         if resumed is not None and resumed is self._resumed:
             self._at, self._resumed = at, None
-        files = (data for batch in batches(paths, self.size, peer=self._peers) for data in batch)
-        for path, data in zip(paths, files, strict=True):
-            item = self.transform(path, data)
+        paths = self.paths
+        read = batches((paths[index] for index in share), self.size, peer=self._peers)
+        for index, data in zip(share, chain.from_iterable(read), strict=True):
+            item = self.transform(paths[index], data)
             at["position"] += 1
             yield item
 
@@ -230,7 +232,14 @@ def _files_of(
     found = RingloadFileSystem(peer, token, ca_file).find(paths)
     if not found:
         raise NotFoundError(f"{paths} has no files")
-    return [full_path(name) for name in found]
+    return PackedPaths(map(full_path, found))
+
+
+def _digest_of(paths: Sequence[str]) -> str:
+    digest = hashlib.sha256()
+    for at, path in enumerate(paths):
+        digest.update((b"\0" if at else b"") + full_path(path).encode())
+    return digest.hexdigest()[:16]
 
 
 def _place() -> tuple[int, int]:
