@@ -115,6 +115,9 @@ test('snapshot state: a run of a schedule with the same files pushes out no snap
     atMs: 5,
   };
   t.is(formatNeededBy(set), 6);
+  const growing = { ...spec, ignoreNew: true } as const;
+  t.is(formatNeededBy({ ...set, settings: { spec: growing, everyMs: 1000 } }), 10);
+  t.is(formatNeededBy({ ...start, kind: 'job.submit', spec: growing, atMs: 5 }), 10);
   world.value(set);
   const run = world.state.schedules.get('s')?.jobId ?? '';
   world.value(world.succeed(run, 'b'));
