@@ -10,8 +10,6 @@ import {
 } from '../cluster/state/records/snapshot-record.ts';
 import { filesOf } from '../cluster/state/snapshot-ids.ts';
 import { snapshotSettingsOf } from '../cluster/state/snapshot-settings.ts';
-import { compileFilters } from '../load/job/spec/file-filter.ts';
-import type { UfsObject } from '../stores/under-store.ts';
 import { loadCommandOf } from './path-cause.ts';
 
 export interface ReadSnapshot {
@@ -19,12 +17,6 @@ export interface ReadSnapshot {
   readonly snapshot: SnapshotRecord;
   /** The reader names it, and does not follow the directory. */
   readonly isVersioned: boolean;
-}
-
-/** Whether a repeat of its load would take the file. If its filters are not known, they may have left out an old one. */
-export function wouldHave(state: ClusterState, snapshot: SnapshotRecord, file: UfsObject): boolean {
-  const settings = snapshotSettingsOf(state, snapshot);
-  return settings ? compileFilters(settings)(file) : file.mtimeMs > snapshot.createdAtMs;
 }
 
 /** @param example a name that the store has */

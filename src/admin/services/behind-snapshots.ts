@@ -8,13 +8,15 @@ import { SharedResults } from '../../base/collections/shared-results.ts';
 import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { Reason } from '../../base/waits/cause.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt, type SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
-import { behindReason, wouldHave, type ReadSnapshot } from '../../findings/snapshot-cause.ts';
+import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
+import { compileFilters } from '../../load/job/spec/file-filter.ts';
+import { behindReason, type ReadSnapshot } from '../../findings/snapshot-cause.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { mayUse, type Principal } from '../../read/rights/principal.ts';
 import { extensionOf } from '../../read/snapshots/lacked-names.ts';
-import type { UnderStores } from '../../stores/under-store.ts';
+import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
 
 export interface BehindSnapshotsOptions {
   readonly state: { readonly current: ClusterState };
@@ -91,4 +93,10 @@ export class BehindSnapshots {
     // A link may lead to where the viewer has no rights.
     return objects.some((it) => !it.linkTarget && wouldHave(state.current, read.snapshot, it));
   }
+}
+
+/** Whether a repeat of its load would take the file. If its filters are not known, they may have left out an old one. */
+function wouldHave(state: ClusterState, snapshot: SnapshotRecord, file: UfsObject): boolean {
+  const settings = snapshotSettingsOf(state, snapshot);
+  return settings ? compileFilters(settings)(file) : file.mtimeMs > snapshot.createdAtMs;
 }

@@ -4,9 +4,18 @@
  */
 import type { ScanRequest } from '../../cache/file-catalog.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
-import { isWrite, type Change, type ChangeLog } from '../../cluster/state/records/changes.ts';
-import { fileAfter, isLaterThan, writeOf } from '../../cluster/state/records/later-write.ts';
-import type { LaterWrite, SnapshotTime } from '../../cluster/state/records/later-write.ts';
+import {
+  isWrite,
+  type Change,
+  type ChangeLog,
+  type LaterWrite,
+} from '../../cluster/state/records/changes.ts';
+import {
+  fileAfter,
+  isLaterThan,
+  writeOf,
+  type SnapshotTime,
+} from '../../cluster/state/records/later-write.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import type { LaterWrites, WrittenRun } from '../../read/snapshots/written-files.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';

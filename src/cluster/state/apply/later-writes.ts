@@ -7,10 +7,9 @@ import { MIB } from '../../../base/units.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { knowsDataSets } from '../cluster-format.ts';
-import type { Change, ChangeLog } from '../records/changes.ts';
+import type { Change, ChangeLog, LaterWrite } from '../records/changes.ts';
 import type { JobRecord } from '../records/job-record.ts';
-import { folded, isLaterThan, writeOf } from '../records/later-write.ts';
-import type { LaterWrite, SnapshotTime } from '../records/later-write.ts';
+import { folded, isLaterThan, writeOf, type SnapshotTime } from '../records/later-write.ts';
 import { setsAround, snapshotJobs, type SnapshotSet } from '../records/snapshot-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 

@@ -9,7 +9,6 @@
 import type { PeerId } from '../../../base/ids.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { pathsUpwards } from '../rule-book.ts';
-import type { LaterWrite } from './later-write.ts';
 import type { LoadMark } from './load-marks.ts';
 
 /** The first cluster format with this log. */
@@ -97,6 +96,17 @@ export interface Writer {
   /** The mounts on which it takes writes. */
   readonly mounts: readonly string[];
 }
+
+/**
+ * What the log keeps of the folded writes of a path: the numbers of the newest one. From cluster format 10 on it
+ * has the change number too, and whether the store has confirmed that the file is deleted.
+ */
+export type LaterWrite = readonly [
+  path: string,
+  afterSnapshot: number,
+  number?: number,
+  isDeleted?: true,
+];
 
 export interface ChangeLog {
   /** Grows with each change and each group. */

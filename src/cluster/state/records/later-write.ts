@@ -1,17 +1,6 @@
 /** Which writes lie on top of a snapshot, and what they have left in the store. */
-import type { Change, WriteResult } from './changes.ts';
+import type { Change, LaterWrite, WriteResult } from './changes.ts';
 import type { SnapshotRecord } from './snapshot-record.ts';
-
-/**
- * What the log keeps of the folded writes of a path: the numbers of the newest one. From cluster format 10 on it
- * has the change number too, and whether the store has confirmed that the file is deleted.
- */
-export type LaterWrite = readonly [
-  path: string,
-  afterSnapshot: number,
-  number?: number,
-  isDeleted?: true,
-];
 
 /** When the store was listed for a snapshot. */
 export type SnapshotTime = Pick<SnapshotRecord, 'number' | 'afterChange'>;
