@@ -98,8 +98,11 @@ export function parseHead(text: string, takesChunks = false): ParsedHead {
 
 function judge(status: number, headers: ResponseHead['headers'], takesChunks: boolean): ParsedHead {
   const isChunked = takesChunks && headers['transfer-encoding'] === 'chunked';
-  if ('transfer-encoding' in headers && !isChunked)
-    return unfit('the body has a transfer encoding');
+  if ('transfer-encoding' in headers && !isChunked) {
+    // A request to slow down needs no body, and must not be repeated at once by a client that reads chunks.
+    if (status !== 429 && status !== 503) return unfit('the body has a transfer encoding');
+    return { kind: 'head', head: { status, headers }, bodyBytes: 0, keepAlive: false };
+  }
   const hasNoBody = status === 204 || status === 304;
   const length = hasNoBody ? '0' : headers['content-length'];
   if (!isChunked && !LENGTH.test(length ?? '')) return unfit('the body has no length');

@@ -12,6 +12,7 @@ import test from 'ava';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
 import type { UfsLimits } from '../../../src/stores/mounts.ts';
 import { Child } from '../../support/child.ts';
+import { LaneReader } from '../../support/lane-reader.ts';
 import { failureOf, PATIENT_LIMITS, SHORT_LIMITS } from '../../support/s3-fixture.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 
@@ -89,6 +90,25 @@ async function afterPoll(): Promise<void> {
 }
 
 const isOpen = (socket: Socket): boolean => !socket.destroyed && socket.writable;
+
+test.serial('s3 raw: a lane takes a 503 with a body in chunks for throttling', async (t) => {
+  let isThrottling = true;
+  await using origin = await rawOrigin((socket) => {
+    const head = 'HTTP/1.1 503 Slow Down\r\nTransfer-Encoding: chunked\r\n\r\n';
+    socket.write(isThrottling ? `${head}8\r\n<Error/>\r\n0\r\n\r\n` : REGULAR);
+  });
+  await using lanes = await LaneReader.open();
+  const store = storeAt(origin.port);
+  t.teardown(() => store.close());
+  const sizeBytes = BYTES.length;
+  const range = { path: 's3://b/k', version: 'v', sizeBytes, offset: 0, length: sizeBytes };
+  const { signal } = new AbortController();
+  t.is((await failureOf(lanes.read(store, range, signal))).code, 'ufs_throttled');
+  t.is(origin.requestCount(), 1 + PATIENT_LIMITS.retryMaxCount);
+  isThrottling = false;
+  t.true((await lanes.read(store, range, signal)).equals(BYTES));
+  t.is(lanes.fallbackCount, 0);
+});
 
 test.serial('s3 raw: a head that comes byte by byte ends at the deadline', async (t) => {
   await using origin = await rawOrigin(async (socket, nth) => {
