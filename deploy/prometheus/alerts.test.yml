@@ -89,6 +89,26 @@ tests:
           - { labels: '{alertname="RingloadSnapshotSingleCopy"}', value: 1 }
           - { labels: '{alertname="RingloadCertificateEnds"}', value: 1 }
 
+  - name: protected data fills one cache, and other data fills the second
+    interval: 1m
+    input_series:
+      - { series: 'ringload_cache_capacity_bytes{instance="a"}', values: '100x60' }
+      - { series: 'ringload_cache_protected_bytes{instance="a"}', values: '79x29 85x30' }
+      - { series: 'ringload_cache_capacity_bytes{instance="b"}', values: '100x60' }
+      - { series: 'ringload_cache_bytes{instance="b"}', values: '100x60' }
+      - { series: 'ringload_cache_protected_bytes{instance="b"}', values: '50x60' }
+      - { series: 'ringload_cache_capacity_bytes{instance="c"}', values: '0x60' }
+      - { series: 'ringload_cache_protected_bytes{instance="c"}', values: '10x60' }
+    alert_rule_test:
+      - { alertname: RingloadProtectedDataFillsCache, eval_time: 40m, exp_alerts: [] }
+      - alertname: RingloadProtectedDataFillsCache
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: { instance: a, severity: warning }
+            exp_annotations:
+              summary: Snapshots and pins take 85% of the cache of a.
+              description: Loads fail when it is full. ringload cache usage names the snapshots that nobody reads.
+
   - name: files fail before the first scrape of a peer
     interval: 1m
     input_series:

@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} has too little free space.
 
+      - alert: RingloadProtectedDataFillsCache
+        expr: ringload_cache_protected_bytes / (ringload_cache_capacity_bytes > 0) >= 0.8
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Snapshots and pins take {{ $value | humanizePercentage }} of the cache of {{ $labels.instance }}.
+          description: Loads fail when it is full. ringload cache usage names the snapshots that nobody reads.
+
       - alert: RingloadStoreUnreachable
         expr: ringload_mount_reachable == 0
         for: 5m

@@ -15,7 +15,7 @@ import { nameAfter, spanBelow, spansOf } from '../cache/sums/spans.ts';
 import type { OwnSums } from '../versions/sums/own-sums.ts';
 import type { RangeQuery, RingRange, RingRanges } from '../versions/sums/ring-sums.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import type { SnapshotSet } from '../cluster/state/records/snapshot-record.ts';
 
 export interface KeptSnapshot {
   readonly root: string;
@@ -45,6 +45,8 @@ export interface DifferenceParts {
 export interface DifferenceQuery extends Pick<RangeQuery, 'root' | 'peers'> {
   /** With the records that need a witness, and those of which this peer is one. */
   readonly withWitnessed: boolean;
+  /** Without the records of snapshots. Default false. */
+  readonly isPlainOnly?: boolean;
 }
 
 /** With fewer records for each member beyond a few, it costs less to send them than to ask all members. */
@@ -99,9 +101,9 @@ export async function differencesOf(
   const { root, withWitnessed } = query;
   const found: Difference[] = [];
   if (withWitnessed) found.push({ ...spanBelow(WITNESS_SPACE), doubt: 'later segments' });
-  for (const group of groupsOf(keptSnapshots(parts.state.current)).filter((it) =>
-    isUnder(root, it.root),
-  ))
+  const { snapshots } = parts.state.current;
+  const sets = query.isPlainOnly ? [] : root === '' ? snapshots.values() : snapshots.around(root);
+  for (const group of groupsOf(keptSnapshots(sets.filter((it) => isUnder(root, it.root)))))
     for await (const range of rangesOf(parts, group, query))
       if (!range.sum) found.push({ ...spanIn(group.space, range), doubt: 'records' });
   for await (const { sum, hasEqualRecords, ...span } of rangesOf(parts, { root }, query)) {
@@ -117,8 +119,8 @@ export async function differencesOf(
 }
 
 /** Those that their roots show come first. */
-export function keptSnapshots({ snapshots: sets }: ClusterState): KeptSnapshot[] {
-  const all = [...sets.values()].flatMap(({ root, current, snapshots }) =>
+export function keptSnapshots(sets: readonly SnapshotSet[]): KeptSnapshot[] {
+  const all = sets.flatMap(({ root, current, snapshots }) =>
     snapshots.map(({ id, space, fileCount }) => ({
       root,
       id,

@@ -12,8 +12,9 @@ export interface DutyOptions {
   /**
    * Resolves with true if all is in order.
    * @param failureCount rounds in a row that were not in order, since the last cause
+   * @param hasCause false: the time or `wake` has brought this round
    */
-  readonly round: (failureCount: number, signal: StopSignal) => Promise<boolean>;
+  readonly round: (failureCount: number, signal: StopSignal, hasCause: boolean) => Promise<boolean>;
   /** It also runs now and then, because a disk may lose copies unannounced. Long rounds get long pauses. */
   readonly isRoutine?: boolean;
   /** See {@link RepairLoop.giveWay}. */
@@ -22,7 +23,9 @@ export interface DutyOptions {
 
 export interface Duty {
   readonly request: () => void;
-  /** The same, and resolves when that round has ended, with any result. After a close it may never settle. */
+  /** The same for what concerns only a part of the duty's work: the round is told of no cause. */
+  readonly wake: () => void;
+  /** As `request`, and resolves when that round has ended, with any result. After a close it may never settle. */
   readonly run: () => Promise<void>;
   /** No round runs or is requested, and the last one has found all in order. */
   readonly isAtRest: () => boolean;
@@ -31,6 +34,7 @@ export interface Duty {
 interface Entry extends DutyOptions {
   dueMs: number;
   isRequested: boolean;
+  hasCause?: boolean;
   failureCount: number;
   running?: Promise<void> | undefined;
   /** The end of the round that is requested. */
@@ -62,12 +66,17 @@ export class RepairLoop {
     const entry: Entry = { ...options, dueMs, isRequested: false, failureCount: 0 };
     this.#entries.push(entry);
     this.#turn();
-    const request = (): void => {
+    const wake = (): void => {
       entry.isRequested = true;
       if (!entry.running) this.#turn();
     };
+    const request = (): void => {
+      entry.hasCause = true;
+      wake();
+    };
     return {
       request,
+      wake,
       run: () => {
         const { ended } = (entry.next ??= nextEnd());
         request();
@@ -103,10 +112,11 @@ export class RepairLoop {
 
   async #run(entry: Entry): Promise<void> {
     const beganMs = this.#clock.nowMs();
+    const { next, hasCause = false } = entry;
     if (entry.isRequested) entry.failureCount = 0;
-    const { next } = entry;
-    [entry.isRequested, entry.next] = [false, undefined];
-    const isInOrder = await entry.round(entry.failureCount, this.#stop).catch((thrown: unknown) => {
+    [entry.isRequested, entry.hasCause, entry.next] = [false, false, undefined];
+    const round = entry.round(entry.failureCount, this.#stop, hasCause);
+    const isInOrder = await round.catch((thrown: unknown) => {
       if (!this.#stop.aborted) this.#logger.warn('repair round not finished', errorFields(thrown));
       return false;
     });

@@ -51,8 +51,8 @@ export interface RepairerOptions extends PageOptions {
   readonly witnesses: Pick<Witnesses, 'repair'>;
   /** The segments that such a file lacks count for its snapshots alone. */
   readonly hasSnapshots: (path: string) => boolean;
-  /** Called when it has seen to differences. */
-  readonly onCompared: () => void;
+  /** Called when it has seen to the differences below a root. Empty text: to all. */
+  readonly onCompared: (root: string) => void;
   /** Gives the room of the copies back that this has made spare. Until then repair is not idle. Never rejects. */
   readonly letGo: (root: string) => Promise<void>;
   /** Called when files that other peers have named lack segments everywhere. */
@@ -342,7 +342,8 @@ export class Repairer {
     if (!this.#isCurrent(round)) return false;
     const now = placement();
     const peers = now.members.filter(now.isReachable);
-    const open = new SpanList(await differences({ root, peers, withWitnessed }));
+    const isPlainOnly = care === 'count' && !this.#lacks.mayBeInSnapshots;
+    const open = new SpanList(await differences({ root, peers, withWitnessed, isPlainOnly }));
     if (root === '') this.#lacks = new Lacks();
     if (root === '') this.#progress.startRound(await catalog.count());
     const pages = this.#walks.differences.pages(within(catalog, open), pins());
@@ -358,7 +359,7 @@ export class Repairer {
     });
     const isDone = peersOn(now).every((peer) => peers.includes(peer));
     if (!isDone || care !== 'restore') return isDone;
-    onCompared();
+    onCompared(root);
     this.#lettingGoCount += 1;
     void this.#options.letGo(root).then(() => (this.#lettingGoCount -= 1));
     return true;

@@ -121,7 +121,7 @@ declare('console: a schedule is shown with its last success, and ended', async (
 
 declare('console: zones and labels of the peers, and usage by path and by owner', async (t) => {
   const files = stage.addFiles({ count: 1, sizeBytes: 10 });
-  await (await stage.load(files)).succeeds();
+  await (await stage.load(files, { snapshot: true })).succeeds();
   const page = await enter(stage.cluster.peers[0]!.api.url);
   await page
     .locator('.member', { hasText: /zone west.*gpu=h100/ })
@@ -136,6 +136,12 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
       .innerText();
   t.regex(await rowOf('By path', files.path), /person\s+68\.2 KiB/);
   t.regex(await rowOf('By principal', 'person'), /no limit/);
+  t.regex(await rowOf('nobody has read', files.path), /ringload snapshot remove \S+ --all/);
+  await page.getByText(/is free for new data.*have spared the store/).waitFor();
+  await stage.cluster.peers[0]!.api.json('POST', '/v1/snapshots/remove', {
+    path: files.path,
+    all: true,
+  });
 });
 
 declare('console: a snapshot is made, shown with its holder, and rolled back to', async (t) => {

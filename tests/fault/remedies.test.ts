@@ -11,6 +11,8 @@ import { cli, somePeer } from './commands.ts';
 import { Stage, type FileSet } from './stage.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/free-port.ts';
+import type { Usage } from '../../src/contract/schemas/usage.ts';
+import type { SnapshotList } from '../../src/contract/values.ts';
 
 let stage: Stage;
 sharedByTests(
@@ -94,6 +96,54 @@ test.serial('remedies: reads that fail, then skip the caches, then lack a load',
   await mend(t, TOP, /freshness skip/);
   await mend(t, TOP, /is not loaded/);
 });
+
+test.serial(
+  'remedies: snapshots fill the cache, and a restart has not made the read one unread',
+  async (t) => {
+    await cli(stage, 'cache', 'free', 's3://origin');
+    stage.script();
+    const setOf = (count: number, below: string) =>
+      stage.addFiles({ count, sizeBytes: 256 * KIB, below });
+    const [used, unused, next] = [setOf(24, 'used/'), setOf(20, 'un used/'), setOf(24, 'next/')];
+    for (const { path } of [used, unused])
+      t.is((await cli(stage, 'load', path, '--snapshot')).exitCode, 0);
+    const peer = somePeer(stage);
+    await peer.api.readFile(`s3://origin/${used.keys[0]}`);
+    const usageOf = () => peer.api.json<Usage>('GET', '/v1/cache/usage');
+    await waitFor(async () => (await usageOf()).unread?.length === 1, {
+      what: 'the read to count',
+    });
+    await peer.restart('stop');
+    await peer.waitReady();
+
+    const { exitCode, stdout } = await cli(stage, 'load', next.path, '--snapshot');
+    t.is(exitCode, 1);
+    t.regex(stdout, /cache_full.*ringload snapshot remove '[^']*un used[^']*' --all/);
+    t.false(stdout.includes(used.path), stdout);
+    const { room } = await usageOf();
+    t.true(room!.protectedBytes > 44 * 256 * KIB && room!.protectedBytes < 48 * 256 * KIB);
+    t.is(room!.freeBytes, room!.capacityBytes - room!.protectedBytes);
+    await peer.api.readFile(`s3://origin/${used.keys[0]}`);
+    const isSpared = async () =>
+      /is free for new data[^]*spared the store 256(?:\.0)? KiB/.test(
+        (await cli(stage, 'cache', 'usage')).stdout,
+      );
+    await waitFor(isSpared, { what: 'the spared bytes' });
+    const first = await peer.api.json<SnapshotList>('GET', '/v1/snapshots?limit=1');
+    const after = encodeURIComponent(first.next ?? '');
+    const second = await peer.api.json<SnapshotList>('GET', `/v1/snapshots?limit=1&after=${after}`);
+    t.is(second.next, undefined);
+    t.deepEqual(
+      [...first.snapshots, ...second.snapshots].map(({ fileCount }) => fileCount).sort(),
+      [22, 26],
+    );
+
+    await runPrinted(t, (await find(DOCTOR, /a load has lacked room/))!.remedy!);
+    t.is((await cli(stage, 'load', next.path, '--snapshot')).exitCode, 0);
+    await find(DOCTOR, /snapshots and pins protect/, false);
+    await cli(stage, 'cache', 'free', 's3://origin', '--even-pinned');
+  },
+);
 
 /** What was done to the path, and the findings that follow each other. */
 const SCENES: Record<string, readonly [commands: string[], ...RegExp[]]> = {

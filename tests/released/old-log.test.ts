@@ -14,7 +14,7 @@ import { missingFor, PREVIOUS, previousParts } from './releases.ts';
 function numbersOf({ changes, lastFree, frees, jobs, snapshots }: ClusterState) {
   const { revision, last, recent, marks, mounts, writers } = changes;
   return {
-    ...{ revision, last, mounts, lastFree, frees, jobs, snapshots },
+    ...{ revision, last, mounts, lastFree, frees, jobs, snapshots: [...snapshots] },
     recent: recent.map(({ path, number, loadMs, afterSnapshot }) => {
       return { path, number, loadMs, afterSnapshot };
     }),

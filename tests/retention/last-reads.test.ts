@@ -10,9 +10,9 @@ function open(...named: string[]) {
     () => undefined,
     () => false,
   );
-  book.setPaths({ named, mounts: ['s3://b'] });
+  book.changePaths({ added: named, removed: [], mounts: ['s3://b'] });
   const thread = new ReadTally();
-  thread.paths = new UsagePaths(book.list);
+  thread.paths = new UsagePaths(book.paths.list);
   return { book, thread, nowMs: clock.nowMs() };
 }
 
@@ -27,7 +27,11 @@ test('last reads: a path that gets a name keeps the reads that were counted abov
   const { book, thread, nowMs } = open('s3://b/d', 's3://b/e');
   book.count('ann', 's3://b/d/sub/f', 'hit', 1);
   thread.count('ann', 's3://b/e/sub/f', 'hit', 1);
-  book.setPaths({ named: ['s3://b/d/sub', 's3://b/e', 's3://b/e/sub'], mounts: ['s3://b'] });
+  book.changePaths({
+    added: ['s3://b/d/sub', 's3://b/e/sub'],
+    removed: ['s3://b/d'],
+    mounts: ['s3://b'],
+  });
   book.add(thread.take());
   t.deepEqual(
     ['d', 'e', 'unread'].map((name) => book.lastReadOf(`s3://b/${name}/sub/f`)),

@@ -56,7 +56,7 @@ test('read book: beyond the bounds on paths and labels no read is lost', async (
     (reads) => metrics.principalReads(reads),
     () => false,
   );
-  book.setPaths(LIST);
+  book.changePaths({ added: LIST.named, removed: [], mounts: LIST.mounts });
   for (let at = 0; at < 6000; at++) book.count(`p${at % 150}`, `s3://b/d${at}/f`, 'peer', 2);
   const all = book.all();
   t.is(all.length, 4096 + 150);

@@ -23,10 +23,12 @@ export interface CachedObjects {
   readonly sizeBytes: number;
   /** Each object is below it. */
   readonly root: string;
+  /** Default: {@link cachedPath}. */
+  readonly pathOf?: typeof cachedPath;
 }
 
 export async function fillCache(objects: CachedObjects): Promise<void> {
-  const { dataDir, cache, regionSizeBytes, count, sizeBytes, root } = objects;
+  const { dataDir, cache, regionSizeBytes, count, sizeBytes, root, pathOf = cachedPath } = objects;
   if (sizeBytes > CHECKSUM_BLOCK_BYTES) throw new Error(`${sizeBytes} bytes are too many`);
   const logger = silentLogger;
   const catalog = await LevelFileCatalog.open(join(dataDir, 'catalog'), logger);
@@ -41,7 +43,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
   const version = 'e'.repeat(32);
   const crc32c = nativeCrc32c(new Uint8Array(sizeBytes));
   const fill = async (number: number): Promise<void> => {
-    const path = cachedPath(root, number);
+    const path = pathOf(root, number);
     const key = { path, version, segmentSizeBytes: SEGMENT_BYTES, index: 0 };
     const reservation = await segmentCache.reserve(key, sizeBytes);
     await reservation.commit({ crc32c, blockCrc32c: Uint32Array.of(crc32c) });
@@ -52,7 +54,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
     await Promise.all(numbers.map(fill));
     await catalog.putAll(
       numbers.map((number) => ({
-        path: cachedPath(root, number),
+        path: pathOf(root, number),
         ...{ sizeBytes, version, mtimeMs: 0, segmentSizeBytes: SEGMENT_BYTES },
         ...{ segmented: false, replicaCount: 1, attributes: [] },
       })),

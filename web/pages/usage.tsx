@@ -1,19 +1,20 @@
 /** Who uses the caches, by owner and by path. */
 import type { ComponentChildren, JSX } from 'preact';
 import { formatSize } from '../../src/cli/text/format.ts';
-import { figuresOf, limitsOf, pinnedText } from '../../src/cli/text/usage-text.ts';
+import { figuresOf, limitsOf, pinnedText, summaryOf } from '../../src/cli/text/usage-text.ts';
 import type { OwnerUsage, PathUsage } from '../../src/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
 import { useCell } from '../state/cell.ts';
-import { usage } from '../state/polled.ts';
+import { usage, USAGE_MAX_COUNT } from '../state/polled.ts';
 import { to } from '../state/route.ts';
 import { ago } from '../words/time.ts';
+import { removalOf, UNREAD_TITLE } from '../../src/findings/room-checks.ts';
 
 const READS = ['last read', 'hits', 'from the store'];
 
 export function UsagePage(): JSX.Element {
   const { value, error } = useCell(usage);
-  const { owners = [], paths = [], unanswered = [] } = value ?? {};
+  const { owners = [], paths = [], unanswered = [], unread = [] } = value ?? {};
   return (
     <>
       <h1>Usage</h1>
@@ -23,6 +24,18 @@ export function UsagePage(): JSX.Element {
       {unanswered.length > 0 && (
         <p class="is-bad">The figures of {unanswered.join(', ')} are missing.</p>
       )}
+      {value && <p>{summaryOf(value).join(' ')}</p>}
+      <Table
+        title={UNREAD_TITLE.replace('the', 'The')}
+        columns={['path', 'cached', 'loaded', 'last read', 'to remove them']}
+        rows={unread.map((row) => [
+          row.path,
+          formatSize(row.bytes),
+          ago(row.loadedAtMs),
+          row.lastReadAtMs === undefined ? '-' : ago(row.lastReadAtMs),
+          <code key={row.path}>{removalOf(row)}</code>,
+        ])}
+      />
       <Table
         title="By principal"
         columns={['principal', 'cached', 'pinned', 'kept', 'jobs', 'schedules', ...READS]}
@@ -48,6 +61,11 @@ export function UsagePage(): JSX.Element {
           ...readsOf(row),
         ])}
       />
+      {paths.length === USAGE_MAX_COUNT && (
+        <p class="soft">
+          These are the largest paths. <code>ringload cache usage</code> shows all.
+        </p>
+      )}
     </>
   );
 }

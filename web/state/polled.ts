@@ -128,7 +128,8 @@ onEvent((kind) => {
   if (kind === 'mount') mounts.refresh();
 });
 
+export const USAGE_MAX_COUNT = 500;
 export const usage = new Polled(
-  () => ask<Usage>('v1/cache/usage'),
+  () => ask<Usage>(`v1/cache/usage?limit=${USAGE_MAX_COUNT}`),
   () => 15_000,
 );

@@ -1,5 +1,5 @@
 /** Runs the checks of `ringload doctor`: each peer checks itself, and the one that is asked gathers. */
-import type { Clock } from '../../base/clock.ts';
+import { within, type Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { StallWatch } from '../../base/stall-watch.ts';
@@ -22,6 +22,8 @@ import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
 import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
+import { checkRoom, hasLackedRoom } from '../../findings/room-checks.ts';
+import type { Usage } from '../../contract/schemas/usage.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -42,6 +44,7 @@ export interface DoctorOptions extends Pick<
   readonly cluster: { view(): Promise<ClusterView> };
   /** Checks of this peer's own surroundings; the network is looked at besides. */
   readonly groups: readonly Group[];
+  readonly usage: { room(viewer: Principal): Promise<Pick<Usage, 'room' | 'unread'>> };
   readonly schedules: () => readonly ScheduleStatus[];
   readonly principals: () => readonly Principal[];
   readonly probePort: PortProbe;
@@ -68,11 +71,21 @@ export class DoctorService {
     });
   }
 
-  /** Takes 10 seconds at most. Each peer reads and writes some MiB at its disks and stores. */
-  async run(): Promise<ClusterChecks> {
-    const checks = await this.#run(null);
+  /**
+   * Takes 10 seconds at most. Each peer reads and writes some MiB at its disks and stores.
+   * @param viewer is told only of snapshots that it may see
+   */
+  async run(viewer: Principal): Promise<ClusterChecks> {
+    const { clock, usage, state } = this.#options;
+    const [checks, ofRoom] = await Promise.all([
+      this.#run(null),
+      // A member that does not respond is a finding of its own.
+      within(clock, GROUP_MAX_MS, usage.room(viewer)).then((room) =>
+        room ? checkRoom(room, hasLackedRoom(state.current)) : [],
+      ),
+    ]);
     this.#faults.dropIf(this.#situation, () => true);
-    return checks;
+    return { ...checks, cluster: [...checks.cluster, ...ofRoom] };
   }
 
   /** What {@link run} finds wrong, up to half a minute ago. It measures no speeds. */

@@ -92,6 +92,10 @@ export const METRIC_TABLE = {
     type: 'gauge',
     help: 'Bytes that are protected from eviction because a running job loaded them, or a snapshot has them.',
   },
+  cache_protected_bytes: {
+    type: 'gauge',
+    help: 'Bytes that snapshots and pins keep from eviction. The rest of the capacity is room for new data.',
+  },
   cross_zone_bytes_total: {
     type: 'counter',
     help: 'Bytes of files that this peer received from peers of other zones.',
@@ -279,7 +283,7 @@ export const METRIC_TABLE = {
   },
   kept_path_state: {
     type: 'gauge',
-    help: '1 for the state of each pinned path that was loaded, and of each snapshot. The leader reports it.',
+    help: '1 for the state of each pinned path that was loaded, and of each snapshot. The leader reports it. Beyond 512 snapshot directories, it leaves out older snapshots without a known fault.',
     labels: {
       path: 'the path',
       snapshot: 'its id, or empty',

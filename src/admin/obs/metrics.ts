@@ -85,6 +85,7 @@ export interface MetricSources {
     /** Present on a guest. */
     readonly own: Record<'selectedBytes' | 'keptBytes' | 'leftOutBytes', number> | undefined;
   };
+  readonly protectedBytes: () => number;
   readonly keptPaths: () => readonly KeptPath[];
   readonly snapshotsAtRisk: () => readonly SnapshotRisk[];
   readonly readers: () => readonly MeasuredReader[];
@@ -222,6 +223,9 @@ export class Metrics {
     this.#gauge('cache_bytes', (gauge) => gauge.set(cache()?.usedBytes ?? 0));
     this.#gauge('cache_capacity_bytes', (gauge) => gauge.set(cache()?.capacityBytes ?? 0));
     this.#gauge('cache_leased_bytes', (gauge) => gauge.set(cache()?.leasedBytes ?? 0));
+    this.#gauge('cache_protected_bytes', (gauge) =>
+      gauge.set(this.#sources.protectedBytes?.() ?? 0),
+    );
     this.#gauge('cache_segments', (gauge) => gauge.set(cache()?.segmentCount ?? 0));
     this.#gauge('cache_directories', (gauge) =>
       setCounts(gauge, ['ok', 'failed'], cache()?.directories ?? []),

@@ -87,6 +87,7 @@ export class ClusterService {
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
     const losses = reports.flatMap(([, report]) => report.losses ?? []);
     const keptPaths = reports.flatMap(([, report]) => report.keptPaths ?? []);
+    const unlistedSnapshots = reports.reduce((sum, [, it]) => sum + (it.unlistedSnapshots ?? 0), 0);
     const failedLoads = failedLoadsOf(current).slice(-FAILED_MAX_COUNT);
     const fullDisks = reports.flatMap(([id, report]) =>
       (report.fullDisks ?? []).map((disk) => ({ id, ...disk })),
@@ -119,6 +120,7 @@ export class ClusterService {
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
       ...(keptPaths.length > 0 && { keptPaths }),
+      ...(unlistedSnapshots > 0 && { unlistedSnapshots }),
       ...(failedLoads.length > 0 && { failedLoads }),
       ...(losses.length > 0 && { losses }),
       ...(reports.some(([, report]) => report.lossesUncounted) && { lossesUncounted: true }),

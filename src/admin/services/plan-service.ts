@@ -18,6 +18,8 @@ import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { fewerCopies, inheriting } from '../../cluster/state/inherited-copies.ts';
+import { checkSnapshotLimits } from '../../cluster/state/snapshot-limits.ts';
+import type { LimitsOf } from '../../base/model/principal-limits.ts';
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {
@@ -27,6 +29,7 @@ export interface PlanServiceOptions
   readonly readLink: Pick<ReadLink, 'holds'>;
   readonly caches: Caches;
   readonly limits: RunLimits;
+  readonly limitsOf: LimitsOf;
   readonly clock: Clock;
   readonly random: Random;
   readonly newId: () => string;
@@ -63,6 +66,7 @@ export class PlanService {
     const { keepMs: _, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
     const { clock, state } = this.#options;
+    checkSnapshotLimits(state(), spec, this.#options.limitsOf);
     const untilMs = clock.nowMs() + withinMs;
     const inherited = inheriting(state(), spec);
     let plan = await this.#planOf(inherited.spec, withinMs, signal);

@@ -32,6 +32,15 @@ export interface SnapshotServiceOptions
   readonly steps: Pick<StepParts, 'take'>;
 }
 
+export interface PageRequest {
+  /** Of directories. */
+  readonly limit?: number | undefined;
+  /** The last root of the page before. */
+  readonly after?: string | undefined;
+  /** Other roots count for nothing, so that no page ends at one of them. */
+  readonly isShown: (root: string) => boolean;
+}
+
 const TICK_MS = 500;
 /** A step that was announced and has not come within this time is withdrawn, and refused if it comes. */
 const STEP_MAX_MS = 30_000;
@@ -58,9 +67,11 @@ export class SnapshotService {
   /**
    * The snapshots of the root at or above the path, oldest first. Works without a quorum, and is stale then.
    * @param path undefined: of all roots
+   * @param page of all roots. Default: no pages.
    */
-  async list(path: string | undefined): Promise<SnapshotList> {
+  async list(path: string | undefined, page?: PageRequest): Promise<SnapshotList> {
     const stale = !(await catchUp(this.#options));
+    if (page && path === undefined) return { ...this.#page(page), stale };
     const snapshots = this.known(path).filter(({ root }) => isAtOrBelow(root, path ?? root));
     return { snapshots, stale };
   }
@@ -85,6 +96,19 @@ export class SnapshotService {
   /** Says that snapshots of the path outlast the expiry. Undefined: it has none. */
   expiryWarning(expiry: Expiry | undefined, path: string): string | undefined {
     return expiryWarnings(this.#options.state.current, expiry, [path])[0];
+  }
+
+  #page({ limit = Infinity, after, isShown }: PageRequest): Omit<SnapshotList, 'stale'> {
+    const sets: SnapshotSet[] = [];
+    const page = (): SnapshotStatus[] =>
+      sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+    for (const set of this.#options.state.current.snapshots.named('', after && `${after}/`)) {
+      if (set.root === after || !isShown(set.root)) continue;
+      const last = sets[limit - 1];
+      if (last) return { snapshots: page(), next: last.root };
+      sets.push(set);
+    }
+    return { snapshots: page() };
   }
 
   /** Looks for every file of the snapshot on the reachable peers. */

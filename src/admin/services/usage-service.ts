@@ -19,30 +19,63 @@ import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
+import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
+import type { Clock } from '../../base/clock.ts';
+import { SharedResults } from '../../base/collections/shared-results.ts';
+import type { ReadDates } from '../../retention/usage/read-dates.ts';
+import { unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
+import { snapshotRemedyOf } from '../../findings/room-checks.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
-  readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;
+  readonly reads: Pick<ReadBook, 'lookups' | 'paths'>;
+  readonly dates: Pick<ReadDates, 'withBook'>;
+  readonly room: () => CacheRoomFigures;
+  readonly clock: Clock;
   readonly cached: () => Promise<PeerUsage['cached']>;
   readonly rules: () => RuleBook;
   readonly principals: () => readonly Principal[];
   readonly limitsOf: LimitsOf;
 }
 
+/** The status of a failed load is asked for again and again. */
+const ROOM_KEPT_MS = 5000;
+
 export class UsageService {
   readonly #options: UsageServiceOptions;
+  readonly #gathered: SharedResults<PeerUsage[]>;
 
   constructor(options: UsageServiceOptions) {
     this.#options = options;
-    const { calls, cached, reads } = options;
+    const { calls, cached, reads, dates, room, clock } = options;
+    this.#gathered = new SharedResults(clock, 1);
     calls.usage.handle(async () => ({
       cached: await cached(),
-      reads: reads.all(),
+      reads: dates.withBook(),
+      room: room(),
       lookups: reads.lookups(),
     }));
   }
 
-  /** An admin sees all principals, any other principal itself. */
-  async view(viewer: Principal): Promise<Usage> {
+  /** The room of the caches, and the unread snapshots that the viewer may see. Some seconds old at most. */
+  async room(viewer: Principal): Promise<Pick<Usage, 'room' | 'unread'>> {
+    const { calls, state } = this.#options;
+    const { members, lastSnapshot } = state.current;
+    const results = await this.#gathered.get(String(lastSnapshot), ROOM_KEPT_MS, async () => [
+      ...(await calls.usage.askAll(presentIds(members), null)).responses.values(),
+    ]);
+    return this.#room(results, viewer);
+  }
+
+  /** For a load that has lacked room. Undefined unless snapshots take some. */
+  async roomRemedy(viewer: Principal): Promise<string | undefined> {
+    return snapshotRemedyOf(await this.room(viewer));
+  }
+
+  /**
+   * An admin sees all principals, any other principal itself.
+   * @param limit of the rows of paths
+   */
+  async view(viewer: Principal, limit = Infinity): Promise<Usage> {
     const { calls, state, principals } = this.#options;
     const { members } = state.current;
     const { responses, failed } = await calls.usage.askAll(presentIds(members), null);
@@ -65,18 +98,26 @@ export class UsageService {
       ...this.#owner(name, paths, viewer),
       ...(byReader.get(name) ?? []).reduce(sumOfReads, NO_READS),
     }));
+    paths.sort((a, b) => b.cachedBytes - a.cachedBytes || a.path.localeCompare(b.path));
     return {
-      paths: paths.sort((a, b) => b.cachedBytes - a.cachedBytes || a.path.localeCompare(b.path)),
+      ...this.#room(results, viewer),
+      sparedBytes: reads.reduce((sum, { hitBytes }) => sum + hitBytes, 0),
+      paths: paths.slice(0, limit),
       owners: owners.sort((a, b) => b.cachedBytes - a.cachedBytes || a.name.localeCompare(b.name)),
       unanswered: failed.map((peer) => members.get(peer)?.address ?? peer),
     };
   }
 
+  #room(results: readonly PeerUsage[], viewer: Principal): Pick<Usage, 'room' | 'unread'> {
+    const { state, clock } = this.#options;
+    const isShown = (root: string): boolean => mayUse(viewer, root);
+    const unread = unreadSnapshotsOf(state.current, results, { wallMs: clock.wallMs(), isShown });
+    const room = roomOf(results);
+    return { ...(room && { room }), unread };
+  }
+
   /** A row for each path that has bytes, reads, a pin or a quota. */
-  #paths(
-    { cached, reads, lookups }: Required<PeerUsage>,
-    isShown: (name: string) => boolean,
-  ): PathUsage[] {
+  #paths({ cached, reads, lookups }: PeerUsage, isShown: (name: string) => boolean): PathUsage[] {
     const { state, principals, reads: book } = this.#options;
     const rules = this.#options.rules();
     // A path under which a peer has counted may have lost its name since.
@@ -86,7 +127,9 @@ export class UsageService {
     const pinsAt = groupBy(state.current.pins, ({ path }) => [path]);
     const owners = ownersOfPaths(state.current, principals());
     const ruled = rules.rules.filter((rule) => rule.pinned ?? rule.quotaBytes ?? rule.keepUntilMs);
-    const all = new Set([...bytesAt.keys(), ...readsAt.keys(), ...ruled.map(({ path }) => path)]);
+    // The time of a read long ago makes no row by itself.
+    const counted = reads.filter(({ hits, misses }) => hits + misses > 0).flatMap(rowOf);
+    const all = new Set([...bytesAt.keys(), ...counted, ...ruled.map(({ path }) => path)]);
     all.delete('');
     return [...all].map((path) => {
       const parts = bytesAt.get(path) ?? [];
@@ -137,6 +180,24 @@ export class UsageService {
       ...limits,
     };
   }
+}
+
+/** Undefined unless all have told of theirs. */
+function roomOf(results: readonly PeerUsage[]): Usage['room'] {
+  const rooms = results.flatMap(({ room }) => room ?? []);
+  if (rooms.length === 0 || rooms.length < results.length) return undefined;
+  const sumOf = (of: (room: CacheRoomFigures) => number): number =>
+    rooms.reduce((sum, room) => sum + of(room), 0);
+  const shares = rooms.map((it) => Math.min(1, it.protectedBytes / Math.max(1, it.capacityBytes)));
+  const rows = results.flatMap(({ cached }) => cached);
+  return {
+    capacityBytes: sumOf((it) => it.capacityBytes),
+    usedBytes: sumOf((it) => it.usedBytes),
+    protectedBytes: sumOf((it) => it.protectedBytes),
+    snapshotBytes: rows.reduce((sum, { snapshotBytes }) => sum + snapshotBytes, 0),
+    freeBytes: sumOf((it) => Math.max(0, it.capacityBytes - it.protectedBytes)),
+    fullestPercent: Math.floor(100 * Math.max(...shares)),
+  };
 }
 
 /** An upper bound. Only a narrowed pin protects less than what is cached. */

@@ -1,5 +1,5 @@
 /** A note for the next start, with a checksum. It is not synced, and errors are ignored. */
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hashOfText } from '../collections/change-marks.ts';
 import type { NoteFile } from '../model/note-file.ts';
 
@@ -12,8 +12,12 @@ export async function openNoteFile<Note>(file: string): Promise<NoteFile<Note>> 
     };
     return sum === sumOf(note) ? note : undefined;
   };
-  const write = (note: Note | undefined): Promise<void> =>
-    note ? writeFile(file, JSON.stringify({ sum: sumOf(note), note }), { mode: 0o600 }) : rm(file);
+  const write = async (note: Note | undefined): Promise<void> => {
+    if (!note) return rm(file);
+    // A process that dies meanwhile leaves the earlier note.
+    await writeFile(`${file}.new`, JSON.stringify({ sum: sumOf(note), note }), { mode: 0o600 });
+    await rename(`${file}.new`, file);
+  };
   let written = Promise.resolve();
   return {
     found: await read().catch(() => undefined),

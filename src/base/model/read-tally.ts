@@ -18,6 +18,17 @@ export interface UsagePathList {
   readonly number?: number;
 }
 
+export interface NamedChange {
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
+}
+
+/** The step from one list of paths to the next. Plain values. */
+export interface UsagePathChange extends NamedChange {
+  /** All of them. */
+  readonly mounts: readonly string[];
+}
+
 export interface CachedBytes {
   /** As {@link UsagePaths.of} gives it. */
   readonly path: string;
@@ -40,21 +51,38 @@ export interface TalliedReads {
 }
 
 export class UsagePaths {
-  readonly number: number;
-  readonly #named: PathSet;
-  readonly #mounts: PathSet;
-  /** The directories above all these paths. */
-  readonly #above = new Set<string>();
+  #number: number;
+  readonly #named = new PathSet();
+  #mounts = new PathSet();
 
   constructor({ named, mounts, number = 0 }: UsagePathList = { named: [], mounts: [] }) {
-    this.number = number;
-    this.#named = new PathSet(named);
-    this.#mounts = new PathSet(mounts);
-    for (const path of [...named, ...mounts]) {
-      for (let end = path.indexOf('/'); end >= 0; end = path.indexOf('/', end + 1)) {
-        this.#above.add(path.slice(0, end));
-      }
-    }
+    this.#number = number - 1;
+    this.change({ added: named, removed: [], mounts });
+  }
+
+  get number(): number {
+    return this.#number;
+  }
+
+  get list(): Required<UsagePathList> {
+    return { named: this.#named.all(), mounts: this.mounts, number: this.#number };
+  }
+
+  get mounts(): string[] {
+    return this.#mounts.all();
+  }
+
+  get namedCount(): number {
+    return this.#named.size;
+  }
+
+  /** It costs nothing for the named paths that stay. */
+  change({ added, removed, mounts }: UsagePathChange): void {
+    this.#number++;
+    for (const path of removed) this.#named.delete(path);
+    for (const path of added) this.#named.add(path);
+    this.#mounts = new PathSet();
+    for (const path of mounts) this.#mounts.add(path);
   }
 
   /** The innermost named path of a file; without one, its first directory in its mount, or the mount. */
@@ -69,7 +97,8 @@ export class UsagePaths {
   /** Whether {@link of} gives this path, which it has given for a file, for all files below it. */
   holdsAllBelow(path: string): boolean {
     const isFallback = path === '' || (this.mountOf(path) === path && !this.isNamed(path));
-    return !isFallback && !path.endsWith('/') && !this.#above.has(path);
+    const hasOthers = this.#named.hasBelow(path) || this.#mounts.hasBelow(path);
+    return !isFallback && !path.endsWith('/') && !hasOthers;
   }
 
   /** Empty if the path is in no mount. */
@@ -84,13 +113,41 @@ export class UsagePaths {
 
 class PathSet {
   /** Each by itself: a map that is searched with the kept text need not hash it again. */
-  readonly #paths: ReadonlyMap<string, string>;
+  readonly #paths = new Map<string, string>();
+  /** How many paths lie below each directory. */
+  readonly #belowCounts = new Map<string, number>();
+  readonly #lengthCounts = new Map<number, number>();
   /** Longest first. */
-  readonly #lengths: readonly number[];
+  #lengths: readonly number[] = [];
 
-  constructor(paths: readonly string[]) {
-    this.#paths = new Map(paths.map((path) => [path, path]));
-    this.#lengths = [...new Set(paths.map(({ length }) => length))].sort((a, b) => b - a);
+  get size(): number {
+    return this.#paths.size;
+  }
+
+  all(): string[] {
+    return [...this.#paths.keys()];
+  }
+
+  add(path: string): void {
+    if (this.#paths.has(path)) return;
+    this.#paths.set(path, path);
+    this.#count(path, 1);
+  }
+
+  delete(path: string): void {
+    if (this.#paths.delete(path)) this.#count(path, -1);
+  }
+
+  hasBelow(directory: string): boolean {
+    return this.#belowCounts.has(directory);
+  }
+
+  #count(path: string, step: number): void {
+    for (let end = path.indexOf('/'); end >= 0; end = path.indexOf('/', end + 1))
+      addTo(this.#belowCounts, path.slice(0, end), step);
+    addTo(this.#lengthCounts, path.length, step);
+    if (this.#lengthCounts.size !== this.#lengths.length)
+      this.#lengths = [...this.#lengthCounts.keys()].sort((a, b) => b - a);
   }
 
   innermost(path: string): string | undefined {
@@ -104,9 +161,16 @@ class PathSet {
   }
 }
 
+function addTo<Key>(counts: Map<Key, number>, key: Key, step: number): void {
+  const count = (counts.get(key) ?? 0) + step;
+  if (count > 0) counts.set(key, count);
+  else counts.delete(key);
+}
+
 interface Entry {
   readonly reads: TalliedReads;
-  readonly paths: UsagePaths;
+  /** Of the list of paths for which `prefix` holds. */
+  readonly listNumber: number;
   /** All files that begin like this count here. Undefined: there is no such beginning. */
   readonly prefix: string | undefined;
 }
@@ -138,7 +202,7 @@ export class ReadTally {
     const last = this.#last;
     const isSame =
       last?.prefix !== undefined &&
-      last.paths === this.paths &&
+      last.listNumber === this.paths.number &&
       last.reads.principal === principal &&
       file.slice(0, last.prefix.length) === last.prefix;
     return (isSame ? last : (this.#last = this.#entryOf(principal, file))).reads;
@@ -158,7 +222,7 @@ export class ReadTally {
     let own = this.#entries.get(principal);
     if (!own) this.#entries.set(principal, (own = new Map<string, Entry>()));
     const known = own.get(path);
-    if (known?.paths === paths) return known;
+    if (known?.listNumber === paths.number) return known;
     const reads = known?.reads ?? {
       principal,
       path,
@@ -166,7 +230,8 @@ export class ReadTally {
       counts: none(),
       bytes: none(),
     };
-    const entry = { reads, paths, prefix: paths.holdsAllBelow(path) ? `${path}/` : undefined };
+    const prefix = paths.holdsAllBelow(path) ? `${path}/` : undefined;
+    const entry = { reads, listNumber: paths.number, prefix };
     own.set(path, entry);
     return entry;
   }

@@ -38,6 +38,10 @@ export class LeaseTable {
   readonly #leaseSets: (LeaseSet | undefined)[] = [newLeaseSet(EMPTY)];
   readonly #byName = new Map<string, number>([[nameOf(EMPTY), NO_LEASE_SET]]);
   readonly #freeNumbers: number[] = [];
+  /** The lease sets that each job leases. */
+  readonly #byHolder = new Map<JobId, Set<number>>();
+  /** The holders that are not settled. Each of thousands of snapshots is a holder. */
+  readonly #open = new Set<JobId>();
   /** The last result of {@link withLease}: leasing all segments of a job repeats it. */
   #lastStep: { readonly from: number; readonly job: JobId; readonly to: number } | undefined;
   /** The last lease set of segments that at most their loader leases: a start adds them by the million. */
@@ -71,6 +75,7 @@ export class LeaseTable {
       number = this.#freeNumbers.pop() ?? this.#leaseSets.length;
       this.#leaseSets[number] = newLeaseSet(content);
       this.#byName.set(name, number);
+      this.#noteHolders(number, EMPTY.leases, content.leases);
     }
     return number;
   }
@@ -108,6 +113,7 @@ export class LeaseTable {
     this.#forgetName(number, leaseSet);
     const step = Number(leases.size > 0) - Number(leaseSet.leases.size > 0);
     this.#leasedBytes += step * leaseSet.spaceBytes;
+    this.#noteHolders(number, leaseSet.leases, leases);
     leaseSet.leases = leases;
     leaseSet.ended = ended;
     // An equal lease set may exist already. Then both stay, and the older one keeps the name.
@@ -137,16 +143,28 @@ export class LeaseTable {
 
   /** Ends all leases of the job. True when it had any. */
   release(job: JobId): boolean {
-    let found = false;
-    this.#leaseSets.forEach((leaseSet, number) => {
-      if (!leaseSet?.leases.has(job)) return;
-      found = true;
+    const numbers = [...(this.#byHolder.get(job) ?? [])].sort((a, b) => a - b);
+    for (const number of numbers) {
+      const leaseSet = this.#get(number);
       const leases = new Set(leaseSet.leases);
       leases.delete(job);
       const ended = [...leaseSet.ended, endedLease(job)].slice(-ENDED_MAX_COUNT);
       this.#change(number, leaseSet, leases, ended);
-    });
-    return found;
+    }
+    return numbers.length > 0;
+  }
+
+  #noteHolders(number: number, before: ReadonlySet<JobId>, now: ReadonlySet<JobId>): void {
+    for (const job of now) {
+      if (!this.#byHolder.has(job)) this.#open.add(job);
+      this.#byHolder.set(job, (this.#byHolder.get(job) ?? new Set<number>()).add(number));
+    }
+    for (const job of before) {
+      const numbers = this.#byHolder.get(job);
+      if (now.has(job) || !numbers?.delete(number) || numbers.size > 0) continue;
+      this.#byHolder.delete(job);
+      this.#open.delete(job);
+    }
   }
 
   isLeased(number: number): boolean {
@@ -203,9 +221,16 @@ export class LeaseTable {
 
   /** All jobs that hold a lease. */
   holders(): ReadonlySet<JobId> {
-    const jobs = new Set<JobId>();
-    for (const leaseSet of this.#leaseSets) for (const job of leaseSet?.leases ?? []) jobs.add(job);
-    return jobs;
+    return new Set(this.#byHolder.keys());
+  }
+
+  openHolders(): JobId[] {
+    return [...this.#open];
+  }
+
+  /** The job is no open holder until it has lost all its leases and takes a new one. */
+  settle(job: JobId): void {
+    this.#open.delete(job);
   }
 
   #get(number: number): LeaseSet {
@@ -216,6 +241,7 @@ export class LeaseTable {
 
   #remove(number: number, leaseSet: LeaseSet): void {
     this.#forgetName(number, leaseSet);
+    this.#noteHolders(number, leaseSet.leases, EMPTY.leases);
     this.#leaseSets[number] = undefined;
     this.#freeNumbers.push(number);
     this.#lastStep = undefined;

@@ -468,6 +468,12 @@ export class SegmentTable {
   leaseHolders(): ReadonlySet<JobId> {
     return this.#leaseSets.holders();
   }
+  openLeaseHolders(): JobId[] {
+    return this.#leaseSets.openHolders();
+  }
+  settleLease(job: JobId): void {
+    this.#leaseSets.settle(job);
+  }
 
   locationOf(id: EntryId): SegmentLocation {
     return {

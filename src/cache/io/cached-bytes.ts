@@ -3,20 +3,19 @@
  * label, so a count adds the sums of cohorts, and reads nothing.
  */
 import type { JobId } from '../../base/ids.ts';
-import { UsagePaths, type CachedBytes, type UsagePathList } from '../../base/model/read-tally.ts';
+import { UsagePaths, type CachedBytes, type UsagePathChange } from '../../base/model/read-tally.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { HELD_PATH } from '../segment-cache.ts';
 import type { CacheParts } from './cache-parts.ts';
 import { PathSorting } from './path-sorting.ts';
 
-/** Beyond so many rows, a directory that nobody has named counts toward its mount. */
+/** Beyond so many rows beside the named paths, a directory that nobody has named counts toward its mount. */
 const ROW_MAX_COUNT = 1000;
 
 export class CachedBytesCount {
   readonly #table: SegmentTable;
   readonly #sorting = new PathSorting();
-  #list: UsagePathList = { named: [], mounts: [] };
-  #paths = new UsagePaths();
+  readonly #paths = new UsagePaths();
 
   constructor(table: SegmentTable) {
     this.#table = table;
@@ -26,15 +25,14 @@ export class CachedBytesCount {
   labelOf(file: string): string {
     const { labels } = this.#table.cohorts;
     const path = file === HELD_PATH ? '' : this.#paths.of(file);
-    const isFull = labels.size >= ROW_MAX_COUNT && !labels.has(path);
+    const isFull = labels.size >= ROW_MAX_COUNT + this.#paths.namedCount && !labels.has(path);
     return isFull && !this.#paths.isNamed(path) ? this.#paths.mountOf(path) : path;
   }
 
-  setPaths(cache: CacheParts, list: UsagePathList): void {
-    this.#sorting.changed(this.#list.named, list.named);
-    this.#sorting.changed(this.#list.mounts, list.mounts);
-    this.#list = list;
-    this.#paths = new UsagePaths(list);
+  changePaths(cache: CacheParts, change: UsagePathChange): void {
+    this.#sorting.changed(change.removed, change.added);
+    this.#sorting.changed(this.#paths.mounts, change.mounts);
+    this.#paths.change(change);
     // The next count meets the error again.
     this.#settle(cache).catch(() => undefined);
   }

@@ -48,13 +48,14 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
 import { DistantReads } from '../regions/distant-reads.ts';
-import type { CachedBytes, UsagePathList } from '../../base/model/read-tally.ts';
+import type { CachedBytes, UsagePathChange } from '../../base/model/read-tally.ts';
 import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 import { hashedSegmentsOf } from './hashed-segments.ts';
 import { keptCopiesOf } from './kept-copies.ts';
 import { Reservations } from './reservations.ts';
+import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
 
 interface Wiring {
   readonly parts: CacheParts;
@@ -375,6 +376,16 @@ export class FileSegmentCache implements SegmentCache {
    * Jobs that hold leases here. After a start these include jobs that ended while the peer was
    * down, and some are missing until {@link readRest} resolves.
    */
+  /** Of {@link leaseHolders}, those that are not settled. */
+  openLeaseHolders(): JobId[] {
+    return this.#parts.table.openLeaseHolders();
+  }
+
+  /** The caller sees to the end of this holder's leases, so nobody needs to check them again and again. */
+  settleLease(job: JobId): void {
+    this.#parts.table.settleLease(job);
+  }
+
   leaseHolders(): ReadonlySet<JobId> {
     return this.#parts.table.leaseHolders();
   }
@@ -417,13 +428,23 @@ export class FileSegmentCache implements SegmentCache {
     return own.map(({ first, space }) => [table.groupOf(first), space]);
   }
 
-  setUsagePaths(list: UsagePathList): void {
-    this.#wiring.labels.setPaths(this.#parts, list);
+  changeUsagePaths(change: UsagePathChange): void {
+    this.#wiring.labels.changePaths(this.#parts, change);
   }
 
-  /** By the paths of {@link setUsagePaths}. @throws cache_io */
+  /** By the paths of {@link changeUsagePaths}. @throws cache_io */
   cachedBytes(isOfSnapshot: (lease: JobId) => boolean): Promise<CachedBytes[]> {
     return this.#wiring.labels.count(this.#parts, isOfSnapshot);
+  }
+
+  /** The leases of running loads end by themselves, and do not count as protection. */
+  roomFigures(isOfSnapshot: (lease: JobId) => boolean): CacheRoomFigures {
+    const { table } = this.#parts;
+    const kept = table.cohorts.where(
+      (id) => table.rankOf(id) === RANK_PINNED || [...table.leasesOf(id)].some(isOfSnapshot),
+    );
+    const protectedBytes = kept.reduce((sum, { space }) => sum + space, 0);
+    return { capacityBytes: capacityOf(this.#parts), usedBytes: table.usedBytes, protectedBytes };
   }
 
   usage(): CacheUsage {

@@ -10,6 +10,7 @@ import {
   type SegmentNote,
   type StoredRecord,
 } from './stored-forms.ts';
+import { SortedMap } from '../../base/collections/sorted-map.ts';
 
 /** All that is stored of one file. */
 export interface StoredFile {
@@ -24,24 +25,87 @@ export type IsMeant = (space: string) => boolean;
 /** So many snapshots make the name of a joint record about as long as the longest path. */
 const JOINT_MAX_COUNT = 32;
 
-export class Freezes {
-  readonly all: readonly Freeze[];
-  readonly #byRoot: ReadonlyMap<string, readonly Freeze[]>;
-  readonly #byCounter: ReadonlyMap<number, Freeze>;
+interface Indexes {
+  readonly byCounter: SortedMap<number, Freeze>;
+  readonly byRoot: SortedMap<string, readonly Freeze[]>;
+  readonly bySpace: SortedMap<string, readonly Freeze[]>;
+}
 
-  constructor(all: readonly Freeze[]) {
-    this.all = all;
-    this.#byRoot = groupBy(all, ({ root }) => [root]);
-    this.#byCounter = new Map(all.map((freeze) => [freeze.counter, freeze]));
+const NONE: readonly Freeze[] = [];
+
+export class Freezes {
+  readonly #indexes: Indexes;
+  /** Most names are in the directory of the one before. */
+  #last = { directory: '', over: NONE };
+
+  private constructor(indexes: Indexes) {
+    this.#indexes = indexes;
+  }
+
+  static of(all: readonly Freeze[]): Freezes {
+    const counted = all.map((freeze) => [freeze.counter, freeze] as const);
+    return new Freezes({
+      byCounter: SortedMap.of((a, b) => a - b, counted),
+      byRoot: SortedMap.of(compareTexts, [...groupBy(all, ({ root }) => [root])]),
+      bySpace: SortedMap.of(compareTexts, [...groupBy(all, ({ space }) => [space])]),
+    });
+  }
+
+  get size(): number {
+    return this.#indexes.byCounter.size;
+  }
+
+  get all(): Freeze[] {
+    return Array.from(this.#indexes.byCounter.from(), ([, freeze]) => freeze);
+  }
+
+  with(freeze: Freeze): Freezes {
+    const byCounter = this.#indexes.byCounter.with(freeze.counter, freeze);
+    return this.#regrouped(freeze, byCounter, (group) => [...group, freeze]);
+  }
+
+  without(freeze: Freeze): Freezes {
+    const { counter } = freeze;
+    const byCounter = this.#indexes.byCounter.without(counter);
+    return this.#regrouped(freeze, byCounter, (all) => all.filter((it) => it.counter !== counter));
+  }
+
+  #regrouped(
+    { root, space }: Freeze,
+    byCounter: Indexes['byCounter'],
+    change: (group: readonly Freeze[]) => readonly Freeze[],
+  ): Freezes {
+    const changed = (index: Indexes['byRoot'], key: string): Indexes['byRoot'] => {
+      const group = change(index.get(key) ?? NONE);
+      return group.length > 0 ? index.with(key, group) : index.without(key);
+    };
+    const { byRoot, bySpace } = this.#indexes;
+    return new Freezes({
+      byCounter,
+      byRoot: changed(byRoot, root),
+      bySpace: changed(bySpace, space),
+    });
+  }
+
+  ofSpace(space: string): readonly Freeze[] {
+    return this.#indexes.bySpace.get(space) ?? NONE;
   }
 
   /** Those whose root is the name or above it. */
   over(name: string): readonly Freeze[] {
-    let found: readonly Freeze[] = [];
-    if (this.all.length === 0) return found;
-    for (let end = name.length; end > 0; end = name.lastIndexOf('/', end - 1)) {
-      const here = this.#byRoot.get(name.slice(0, end));
-      if (here) found = found.length === 0 ? here : [...found, ...here];
+    if (this.size === 0 || name === '') return NONE;
+    const directory = name.slice(0, Math.max(0, name.lastIndexOf('/')));
+    if (directory !== this.#last.directory) this.#last = { directory, over: this.over(directory) };
+    const here = this.#indexes.byRoot.get(name);
+    return here ? [...here, ...this.#last.over] : this.#last.over;
+  }
+
+  /** Those whose root begins with the text. */
+  beginningWith(text: string): Freeze[] {
+    const found: Freeze[] = [];
+    for (const [root, group] of this.#indexes.byRoot.from(text)) {
+      if (!root.startsWith(text)) break;
+      found.push(...group);
     }
     return found;
   }
@@ -54,7 +118,7 @@ export class Freezes {
   /** Those for which the version was copied out. */
   keeping(version: KeptVersion): Freeze[] {
     if (!('counters' in version)) return [];
-    return version.counters.flatMap((counter) => this.#byCounter.get(counter) ?? []);
+    return version.counters.flatMap((counter) => this.#indexes.byCounter.get(counter) ?? []);
   }
 
   /** The snapshots that have a note of the file. */
@@ -92,6 +156,10 @@ export class Freezes {
       Object.assign({ path, space: JOINT_SPACE, spaces: spaces.sort() }, copies, file),
     );
   }
+}
+
+function compareTexts(a: string, b: string): number {
+  return a < b ? -1 : Number(a !== b);
 }
 
 function isEqual(a: FrozenFile, b: FrozenFile): boolean {

@@ -125,8 +125,7 @@ export class SegmentNotes {
   #withoutDead({ path, notes = [] }: NotedFile, view: SnapshotView): NotedFile | undefined {
     const { freezes, isLive } = view;
     for (const [space, roots] of this.#claims) {
-      if (!isLive(space) || freezes.all.some((it) => it.space === space))
-        this.#claims.delete(space);
+      if (!isLive(space) || freezes.ofSpace(space).length > 0) this.#claims.delete(space);
       else if ([...roots].some((root) => isUnder(root, path))) return undefined;
     }
     const live = notes.filter((it) => freezes.noting(path, it).some(({ space }) => isLive(space)));

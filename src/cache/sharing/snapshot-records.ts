@@ -70,7 +70,7 @@ export class SnapshotRecords {
   readonly #options: SnapshotRecordsOptions;
   #isDroppingAll = false;
   readonly #isDead: IsMeant = (space) => this.#isDroppingAll || this.#options.isDead(space);
-  #freezes = new Freezes([]);
+  #freezes = Freezes.of([]);
   #counter = 0;
   /** Grows with each repair. The freezes count while {@link #checkedEra} equals it. */
   #era = 0;
@@ -93,7 +93,7 @@ export class SnapshotRecords {
 
   /** Entries that stand for no file. */
   get noteCount(): number {
-    return this.#freezes.all.length + Number(this.#counter > 0);
+    return this.#freezes.size + Number(this.#counter > 0);
   }
 
   /** Must be called before a repaired database is read. */
@@ -141,7 +141,9 @@ export class SnapshotRecords {
     isOver?: () => boolean,
   ): Promise<void> {
     await this.checked();
-    const dead = this.#freezes.all.filter((it) => isUnder(root, it.root) && this.#isDead(it.space));
+    const dead = this.#freezes
+      .beginningWith(root)
+      .filter((it) => isUnder(root, it.root) && this.#isDead(it.space));
     for await (const page of this.#pages({ root: keptNameOf(root) })) {
       if (isOver?.()) return;
       const view = new SnapshotView(this.#inner, this.#freezes, this.#isDead);
@@ -153,7 +155,7 @@ export class SnapshotRecords {
     if (dead.length === 0 || isOver?.()) return;
     await this.#queue(async () => {
       await this.#inner.deleteAll(dead.map(noteOf).map(nameOf));
-      this.#freezes = new Freezes(this.#freezes.all.filter((freeze) => !dead.includes(freeze)));
+      this.#freezes = dead.reduce((rest, freeze) => rest.without(freeze), this.#freezes);
     });
   }
 
@@ -209,9 +211,7 @@ export class SnapshotRecords {
     const era = this.#checkedEra;
     const isProved = async (): Promise<boolean> =>
       isSameSum(await this.#inner.heldInventory(holder, root), sum) && era === this.#era;
-    const done = this.#freezes.all.find(
-      (it) => it.space === space && isSameSum(it.sum, sum) && !it.isBroken,
-    );
+    const done = this.#freezes.ofSpace(space).find((it) => isSameSum(it.sum, sum) && !it.isBroken);
     if (done) return this.notes.freeze(done, isHeld).then(() => true);
     if (!(await isProved())) return false;
     // The time keeps it above the counters in the records if its own entry is lost.
@@ -233,7 +233,7 @@ export class SnapshotRecords {
       this.doubt();
       throw thrown;
     }
-    this.#freezes = new Freezes([...this.#freezes.all, freeze]);
+    this.#freezes = this.#freezes.with(freeze);
     if (era === this.#era) return true;
     this.doubt();
     return false;
@@ -259,7 +259,7 @@ export class SnapshotRecords {
       }
     }
     for (const freeze of this.#freezes.all) found.set(freeze.counter, freeze);
-    let freezes = new Freezes([...found.values()]);
+    let freezes = Freezes.of([...found.values()]);
     if (found.size > 0 && era + (this.#inner.repairs?.uncheckedCount ?? 0) > 0) {
       freezes = await provedAmong(new SnapshotView(this.#inner, freezes, this.#isDead));
       await this.#inner.putAll([counterEntryOf(this.#counter), ...freezes.all.map(noteOf)]);
@@ -297,7 +297,7 @@ async function provedAmong(view: SnapshotView): Promise<Freezes> {
       for (const [freeze, digest] of digests) sums.get(freeze)?.add(digest);
     }
   }
-  return new Freezes(
+  return Freezes.of(
     [...sums].map(([it, sum]) =>
       sum.toString() === it.sum.digest ? it : { ...it, isBroken: true },
     ),

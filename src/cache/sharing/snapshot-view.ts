@@ -119,9 +119,9 @@ export class SnapshotView {
 
   /** The frozen parts of the root, in the order of the names below them. */
   #frozenRoots(root: string, isMeant: IsMeant): string[] {
-    const meant = this.freezes.all.filter(({ space }) => isMeant(space));
+    if (this.freezes.over(root).some(({ space }) => isMeant(space))) return [root];
+    const meant = this.freezes.beginningWith(root).filter(({ space }) => isMeant(space));
     const all = [...new Set(meant.map((freeze) => freeze.root))];
-    if (all.some((each) => isUnder(each, root))) return [root];
     const outermost: string[] = [];
     for (const each of all.sort((a, b) => compareUtf8(`${a}/`, `${b}/`))) {
       const last = outermost.at(-1);

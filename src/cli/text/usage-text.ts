@@ -1,6 +1,17 @@
 /** The cells that `cache usage` and the console have in common. */
-import type { OwnerUsage, PathUsage } from '../../contract/schemas/usage.ts';
+import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import { formatCount, formatPercent, formatSize } from './format.ts';
+
+/** Whole sentences about the room that is left, and about what the caches have saved. */
+export function summaryOf({ room, sparedBytes }: Usage): string[] {
+  const ofRoom =
+    room &&
+    `${formatSize(room.freeBytes)} of ${formatSize(room.capacityBytes)} is free for new data. Snapshots and pins protect ${formatSize(room.protectedBytes)}, and ${String(room.fullestPercent)}% of the fullest cache.`;
+  const ofSaving =
+    sparedBytes !== undefined &&
+    `The caches have spared the store ${formatSize(sparedBytes)} of reads since the peers started.`;
+  return [ofRoom, ofSaving].filter((line) => typeof line === 'string');
+}
 
 /** Hits, and bytes from the store. */
 export function figuresOf({ hits, misses, storeBytes }: PathUsage | OwnerUsage): string[] {

@@ -91,14 +91,17 @@ function checkHolds(
   command: CommandOf<'snapshot.hold'>,
   { ownHoldMaxCount }: StateLimits,
 ): void {
-  const { by } = command.holder;
+  const { by, name } = command.holder;
+  const set = state.snapshots.get(command.root);
+  const holders = set?.snapshots.find(({ id }) => id === command.id)?.holders;
+  if (holders?.some((it) => it.by === by && it.name === name)) return;
   const countIn = ({ snapshots }: ClusterState): number =>
     snapshots
       .held()
-      .flatMap((set) => set.snapshots)
-      .reduce((sum, { holders }) => sum + holders.filter((each) => each.by === by).length, 0);
+      .flatMap((it) => it.snapshots)
+      .reduce((sum, it) => sum + it.holders.filter((each) => each.by === by).length, 0);
   const count = isPrincipal(by) ? countIn(state) : 0;
-  // A renewal adds none.
+  // A hold that `apply` refuses adds none.
   if (count < ownHoldMaxCount || countIn(apply(state, command).state) <= count) return;
   const message = `hold snapshot ${command.id}: ${by} has ${count} holds, the limit is ${ownHoldMaxCount}`;
   throw new RingloadError('limit_exceeded', message);

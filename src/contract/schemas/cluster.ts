@@ -138,6 +138,10 @@ export const cluster = named('Cluster', {
     ),
     'the loaded paths that are pinned, and the snapshots; absent without any, or without a leader',
   ),
+  unlistedSnapshots: optional(
+    count,
+    'beyond 512 snapshot directories: the older snapshots without a known fault, which `keptPaths` leaves out',
+  ),
   losses: optional(
     listOf(object({ path: text, ...counts('fileCount', 'lostFiles') })),
     'loaded paths with files whose copies were all on members that are gone; absent if none are known',

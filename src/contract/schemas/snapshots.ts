@@ -41,6 +41,7 @@ export const snapshot = named('Snapshot', {
 
 export const snapshotList = named('SnapshotList', {
   snapshots: listOf(snapshot),
+  next: optional(path, 'only with `limit`, if there are more: the `after` of the next page'),
   stale: described(flag, 'true if no leader has confirmed that the list is current'),
 });
 

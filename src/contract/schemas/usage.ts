@@ -21,7 +21,7 @@ const figures = {
   misses: described(count, 'reads of segments that came from the under store'),
   hitBytes: count,
   storeBytes: described(count, 'bytes that readers got from the under store'),
-  lastReadAtMs: optional(count),
+  lastReadAtMs: optional(count, 'it outlasts restarts'),
 };
 
 const pathUsage = named('PathUsage', {
@@ -57,7 +57,32 @@ const ownerUsage = named('OwnerUsage', {
   maxSchedules: optional(count),
 });
 
+const room = named('CacheRoom', {
+  capacityBytes: count,
+  usedBytes: count,
+  protectedBytes: described(count, 'what snapshots and pins keep from eviction'),
+  snapshotBytes: described(count, 'what snapshots keep'),
+  freeBytes: described(count, 'room for new data: it is unused, or its data can be evicted'),
+  fullestPercent: described(count, 'the protected share of the cache that has the highest'),
+});
+
+const unread = named('UnreadSnapshots', {
+  path,
+  bytes: described(count, 'all copies of all its snapshots'),
+  loadedAtMs: described(count, 'when its current snapshot was made'),
+  lastReadAtMs: optional(count, 'by any principal; absent if no read is known'),
+});
+
 export const usage = named('Usage', {
+  room: optional(room, 'of the members that have responded; absent while one runs 0.6.0'),
+  sparedBytes: optional(
+    count,
+    'the sum of `hitBytes`: what readers got from the caches in place of the under store',
+  ),
+  unread: optional(
+    listOf(unread),
+    'the largest snapshot directories that nobody has read for 7 days, holds or loads',
+  ),
   paths: listOf(pathUsage, 'the largest first'),
   owners: listOf(ownerUsage, 'the largest first'),
   unanswered: listOf(text, 'members whose bytes and reads are missing'),

@@ -39,6 +39,7 @@ import { boundsOf, ufsLimitBps } from '../limits.ts';
 import type { PeerConfig } from '../peer-config.ts';
 import type { DataMovers, Platform, CachePolicy, StoreNeeds } from '../platform.ts';
 import type { Identity } from '../../cluster/membership/membership.ts';
+import type { StoredReadDates } from '../../retention/usage/read-dates.ts';
 
 const REQUEST_START_COUNT = 16;
 /** To one endpoint, unless the settings say less. */
@@ -77,6 +78,7 @@ export interface LocalParts extends Required<SharingParts> {
   readonly copier: Copier;
   readonly dataEndpoint: string;
   readonly stopNote: NoteFile<StopNote>;
+  readonly readDates: NoteFile<StoredReadDates>;
   readonly stopTotals: NoteFile<StopTotals>;
 }
 
@@ -203,6 +205,7 @@ export async function openLocalParts(
     dataEndpoint,
     stopNote: await disks.openNote('swept.json'),
     stopTotals: await disks.openNote('totals.json'),
+    readDates: await disks.openNote('last-reads.json'),
   };
 }
 

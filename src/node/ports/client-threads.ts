@@ -135,7 +135,9 @@ function notifyThreads(
   let clients = clientsOf(0);
   let isIndexRead = false;
   let reported: Pick<OthersNews, 'view' | 'ring'> | undefined;
-  const send = (warmUpPaths?: readonly string[]): void => {
+  const send = (
+    once: Pick<OthersNews, 'warmUpPaths' | 'usagePaths' | 'usageChange'> = {},
+  ): void => {
     const { view } = local.shared;
     reported = { view, ring: ring.news(endpointOf) };
     const { mounts, named } = local.stores;
@@ -146,9 +148,8 @@ function notifyThreads(
       token: local.token(),
       clients,
       isIndexRead,
-      usagePaths: readBook.list,
     };
-    server.notify({ ...news, warmUpPaths });
+    server.notify({ ...news, ...once }, () => ({ ...news, usagePaths: readBook.paths.list }));
   };
   const notify = (): void => {
     send();
@@ -158,10 +159,8 @@ function notifyThreads(
   const warmUpIfIdle = (): void => {
     if (!warmUpPaths) return;
     for (const job of state.current.jobs.values()) if (isActiveState(job.state)) return;
-    send(warmUpPaths);
+    send({ warmUpPaths });
     warmUpPaths = undefined;
-    // Threads that start later get the last news, and clients at once.
-    send();
   };
   served.onManyFiles((paths) => {
     warmUpPaths = paths;
@@ -185,8 +184,8 @@ function notifyThreads(
     notify();
   });
   local.mounted.onChange(notify);
-  readBook.onPaths(notify);
-  notify();
+  readBook.onPaths((usageChange) => send({ usageChange }));
+  send({ usagePaths: readBook.paths.list });
 }
 
 function threadData({

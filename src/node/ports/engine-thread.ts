@@ -52,7 +52,11 @@ import { type PeerId, isGuestId } from '../../base/ids.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
-import { UsagePaths, type UsagePathList } from '../../base/model/read-tally.ts';
+import {
+  UsagePaths,
+  type UsagePathChange,
+  type UsagePathList,
+} from '../../base/model/read-tally.ts';
 import { CachedRanges } from '../../read/server/io/threads/clients/cached-ranges.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
@@ -79,7 +83,9 @@ export interface OthersNews extends Mounts {
   readonly clients?: Clients;
   /** Every segment on the disks is in the shared index. */
   readonly isIndexRead?: boolean;
+  /** Only in the first news that a thread gets. */
   readonly usagePaths?: UsagePathList;
+  readonly usageChange?: UsagePathChange;
   /** Small files with which the thread is to warm up. */
   readonly warmUpPaths?: readonly string[] | undefined;
 }
@@ -231,7 +237,8 @@ const engine: ThreadEngine = {
       if (ring?.endpoints.has(peer) === false) choice.noteAlive(peer);
     }
     ring = new ThreadRing(others.ring);
-    files.tally.paths = waits.paths = new UsagePaths(others.usagePaths);
+    if (others.usagePaths) files.tally.paths = waits.paths = new UsagePaths(others.usagePaths);
+    if (others.usageChange) files.tally.paths.change(others.usageChange);
     buckets = bucketsOf(others);
     if (others.warmUpPaths) void warmUp(others.warmUpPaths);
   },

@@ -41,11 +41,13 @@ import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
 import { PromisedSegments } from '../../cache/sharing/promised-segments.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
+import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 export interface SnapshotKeeperOptions extends SharingParts {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };
   readonly cache: Pick<SegmentCache, 'lookup' | 'lease' | 'releaseLease'> & {
-    leaseHolders(): ReadonlySet<JobId>;
+    openLeaseHolders(): readonly JobId[];
+    settleLease(job: JobId): void;
     leasesOf(key: SegmentKey): JobId[];
     endLease(key: SegmentKey, job: JobId): unknown;
     awaitProtection(protect: () => Promise<unknown>): void;
@@ -69,8 +71,9 @@ export class SnapshotKeeper {
   #work: Promise<void> = Promise.resolve();
   readonly #promised = new PromisedSegments();
   #isSweepQueued = false;
-  /** The roots of the snapshots and of their running loads, by space and by number. */
-  #living = new Map<string | number, string>();
+  #sets = SnapshotSets.of();
+  /** The roots of the running loads of snapshots, by number. */
+  #living = new Map<number, string>();
   /** Roots at which some of them have ended. Empty: any. */
   readonly #unswept = new Set(['']);
   #lastSnapshot = 0;
@@ -147,9 +150,15 @@ export class SnapshotKeeper {
     if (current.lastSnapshot === 0) return;
     // At once, so that a free which has removed a snapshot finds its segments without a lease.
     this.#release();
-    const living = new Map<string | number, string>();
-    for (const { root, snapshots } of current.snapshots.values())
-      for (const { space } of snapshots) living.set(space, root);
+    for (const { root, before } of current.snapshots.changesSince(this.#sets)) {
+      for (const { space } of before?.snapshots ?? []) {
+        if (!isDeadSpace(current, space)) continue;
+        this.#options.cache.releaseLease(space as JobId);
+        this.#unswept.add(root);
+      }
+    }
+    this.#sets = current.snapshots;
+    const living = new Map<number, string>();
     for (const { snapshotNumber = 0, spec } of snapshotJobs(current))
       living.set(snapshotNumber, spec.path);
     for (const [name, root] of this.#living) if (!living.has(name)) this.#unswept.add(root);
@@ -163,10 +172,12 @@ export class SnapshotKeeper {
     void this.#queue(() => this.#sweep());
   }
 
+  /** A published snapshot ends with a change of its set, which {@link #follow} sees. */
   #release(): void {
     const { cache, state } = this.#options;
-    for (const holder of cache.leaseHolders()) {
-      if (isSpace(holder) && isDeadSpace(state.current, holder)) cache.releaseLease(holder);
+    for (const holder of cache.openLeaseHolders().filter(isSpace)) {
+      if (isDeadSpace(state.current, holder)) cache.releaseLease(holder);
+      else if (this.#sets.withSpace(holder)) cache.settleLease(holder);
     }
   }
 

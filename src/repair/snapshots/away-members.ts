@@ -10,6 +10,7 @@ import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { isOnRing, isPresent } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { PeerNetwork } from '../../cluster/peer-network.ts';
+import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 export interface AwayMembersOptions {
   readonly self: PeerId;
@@ -36,6 +37,9 @@ export class AwayMembers {
   #timer: Timer | undefined;
   /** For how many ticks in a row each member was not reached. A stall of this peer is one tick. */
   #silentCounts = new Map<PeerId, number>();
+  #sets = SnapshotSets.of();
+  /** Grows when a directory shows another snapshot. */
+  #switchCount = 0;
   #seen: Partial<Record<(typeof CHANGES)[number], unknown>>;
 
   constructor(options: AwayMembersOptions) {
@@ -87,11 +91,15 @@ export class AwayMembers {
     const away = present.filter((it) =>
       it.id === self ? it.generation !== generation : this.isAway(it.id),
     );
+    const changes = snapshots.changesSince(this.#sets);
+    if (changes.some(({ before, after }) => before?.current !== after?.current))
+      this.#switchCount++;
+    this.#sets = snapshots;
     const starts = present.flatMap((it) => (it.generation > 1 ? it.generation : [])).join();
     const copies = [
       ...away.map(({ id }) => (this.isDown(id) ? `${id} down` : id)),
       // A new snapshot has all its copies, unless one of their peers has just gone.
-      ...(away.some(isOnRing) ? Array.from(snapshots.values(), ({ current }) => current) : []),
+      ...(away.some(isOnRing) ? [this.#switchCount] : []),
       // Before format 9 a member that starts does not tell of its losses.
       ...(sharesRecords(state.current) ? [] : [epoch, starts]),
     ];

@@ -16,6 +16,7 @@ import { type KeptSnapshot, keptSnapshots } from '../differences.ts';
 import type { Duty } from '../repair-loop.ts';
 import type { OwnerWait } from '../spares/owner-wait.ts';
 import { LastCopies, type RescueOptions, type Tally } from './last-copies.ts';
+import { Turns } from './turns.ts';
 
 /** So many rounds wait for an owner that does not respond and is not suspect: it may be restarting. */
 const PATIENT_ROUND_COUNT = 4;
@@ -26,6 +27,7 @@ export class Rescue {
   readonly duty: Duty;
   readonly #options: RescueOptions;
   readonly #stopping = new StopController();
+  readonly #turns = new Turns();
   #takenCount = 0;
 
   constructor(options: RescueOptions & { readonly wait: OwnerWait }) {
@@ -33,10 +35,10 @@ export class Rescue {
     this.duty = options.loop.add({
       isUrgent: true,
       isRoutine: true,
-      round: async (failureCount) => {
+      round: async (failureCount, _signal, hasCause) => {
         let tallies: readonly Tally[] = [];
         const isOver = await options.wait.isOverAfter(async () => {
-          tallies = await this.#look(failureCount < PATIENT_ROUND_COUNT);
+          tallies = await this.#look(failureCount < PATIENT_ROUND_COUNT, hasCause);
           return tallies.some(({ strayCount }) => strayCount > 0);
         });
         // A deferred copy has its next turn when its owner is down.
@@ -88,10 +90,12 @@ export class Rescue {
     const seen = new Set<string>();
     try {
       // A load may publish a further one meanwhile.
-      for (let fresh = keptSnapshots(state.current); fresh.length > 0;) {
+      for (let fresh = keptSnapshots(state.current.snapshots.values()); fresh.length > 0;) {
         for (const { space } of fresh) seen.add(space);
         await unlessAborted(round.run(fresh), signal);
-        fresh = keptSnapshots(state.current).filter(({ space }) => !seen.has(space));
+        fresh = keptSnapshots(state.current.snapshots.values()).filter(
+          ({ space }) => !seen.has(space),
+        );
       }
     } catch (thrown) {
       if (!signal.aborted) logger.warn('check of snapshots not finished', errorFields(thrown));
@@ -102,11 +106,12 @@ export class Rescue {
     return [...round.tallies].flatMap(([snapshot, tally]) => (isSafe(tally) ? [] : [snapshot]));
   }
 
-  async #look(isPatient: boolean): Promise<Tally[]> {
+  async #look(isPatient: boolean, hasCause: boolean): Promise<Tally[]> {
     const { state, logger } = this.#options;
     const [signal, takenCount] = [this.#stopping, (): number => this.#takenCount];
     const round = new LastCopies(this.#options, { isPatient, signal, copying: signal, takenCount });
-    await round.run(signal.aborted ? [] : keptSnapshots(state.current)).catch((thrown: unknown) => {
+    const due = this.#turns.due(state.current.snapshots, hasCause);
+    await round.run(signal.aborted ? [] : keptSnapshots(due)).catch((thrown: unknown) => {
       if (!signal.aborted) throw thrown;
     });
     for (const [{ root, id }, { savedCount, deferredCount }] of round.tallies) {
@@ -119,6 +124,11 @@ export class Rescue {
           segments: deferredCount,
         });
     }
+    const open = [...round.tallies].filter(([, it]) => !isSafe(it) || it.strayCount > 0);
+    this.#turns.settle(
+      due,
+      open.map(([{ root }]) => root),
+    );
     return [...round.tallies.values()];
   }
 

@@ -11,6 +11,7 @@ import type { Duty } from '../repair-loop.ts';
 import { type CopyCount, type CopyCountParts, countCopies } from './copy-counts.ts';
 import type { RescueOptions } from './last-copies.ts';
 import type { NameProofs } from '../../read/snapshots/name-proofs.ts';
+import { Turns } from './turns.ts';
 
 export interface RisksOptions
   extends
@@ -29,6 +30,7 @@ export class Risks {
   readonly #options: RisksOptions;
   /** By space. */
   readonly #risks = new Map<string, SnapshotRisk>();
+  readonly #turns = new Turns();
 
   constructor(options: RisksOptions) {
     this.#options = options;
@@ -37,30 +39,33 @@ export class Risks {
 
   /** Of the snapshots that this peer counts. */
   all(): SnapshotRisk[] {
-    if (this.#risks.size === 0) return [];
-    return this.#own().flatMap(({ space }) => this.#risks.get(space) ?? []);
+    return [...this.#risks].flatMap(([space, risk]) => (this.#counts(space) ? risk : []));
+  }
+
+  /** Repair has seen to the files below the root. Empty text: to all. */
+  recount(root: string): void {
+    const { snapshots } = this.#options.state.current;
+    this.#turns.add(root === '' ? snapshots.values() : snapshots.around(root));
+    this.duty.wake();
   }
 
   async count(snapshot: KeptSnapshot): Promise<CopyCount> {
     return (await countCopies(this.#options, [snapshot]))[0] as CopyCount;
   }
 
-  async #round(failureCount: number, signal: StopSignal): Promise<boolean> {
+  async #round(failureCount: number, signal: StopSignal, hasCause: boolean): Promise<boolean> {
     const { clock, away, state, proofs, placement, logger } = this.#options;
-    if (this.#own().length > 0) await sleep(clock, SETTLE_MS, signal);
-    const own = this.#own();
-    for (const space of this.#risks.keys())
-      if (!own.some((snapshot) => snapshot.space === space)) this.#risks.delete(space);
-    if (own.length === 0) return true;
+    const due = this.#turns.due(state.current.snapshots, hasCause);
+    if (due.some(({ root }) => this.#isOwn(root))) await sleep(clock, SETTLE_MS, signal);
+    const sets = due.flatMap(({ root }) => state.current.snapshots.get(root) ?? []);
+    const own = keptSnapshots(sets.filter(({ root }) => this.#isOwn(root)));
+    for (const space of this.#risks.keys()) if (!this.#counts(space)) this.#risks.delete(space);
     const counts = await countCopies(this.#options, own, { signal });
     for (const { snapshot, lostFiles, singleCopyFiles, unasked } of counts) {
       const { root, id, fileCount, space } = snapshot;
       const risk = { root, id, fileCount, lostFiles, singleCopyFiles };
       // The records of a snapshot that was removed during the count are gone.
-      if (
-        lostFiles + singleCopyFiles === 0 ||
-        !keptSnapshots(state.current).some((it) => it.space === space)
-      ) {
+      if (lostFiles + singleCopyFiles === 0 || !state.current.snapshots.withSpace(space)) {
         this.#risks.delete(space);
       } else if (
         failureCount >= PATIENT_ROUND_COUNT ||
@@ -75,14 +80,24 @@ export class Risks {
       const { members, isReachable } = placement();
       await proofs.prove(snapshot.space, snapshot.root, members.filter(isReachable));
     }
-    return counts.every(({ lostFiles, singleCopyFiles }) => lostFiles + singleCopyFiles === 0);
+    const faulty = counts.filter(
+      ({ lostFiles, singleCopyFiles }) => lostFiles + singleCopyFiles !== 0,
+    );
+    this.#turns.settle(
+      due,
+      faulty.map(({ snapshot }) => snapshot.root),
+    );
+    return faulty.length === 0;
   }
 
-  #own(): KeptSnapshot[] {
-    const { self, state, away, placement } = this.#options;
-    return keptSnapshots(state.current).filter(({ root }) => {
-      const place = { path: root, index: 0, segmented: true };
-      return firstOnRing(placement(), place, 1, (peer) => !away.isAway(peer))[0] === self;
-    });
+  #counts(space: string): boolean {
+    const set = this.#options.state.current.snapshots.withSpace(space)?.set;
+    return set !== undefined && this.#isOwn(set.root);
+  }
+
+  #isOwn(root: string): boolean {
+    const { self, away, placement } = this.#options;
+    const place = { path: root, index: 0, segmented: true };
+    return firstOnRing(placement(), place, 1, (peer) => !away.isAway(peer))[0] === self;
   }
 }

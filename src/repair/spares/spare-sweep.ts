@@ -50,7 +50,10 @@ export class SpareSweep {
   constructor(options: SpareSweepOptions) {
     const { loop, pins, state } = options;
     this.#options = options;
-    this.#duty = loop.add({ isRoutine: true, round: (...given) => this.#round(...given) });
+    this.#duty = loop.add({
+      isRoutine: true,
+      round: (count, signal) => this.#round(count, signal),
+    });
     let known: readonly string[] = [];
     const follow = (): void => {
       const { roots } = pins();

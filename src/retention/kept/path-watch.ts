@@ -1,8 +1,8 @@
 /**
  * The leader's duty to know the state of each loaded path, and to restore the kept ones from the store.
  *
- * A kept path is counted when a member goes or loses data, when it is pinned, and about every ten minutes. Any other
- * path may be evicted at any time. It is counted when a member goes, and when somebody asks.
+ * A kept path is counted when a member goes or loses data, when it is pinned, and about every ten minutes; many
+ * snapshots take turns at that. Any other path may be evicted at any time. It is counted when a member goes, and when somebody asks.
  *
  * Counts wait until all members respond and have repaired under the present ring: what moves may be missed, and a
  * member that restarts still has its data.
@@ -20,13 +20,13 @@ import {
 } from '../../base/model/path-state.ts';
 import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import { sharesRecords } from '../../cluster/state/cluster-format.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { PathCare, type Finding, silence, findingOfUnfinished } from './path-care.ts';
 import {
   type WatchedPath,
-  watchedPathsOf,
+  watchedLoadsOf,
   mainLoadsAmong,
   exceedsLimits,
 } from './watched-paths.ts';
@@ -36,6 +36,7 @@ import type { Duty } from '../../repair/repair-loop.ts';
 import { peersOn } from '../../repair/ring-moves.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import { SnapshotEntries } from './snapshot-entries.ts';
 
 export interface PathWatchOptions extends RecountsOptions {
   readonly state: ReplicatedState;
@@ -51,6 +52,8 @@ export interface PathWatchOptions extends RecountsOptions {
 
 export interface PathReport {
   readonly keptPaths?: readonly KeptPath[];
+  /** Snapshots without a known fault that `keptPaths` leaves out. */
+  readonly unlistedSnapshots?: number;
   readonly losses?: readonly LostFiles[];
   readonly lossesUncounted?: true;
 }
@@ -88,7 +91,9 @@ export class PathWatch {
   readonly #options: PathWatchOptions;
   readonly #duty: Duty;
   readonly #recounts: Recounts;
+  /** Of loads. */
   #entries = new Map<string, Entry>();
+  readonly #snapshots = new SnapshotEntries<Entry>();
   /** Undefined unless this peer leads. */
   #seen: ClusterState | undefined;
   #peers: readonly PeerId[] = [];
@@ -101,19 +106,22 @@ export class PathWatch {
   }
 
   close(): void {
-    for (const { stop } of this.#entries.values()) stop.abort();
+    for (const { stop } of [...this.#entries.values(), ...this.#snapshots.all()]) stop.abort();
   }
 
   /** A member has lost data. */
   doubt(): void {
     for (const entry of this.#entries.values()) [entry.dueMs, entry.freshUntilMs] = [0, 0];
-    if (this.#entries.size > 0) this.#duty.request();
+    this.#snapshots.wakeAll();
+    if (this.#entries.size + this.#snapshots.size > 0) this.#duty.request();
   }
 
   /** Empty unless this peer leads. It asks nobody. */
   report(): PathReport {
     this.#follow();
-    const all = [...this.#entries.values()];
+    const listed = this.#snapshots.listed(({ finding, failure }) => !!(finding?.lacks ?? failure));
+    const unlistedSnapshots = this.#snapshots.size - listed.length;
+    const all = smallFirst([...listed, ...this.#entries.values()]);
     const rankOf = ({ pathState }: KeptPath): number => BEST_FIRST.indexOf(pathState);
     const ofLoads = all
       .filter(isKept)
@@ -123,6 +131,7 @@ export class PathWatch {
     const open = all.filter((entry) => this.#mayHaveLost(entry));
     return {
       ...(keptPaths.length > 0 && { keptPaths }),
+      ...(unlistedSnapshots > 0 && { unlistedSnapshots }),
       losses: open.flatMap(({ finding }) => finding?.loss ?? []),
       ...(open.some(({ finding }) => !finding) && { lossesUncounted: true }),
     };
@@ -134,7 +143,7 @@ export class PathWatch {
     this.#follow();
     const whole = [...this.#entries.values()].filter(({ watched }) => !watched.isPart);
     const byJob = new Map(whole.map((entry) => [jobOf(entry.watched), entry]));
-    const entries = jobIds.map((id) => byJob.get(id));
+    const entries = jobIds.map((id) => byJob.get(id) ?? this.#snapshots.ofJob(id));
     const untilMs = clock.nowMs() + PATIENCE_MS;
     const isStale = (it: Entry): boolean => !isKept(it) && it.freshUntilMs <= clock.nowMs();
     const stale = new Set(entries.flatMap((it) => (it && isStale(it) ? it : [])));
@@ -193,8 +202,9 @@ export class PathWatch {
     this.#recounts.follow(now);
     const parts = ['epoch', 'format', 'rules', 'snapshots'] as const;
     if (parts.every((it) => before?.[it] === now?.[it]) && isSameLoads(before, now)) return;
-    const all = now ? watchedPathsOf(now) : [];
-    const peers = all.length > 0 ? peersOn(placement()) : [];
+    const all = now ? watchedLoadsOf(now) : [];
+    const sets = (now ?? EMPTY_STATE).snapshots;
+    const peers = all.length + sets.size > 0 ? peersOn(placement()) : [];
     const hasLostPeer = this.#peers.some((peer) => !peers.includes(peer));
     const old = this.#entries;
     const knownJobs = new Set([...old.values()].map(({ watched }) => jobOf(watched)));
@@ -204,8 +214,7 @@ export class PathWatch {
     );
     const isSameRing = before?.epoch === now?.epoch && before?.format === now?.format;
     [this.#entries, this.#peers] = [new Map<string, Entry>(), peers];
-    for (const watched of all) {
-      const known = old.get(watched.key);
+    const entryOf = (watched: WatchedPath, known: Entry | undefined): Entry => {
       const holds =
         known && (isSameRing || (!hasLostPeer && known.finding && !known.finding.lacks));
       const entry: Entry = holds
@@ -219,7 +228,7 @@ export class PathWatch {
             freshUntilMs: 0,
           };
       // Its verdict has just proved it.
-      if (isSameRing && !knownJobs.has(jobOf(watched)))
+      if (isSameRing && !known && !knownJobs.has(jobOf(watched)))
         Object.assign(entry, {
           finding: watched.load?.state === 'FAILED' ? findingOfUnfinished(watched.load) : {},
           hasAskedWitnesses: true,
@@ -228,8 +237,10 @@ export class PathWatch {
       if (isOvertaken(entry, watched)) [entry.dueMs, entry.freshUntilMs] = [0, 0];
       entry.watched = watched;
       entry.isMain = !watched.load || !!watched.isPart || main.has(watched.load);
-      this.#entries.set(watched.key, entry);
-    }
+      return entry;
+    };
+    for (const it of all) this.#entries.set(it.key, entryOf(it, old.get(it.key)));
+    this.#snapshots.follow(sets, entryOf, !isSameRing);
     for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
     // Such a load replaces versions, and brings none of their bytes.
     if (all.some((it) => it.load?.metadataOnly && !knownJobs.has(jobOf(it)))) this.doubt();
@@ -239,13 +250,17 @@ export class PathWatch {
         ([key, entry]) => isKept(entry) && !this.#entries.has(key) && before?.rules !== now?.rules,
       )
     )
-      for (const entry of this.#entries.values()) if (entry.failure) entry.dueMs = 0;
+      for (const entry of this.#awake()) if (entry.failure) entry.dueMs = 0;
     if (this.#due().length > 0) this.#duty.request();
+  }
+
+  #awake(): Entry[] {
+    return [...this.#snapshots.awake(this.#options.clock.nowMs()), ...this.#entries.values()];
   }
 
   #due(): Entry[] {
     const nowMs = this.#options.clock.nowMs();
-    return [...this.#entries.values()].filter(
+    return this.#awake().filter(
       (it) =>
         it.dueMs <= nowMs &&
         (isKept(it) || (this.#mayHaveLost(it) && (!it.finding || it.finding.loss))),
@@ -262,7 +277,7 @@ export class PathWatch {
   async #round(signal: StopSignal): Promise<boolean> {
     const { clock, logger } = this.#options;
     this.#follow();
-    const due = new Set(this.#due());
+    const due = new Set(smallFirst(this.#due()));
     if (due.size > 0 && !(await this.#isSettled())) return false;
     for (const entry of due) entry.dueMs = Infinity;
     for (const step of [this.#count.bind(this), this.#settle.bind(this)]) {
@@ -275,9 +290,9 @@ export class PathWatch {
         });
       }
     }
-    return (
-      this.#due().length === 0 && [...this.#entries.values()].every((it) => it.failureCount === 0)
-    );
+    const nowMs = clock.nowMs();
+    this.#snapshots.rest((it) => it.dueMs > nowMs && it.failureCount === 0 && !it.finding?.lacks);
+    return this.#due().length === 0 && this.#awake().every((it) => it.failureCount === 0);
   }
 
   async #count(entry: Entry): Promise<void> {
@@ -356,6 +371,12 @@ export class PathWatch {
 
 function isKept({ watched, isMain }: Entry): boolean {
   return watched.isKept && isMain;
+}
+
+/** So that a large one cannot take the time of all. */
+function smallFirst(entries: Entry[]): Entry[] {
+  const countOf = ({ watched }: Entry): number => (watched.load ?? watched.snapshot).fileCount;
+  return entries.sort((a, b) => countOf(a) - countOf(b));
 }
 
 function isLacking({ finding }: Entry): boolean {

@@ -49,13 +49,12 @@ export function watchedLoadOf(load: PathRecord): WatchedPath {
   return { key, path: paths[0] ?? '', paths, roots: rootsOf(paths), load, isKept: false };
 }
 
-/** The small ones come first, so that a large one cannot take the time of all. */
-export function watchedPathsOf(state: ClusterState): WatchedPath[] {
+export function watchedLoadsOf(state: ClusterState): WatchedPath[] {
   const book = new RuleBook(state.rules.values());
   const pinned = book.pinnedRoots();
   const isPinned = (path: string): boolean => book.effective(path).pinned === true;
   const loads = loadedPathsOf(state).filter((load) => load.state !== 'STOPPED');
-  const ofLoads = loads.flatMap((load): WatchedPath[] => {
+  return loads.flatMap((load): WatchedPath[] => {
     const { paths, jobId, number, proof } = load;
     const covers = (path: string): boolean => paths[0] === '' || RootSet.of(paths).covers(path);
     const watched = (kind: string, all: readonly string[]) => {
@@ -69,18 +68,10 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
     const part = parts.length > 0 ? [{ ...watched('part', parts), isPart: true as const }] : [];
     return [watched('plain', paths), ...part];
   });
-  const ofSnapshots = [...state.snapshots.values()].flatMap(({ root, snapshots }) =>
-    snapshots.map((snapshot) => ({
-      key: snapshot.space,
-      path: root,
-      paths: [root],
-      roots: [root],
-      isKept: true,
-      snapshot,
-    })),
-  );
-  const countOf = (it: WatchedPath): number => (it.load ?? it.snapshot).fileCount;
-  return [...ofSnapshots.reverse(), ...ofLoads].sort((a, b) => countOf(a) - countOf(b));
+}
+
+export function watchedSnapshotOf(root: string, snapshot: SnapshotRecord): WatchedPath {
+  return { key: snapshot.space, path: root, paths: [root], roots: [root], isKept: true, snapshot };
 }
 
 /** Without the loads that a later one repeats, and those of single files within another. In their order. */

@@ -1,15 +1,42 @@
-/** The paths by which usage is shown: those that somebody has named. */
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+/**
+ * The paths by which usage is shown: all snapshot directories, and some thousand others that somebody has
+ * named. Each serving thread has them too, so it is told only of those that come and go.
+ */
+import type { NamedChange } from '../../base/model/read-tally.ts';
+import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { isProved } from '../../cluster/state/records/loaded-paths.ts';
 
-/** Each serving thread has the list, and each peer responds with a row for each path. */
+/** Beside the snapshot directories. Each peer responds with a row for each path. */
 const NAMED_MAX_COUNT = 2500;
 /** The paths of a longer list are mostly single files. They count toward the directories above them. */
 const LISTED_MAX_COUNT = 16;
 
-/** Sorted. If there are too many, those of the oldest loads are left out. */
-export function namedPaths(state: ClusterState, ofPrincipals: readonly string[]): string[] {
+export class NamedPaths {
+  #sets = EMPTY_STATE.snapshots;
+  #others: ReadonlySet<string> = new Set();
+
+  /** @returns what has changed since the last call */
+  follow(state: ClusterState, ofPrincipals: readonly string[]): NamedChange {
+    const [oldSets, oldOthers] = [this.#sets, this.#others];
+    const [sets, others] = [state.snapshots, othersIn(state, ofPrincipals)];
+    [this.#sets, this.#others] = [sets, others];
+    const touched = new Set([
+      ...sets.changesSince(oldSets).map(({ root }) => root),
+      ...[...others].filter((path) => !oldOthers.has(path)),
+      ...[...oldOthers].filter((path) => !others.has(path)),
+    ]);
+    const was = (path: string): boolean => oldOthers.has(path) || oldSets.has(path);
+    const is = (path: string): boolean => others.has(path) || sets.has(path);
+    return {
+      added: [...touched].filter((path) => is(path) && !was(path)),
+      removed: [...touched].filter((path) => was(path) && !is(path)),
+    };
+  }
+}
+
+/** If there are too many, those of the oldest loads are left out. */
+function othersIn(state: ClusterState, ofPrincipals: readonly string[]): Set<string> {
   const loads = [...state.schedules.values(), ...[...state.jobs.values()].reverse()]
     .map(({ spec }) => (spec.index === undefined ? rootsOf(spec) : []))
     .concat(
@@ -19,16 +46,17 @@ export function namedPaths(state: ClusterState, ofPrincipals: readonly string[])
         .reverse(),
     )
     .filter((roots) => roots.length <= LISTED_MAX_COUNT);
-  const all = [...state.rules.keys(), ...state.snapshots.keys(), ...ofPrincipals, ...loads.flat()];
-  return [...new Set(all)].slice(0, NAMED_MAX_COUNT).sort();
+  const all = new Set([...state.rules.keys(), ...ofPrincipals, ...loads.flat()]);
+  return all.size > NAMED_MAX_COUNT ? new Set([...all].slice(0, NAMED_MAX_COUNT)) : all;
 }
 
-/** Most changes of the state are checkpoints of known jobs. */
+/** Most changes of the state are checkpoints of known jobs, and renewals of holds. */
 export function namesSamePaths(before: ClusterState, next: ClusterState): boolean {
   const { jobs } = before;
-  const parts = ['rules', 'snapshots', 'loadedPaths', 'schedules'] as const;
+  const parts = ['rules', 'loadedPaths', 'schedules'] as const;
   return (
     parts.every((part) => before[part] === next[part]) &&
+    next.snapshots.changesSince(before.snapshots).every((it) => it.before && it.after) &&
     (jobs === next.jobs || [...next.jobs.keys()].every((id) => jobs.has(id)))
   );
 }

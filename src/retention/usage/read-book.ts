@@ -3,12 +3,13 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import {
   ReadTally,
-  UsagePaths,
+  type UsagePaths,
   type TalliedReads,
   type CachedBytes,
-  type UsagePathList,
+  type UsagePathChange,
 } from '../../base/model/read-tally.ts';
 import { LastReads, ONLY_LENT } from './last-reads.ts';
+import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
 
 export interface ReadSums {
   /** Reads of segments that a cache had, on any peer. */
@@ -59,13 +60,16 @@ export interface PeerUsage {
   readonly cached: readonly CachedBytes[];
   readonly reads: readonly BookedReads[];
   readonly lookups: readonly BookedLookups[];
+  /** Absent from peers of 0.6.0. */
+  readonly room?: CacheRoomFigures;
 }
 
 export class ReadBook {
   readonly #hasFreshness: (path: string) => boolean;
   readonly #clock: Clock;
   readonly #onReads: (reads: TalliedReads) => void;
-  readonly #listeners: (() => void)[] = [];
+  readonly #listeners: ((change: UsagePathChange) => void)[] = [];
+  readonly #enteredListeners: ((reads: BookedReads) => void)[] = [];
   readonly #collectors: (() => Promise<void>)[] = [];
   /** Of the reads that the main thread serves. */
   readonly #tally = new ReadTally();
@@ -79,7 +83,6 @@ export class ReadBook {
   });
   readonly #lookups = new BoundedMap<string, number>(PAIR_MAX_COUNT);
   readonly #last = new LastReads();
-  #list: UsagePathList = { named: [], mounts: [] };
 
   /**
    * @param onReads for metrics
@@ -95,25 +98,21 @@ export class ReadBook {
     this.#onReads = onReads;
   }
 
-  get list(): UsagePathList {
-    return this.#list;
-  }
-
   get paths(): UsagePaths {
     return this.#tally.paths;
   }
 
   /** Earlier reads stay with the paths under which they were counted. */
-  setPaths({ named, mounts }: UsagePathList): void {
-    if (JSON.stringify([named, mounts]) === JSON.stringify([this.#list.named, this.#list.mounts]))
-      return;
-    this.#list = { named, mounts, number: this.paths.number + 1 };
-    this.#tally.paths = new UsagePaths(this.#list);
+  changePaths(change: UsagePathChange): void {
+    const { added, removed, mounts } = change;
+    const hasSameMounts = JSON.stringify(mounts) === JSON.stringify(this.paths.mounts);
+    if (hasSameMounts && added.length + removed.length === 0) return;
+    this.paths.change(change);
     this.#last.changePaths();
-    for (const listener of this.#listeners) listener();
+    for (const listener of this.#listeners) listener(change);
   }
 
-  onPaths(listener: () => void): void {
+  onPaths(listener: (change: UsagePathChange) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -179,7 +178,14 @@ export class ReadBook {
       this.#lookups.set(path, (this.#lookups.get(path) ?? 0) + count);
   }
 
-  #enter({ principal, path, ...reads }: BookedReads): void {
+  /** @param listener gets the reads as they come, also those of guests */
+  onEntered(listener: (reads: BookedReads) => void): void {
+    this.#enteredListeners.push(listener);
+  }
+
+  #enter(entered: BookedReads): void {
+    for (const listener of this.#enteredListeners) listener(entered);
+    const { principal, path, ...reads } = entered;
     const key = `${principal} ${path}`;
     const sums = sumOfReads(this.#pairs.get(key) ?? NO_READS, reads);
     this.#pairs.set(key, { principal, path, ...sums });

@@ -72,10 +72,10 @@ export class SnapshotShelves {
     segments: HashedSegments | undefined,
   ): Promise<ShelfQuery> {
     this.#widenFor(snapshots);
-    const freezes = await this.#options.snapshotRecords.read(async (view) => view.freezes.all);
+    const freezes = await this.#options.snapshotRecords.read(async (view) => view.freezes);
     const present = new Set(peers);
     const asked = snapshots.map(({ space, ...copies }) => {
-      const own = freezes.filter((it) => it.space === space && !it.isBroken);
+      const own = freezes.ofSpace(space).filter((it) => !it.isBroken);
       const roles: Role[] = [];
       const roleAt = (place: number): Role =>
         (roles[place] ??= this.#roleOf(place, copies, present));

@@ -49,7 +49,7 @@ async function open(
     placeWaitMs,
   });
   t.teardown(() => cache.close().then(() => folder[Symbol.asyncDispose]()));
-  cache.setUsagePaths({ named: [], mounts: ['s3://b'] });
+  cache.changeUsagePaths({ added: [], removed: [], mounts: ['s3://b'] });
   const rules = limit === 'quota' ? [{ path: 's3://b', quotaBytes: ROOM * SIZE }] : [];
   await cache.setRetention(retentionOf(new RuleBook(rules), 1));
   /** Resolves with the number of fetches. */

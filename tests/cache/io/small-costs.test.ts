@@ -49,7 +49,8 @@ async function costsBeside(t: ExecutionContext, otherCount: number): Promise<obj
   await fill(before, MANY, otherCount);
   await before.close();
   const cache = await openSmallCache(folder.path, options);
-  const name = (...named: string[]): void => cache.setUsagePaths({ named, mounts: ['s3://b'] });
+  const name = (...added: string[]): void =>
+    cache.changeUsagePaths({ added, removed: [], mounts: ['s3://b'] });
   const usage = () => cache.cachedBytes((lease) => lease === JOB);
   const rule = (more: object) =>
     cache.setRetention(retentionOf(new RuleBook([{ path: FEW, ...more }]), 1));

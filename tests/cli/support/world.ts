@@ -211,7 +211,11 @@ export class World {
       events: new EventBook(new ReplicatedState()),
       changes: { follow: () => Readable.from([]) },
       history: fakeHistory(PEER_A),
-      usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
+      usage: {
+        room: () => Promise.resolve({}),
+        roomRemedy: () => Promise.resolve(undefined),
+        view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }),
+      },
       doctor: fakeDoctor(PEER_A),
       bench: FAKE_BENCH,
       support: fakeSupport(PEER_A),

@@ -127,6 +127,7 @@ test.serial(
     const own = await usageOf('calm', (u) => u.owners[0]?.hitBytes === keptBytes, 'all its reads');
     t.like(own.owners, [{ name: 'calm', pinnedBytes: keptBytes, misses: 0, schedules: 1 }]);
     t.notRegex(JSON.stringify(own), /greedy|origin\/g/);
+    t.is(own.sparedBytes, keptBytes);
 
     // An admin sees both.
     const env = { RINGLOAD_TOKEN: tokens.get('ops') ?? '', RINGLOAD_PEER: next.restUrl };

@@ -341,7 +341,11 @@ export function fakeServices(): FakeServices {
         }),
     },
     history: fakeHistory(id),
-    usage: { view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }) },
+    usage: {
+      room: () => Promise.resolve({}),
+      roomRemedy: () => Promise.resolve(undefined),
+      view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }),
+    },
     readers: FAKE_READERS,
     doctor: fakeDoctor(id),
     bench: FAKE_BENCH,

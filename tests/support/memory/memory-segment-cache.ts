@@ -50,6 +50,7 @@ export interface MemorySegmentCacheOptions {
 
 export class MemorySegmentCache implements SegmentCache {
   readonly #crc32c: Crc32c;
+  readonly #settled = new Set<JobId>();
   readonly #contents: MemoryContents;
   readonly #eviction: MemoryEviction;
   #nextOffset = 0;
@@ -273,6 +274,7 @@ export class MemorySegmentCache implements SegmentCache {
   }
 
   releaseLease(job: JobId): void {
+    this.#settled.delete(job);
     for (const held of this.#contents.segments.values()) held.leases.delete(job);
   }
 
@@ -287,6 +289,16 @@ export class MemorySegmentCache implements SegmentCache {
   awaitProtection(protect: () => Promise<unknown>): void {
     this.#checkOpen();
     void protect();
+  }
+
+  openLeaseHolders(): JobId[] {
+    const all = this.leaseHolders();
+    for (const job of this.#settled) if (!all.has(job)) this.#settled.delete(job);
+    return [...all].filter((job) => !this.#settled.has(job));
+  }
+
+  settleLease(job: JobId): void {
+    this.#settled.add(job);
   }
 
   /** Jobs that hold leases here. */

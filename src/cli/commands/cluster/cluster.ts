@@ -205,13 +205,18 @@ function isDead({ state, reachable }: MemberView): boolean {
 }
 
 /** How many loaded paths and snapshots have each state. */
-function pathsField({ keptPaths = [] }: ClusterView, { loads = [] }: Facts): Field | false {
+function pathsField(
+  { keptPaths = [], unlistedSnapshots }: ClusterView,
+  { loads = [] }: Facts,
+): Field | false {
   const pinned = new Set(keptPaths.flatMap(({ path, snapshot }) => (snapshot ? [] : path)));
   const all = [...keptPaths, ...loads.filter(({ paths: [path = ''] }) => !pinned.has(path))];
   const counts = PATH_STATES.flatMap((state) => {
     const { length } = all.filter(({ pathState }) => pathState === state);
     return length > 0 ? `${formatCount(length)} ${state}` : [];
   });
+  if (unlistedSnapshots)
+    counts.push(`${formatCount(unlistedSnapshots)} older snapshots without a known fault`);
   return counts.length > 0 && ['paths', counts.join(', ')];
 }
 

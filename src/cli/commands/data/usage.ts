@@ -4,7 +4,8 @@ import type { Usage } from '../../../contract/schemas/usage.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { formatSize, formatTime, printable, tableLines } from '../../text/format.ts';
-import { figuresOf, limitsOf, pinnedText } from '../../text/usage-text.ts';
+import { figuresOf, limitsOf, pinnedText, summaryOf } from '../../text/usage-text.ts';
+import { removalOf, UNREAD_TITLE } from '../../../findings/room-checks.ts';
 
 export async function runUsage(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -14,10 +15,31 @@ export async function runUsage(context: CliContext): Promise<number> {
   return 0;
 }
 
-function usageLines({ paths, owners }: Usage): string[] {
+function dateOf(atMs: number | undefined): string {
+  return atMs === undefined ? '-' : formatTime(atMs).replace(/\.\d+Z$/, 'Z');
+}
+
+function unreadLines({ unread = [] }: Usage): string[] {
+  if (unread.length === 0) return [];
+  const rows = unread.map((it) => [
+    formatSize(it.bytes),
+    dateOf(it.loadedAtMs),
+    dateOf(it.lastReadAtMs),
+    printable(removalOf(it)),
+  ]);
+  return [
+    '',
+    `${UNREAD_TITLE}:`,
+    ...tableLines(['>CACHED', 'LOADED', 'LAST READ', 'TO REMOVE THEM'], rows),
+  ];
+}
+
+function usageLines(usage: Usage): string[] {
+  const { paths, owners } = usage;
+  const summary = summaryOf(usage);
   const reads = ['LAST READ', '>HITS', '>FROM STORE'];
   const readsOf = (row: Usage['paths' | 'owners'][number]): string[] => [
-    row.lastReadAtMs === undefined ? '-' : formatTime(row.lastReadAtMs).replace(/\.\d+Z$/, 'Z'),
+    dateOf(row.lastReadAtMs),
     ...figuresOf(row),
   ];
   const byPath = paths.map((row) => [
@@ -51,5 +73,7 @@ function usageLines({ paths, owners }: Usage): string[] {
       : ['nothing is cached']),
     ...(byOwner.length > 0 ? ['', ...tableLines(ownerColumns, byOwner)] : []),
     ...(costs.length > 0 ? ['', ...costs, `to avoid that, ${LOOKUP_REMEDY}`] : []),
+    ...unreadLines(usage),
+    ...(summary.length > 0 ? ['', ...summary] : []),
   ];
 }

@@ -13,20 +13,18 @@ import {
   ownerOf,
   setsAround,
   snapshotJobs,
-  snapshotRoots,
   spaceOfPass,
   startsDigestOf,
   type SnapshotRecord,
   type SnapshotSet,
 } from '../records/snapshot-record.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
-import { snapshotRootsOf } from './owner-limits.ts';
+import { sizeLimitText, snapshotLimitText } from '../snapshot-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
 import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
 import { settingsOf } from '../load-fields.ts';
 
-const SNAPSHOT_ROOT_MAX_COUNT = 256;
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
 const HOLDER_MAX_COUNT = 2000;
 /** So many steps that were taken are remembered, because a proposer may repeat its command. */
@@ -71,18 +69,18 @@ export function asStep<Step extends { readonly step?: string }>(
 export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): string | undefined {
   if (!spec.snapshot) return undefined;
   const { path } = spec;
-  const others = snapshotRoots(state).filter((root) => root !== path);
-  const nested = others.find((root) => isAtOrBelow(root, path) || isAtOrBelow(path, root));
+  const roots = [
+    ...setsAround(state, path).map(({ root }) => root),
+    ...snapshotJobs(state).map((job) => job.spec.path),
+  ];
+  const nested = roots.find(
+    (root) => root !== path && (isAtOrBelow(root, path) || isAtOrBelow(path, root)),
+  );
   if (nested !== undefined) {
     return `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
   }
-  const own = snapshotRootsOf(state, spec.owner ?? '');
-  const roots = { taken: others, maxCount: SNAPSHOT_ROOT_MAX_COUNT };
-  // Shares may have taken the cluster beyond its limit.
-  const isKnown = state.format >= SHARES_FORMAT && state.snapshots.has(path);
-  if (isKnown || !isUsedUp(state, roots, spec.owner, (root) => own.includes(root)))
-    return undefined;
-  return `snapshot of ${path}: ${String(SNAPSHOT_ROOT_MAX_COUNT)} paths have snapshots already`;
+  const limit = snapshotLimitText(state, spec);
+  return limit && `snapshot of ${path}: ${limit}`;
 }
 
 /** The state with a run that begins. If it makes a snapshot, it takes the next number. */
@@ -267,6 +265,8 @@ export function hold(state: ClusterState, command: CommandOf<'snapshot.hold'>): 
     const message = `hold snapshot ${id}: the snapshots of ${root} have ${String(holds.taken.length)} holders already`;
     return refuse(state, 'conflict', message);
   }
+  const limit = isNew && sizeLimitText(state, holder.by);
+  if (limit) return refuse(state, 'conflict', `hold snapshot ${id}: ${limit}`);
   return done(withSnapshot(state, set, { ...snapshot, holders: [...others, holder] }), null);
 }
 

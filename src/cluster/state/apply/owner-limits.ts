@@ -8,12 +8,13 @@ import type { PrincipalLimits } from '../../../base/model/principal-limits.ts';
 import { formatSize } from '../../../base/units.ts';
 import { refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { Command } from '../commands.ts';
-import { isActiveState, countedJobs } from '../records/job-record.ts';
+import { countedJobs } from '../records/job-record.ts';
 import { keptItems, sumOfBytes } from '../kept-bytes.ts';
+import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshot-limits.ts';
+import { DATA_SETS_FORMAT } from '../cluster-format.ts';
 
 /** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
 const PIN_MAX_COUNT = 250;
-const ROOT_MAX_COUNT = 64;
 const NAMED_MAX_COUNT = 5;
 
 /** The principal whose limits apply to the command. */
@@ -52,31 +53,29 @@ export function pinsOf({ pins }: ClusterState, owner: string): string[] {
   return pins.flatMap((pin) => (pin.owner === owner ? pin.path : []));
 }
 
-export function snapshotRootsOf({ snapshots, jobs }: ClusterState, owner: string): string[] {
-  const made = snapshots
-    .usedBy(owner)
-    .filter((set) => set.snapshots.some(({ madeBy }) => madeBy === owner));
-  const begun = [...jobs.values()].filter(
-    ({ state, spec }) => spec.snapshot && spec.owner === owner && isActiveState(state),
-  );
-  return [...new Set([...made.map(({ root }) => root), ...begun.map(({ spec }) => spec.path)])];
-}
-
 interface CountLimit {
   readonly name: keyof PrincipalLimits;
   /** Default: the value of the limit. */
-  readonly most?: number;
+  readonly most?: (state: ClusterState) => number;
   readonly things: string;
   readonly of: (state: ClusterState, owner: string) => string[];
   /** Default: `limit_exceeded`. */
   readonly code?: ErrorCode;
+  /** From `DATA_SETS_FORMAT` on. */
+  readonly remedy?: string;
 }
 
 const COUNT_LIMITS: readonly CountLimit[] = [
   { name: 'maxSchedules', things: 'schedules', of: schedulesOf },
   { name: 'maxJobs', things: 'jobs that run or wait', of: activeJobsOf, code: 'overloaded' },
-  { name: 'maxKept', most: PIN_MAX_COUNT, things: 'pins', of: pinsOf },
-  { name: 'maxKept', most: ROOT_MAX_COUNT, things: 'paths with snapshots', of: snapshotRootsOf },
+  { name: 'maxKept', most: () => PIN_MAX_COUNT, things: 'pins', of: pinsOf },
+  {
+    name: 'maxKept',
+    most: ownRootMaxCountOf,
+    things: 'paths with snapshots',
+    of: snapshotRootsOf,
+    remedy: ROOTS_REMEDY,
+  },
 ];
 
 /** Refuses a command that adds to what exceeds a limit. What exists beyond a lowered limit goes on. */
@@ -86,11 +85,14 @@ export function withinLimits(before: ClusterState, command: Command, applied: Ap
   const { owner, maxKept = Infinity } = limits;
   for (const { name, things, of, code = 'limit_exceeded', ...row } of COUNT_LIMITS) {
     if (limits[name] === undefined) continue;
-    const most = row.most ?? limits[name];
-    const had = of(before, owner);
-    if (of(applied.state, owner).length <= Math.max(most, had.length)) continue;
+    const most = row.most?.(before) ?? limits[name];
+    const { length } = of(applied.state, owner);
+    const had = length > most ? of(before, owner) : [];
+    if (length <= Math.max(most, had.length)) continue;
     const has = had.length > 0 ? `, and has ${String(had.length)}: ${listText(had)}` : '';
-    return refuse(before, code, `${owner} may have ${String(most)} ${things} (${name})${has}`);
+    const remedy = row.remedy && before.format >= DATA_SETS_FORMAT ? `; ${row.remedy}` : '';
+    const message = `${owner} may have ${String(most)} ${things} (${name})${has}${remedy}`;
+    return refuse(before, code, message);
   }
   if (maxKept === Infinity) return applied;
   const items = keptItems(applied.state, owner).filter(({ bytes }) => bytes > 0);

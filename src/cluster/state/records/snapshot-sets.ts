@@ -7,7 +7,7 @@
  */
 import { SortedMap, type Difference } from '../../../base/collections/sorted-map.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import type { SnapshotRecord, SnapshotSet } from './snapshot-record.ts';
+import type { SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
 
 export interface ChangedSet {
   readonly root: string;
@@ -200,6 +200,5 @@ function byAge(all: Placed[]): SnapshotSet[] {
 }
 
 function changeOf([before, after]: Difference<Placed>): ChangedSet {
-  const { root } = (after?.set ?? before?.set) as SnapshotSet;
-  return { root, before: before?.set, after: after?.set };
+  return { root: (after ?? before)?.set.root ?? '', before: before?.set, after: after?.set };
 }

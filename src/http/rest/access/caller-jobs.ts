@@ -24,11 +24,17 @@ type Jobs = HttpServices['jobs'];
 
 export class CallerJobs {
   readonly #jobs: Jobs;
+  readonly #usage: HttpServices['usage'];
   readonly #use: Use;
   readonly #limits: RequestLimits;
 
-  constructor(jobs: Jobs, use: Use, limits: RequestLimits) {
+  constructor(
+    { jobs, usage }: Pick<HttpServices, 'jobs' | 'usage'>,
+    use: Use,
+    limits: RequestLimits,
+  ) {
     this.#jobs = jobs;
+    this.#usage = usage;
     this.#use = use;
     this.#limits = limits;
   }
@@ -51,7 +57,7 @@ export class CallerJobs {
 
   async status(ref: JobRef): Promise<JobStatus | undefined> {
     const status = await this.#find(ref);
-    return status && this.#shown(status);
+    return status && this.#withRoomRemedy(await this.#shown(status));
   }
 
   async list(filter: Parameters<Jobs['list']>[0]): Promise<readonly JobStatus[]> {
@@ -117,6 +123,27 @@ export class CallerJobs {
     const job = role === 'admin' ? undefined : await this.#inTurn(() => this.#jobs.status(ref));
     const maker = (job?.spec.snapshot && job.spec.owner) ?? name;
     if (maker !== name) requireAdmin(this.#use, `retry a load that makes a snapshot for ${maker}`);
+  }
+
+  /** The stored failure names no snapshots: they change, and each caller may see others. */
+  async #withRoomRemedy(status: JobStatus): Promise<JobStatus> {
+    const { state, failure, failedFiles } = status;
+    const [first, ...others] = failedFiles;
+    if (state !== 'FAILED' || !failure || ![failure.code, first?.code].includes('cache_full'))
+      return status;
+    const remedy = await this.#usage.roomRemedy(this.#use.caller);
+    if (remedy === undefined) return status;
+    const withRemedy = <Failure extends { readonly message: string }>(it: Failure): Failure => ({
+      ...it,
+      message: `${it.message}; ${remedy}`,
+    });
+    // Clients show the first file in place of a failure that only counts the files.
+    const isCount = first && failure.code === 'partially_failed';
+    return {
+      ...status,
+      failure: withRemedy(failure),
+      failedFiles: isCount ? [withRemedy(first), ...others] : failedFiles,
+    };
   }
 
   async #shown(job: JobStatus): Promise<JobStatus> {

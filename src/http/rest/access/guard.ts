@@ -52,7 +52,7 @@ export function admission(services: HttpServices, { requestLimits, clock }: Http
         services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
       },
     };
-    state.services = { files, jobs: new CallerJobs(services.jobs, state.use, requestLimits) };
+    state.services = { files, jobs: new CallerJobs(services, state.use, requestLimits) };
   };
 }
 

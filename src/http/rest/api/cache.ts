@@ -3,7 +3,7 @@ import { bareDurationWarnings } from '../../../base/text/bare-durations.ts';
 import type { JsonObject } from '../../../contract/strict-json.ts';
 import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/model/path-rule.ts';
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
-import { boolean, json, lines, oneOf, route, type Route, type Call } from '../route.ts';
+import { boolean, json, lines, oneOf, route, whole, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
 import { expiryOf } from '../../../load/job/report/snapshot-warnings.ts';
 import * as schemas from '../../../contract/schemas/files.ts';
@@ -61,8 +61,13 @@ export const CACHE_ROUTES = [
     right: { role: 'read', paths: 'own' },
     summary:
       'Show who uses the caches, by path and by principal. A principal sees its own, an admin all',
+    input: {
+      limit: whole('must be 1 or more', 1)
+        .optional()
+        .describe('only so many of the largest paths; absent: all'),
+    },
     output: { 200: json(usage, 'usage') },
-    run: (_, { services, caller }) => services.usage.view(caller),
+    run: ({ limit }, { services, caller }) => services.usage.view(caller, limit),
   }),
 
   route('GET /v1/cache/rules', {

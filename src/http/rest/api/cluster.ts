@@ -167,7 +167,7 @@ export const CLUSTER_ROUTES = [
       200: json(schemas.checks, 'what is wrong, what could be better, and what is in order'),
     },
     run: async (_, { services, caller }) => {
-      const { cluster, peers, ...rest } = await services.doctor.run();
+      const { cluster, peers, ...rest } = await services.doctor.run(caller);
       return {
         ...rest,
         cluster: checksFor(caller, cluster),

@@ -213,7 +213,8 @@ async function planFor(
   const { services, caller } = call;
   if (spec.ifMissing)
     throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
-  if (caller.paths === undefined) return services.plans.plan(spec, ms, gone);
+  const owner = spec.snapshot && { owner: caller.name };
+  if (caller.paths === undefined) return services.plans.plan({ ...spec, ...owner }, ms, gone);
   const plan = await services.plans.plan(await specFor(call, spec), ms, gone, mayLoad(call));
   return {
     ...plan,

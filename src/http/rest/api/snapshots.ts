@@ -8,13 +8,14 @@ import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
 import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
-import { boolean, json, route, type Route, type Call } from '../route.ts';
+import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, pathText } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
 import { requireMaker } from '../access/caller-frees.ts';
 import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
+import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
 
 const HOLD_MIN_MS = 1000;
 const HOLD_DEFAULT_MS = 5 * 60_000;
@@ -51,9 +52,15 @@ export const SNAPSHOT_ROUTES = [
           'only the snapshot that this id or number means, also if it is not listed under that id',
         ),
       check: boolean(false).describe('true looks for every file of each snapshot on the peers'),
+      limit: whole('must be 1 or more', 1)
+        .optional()
+        .describe(
+          'only the snapshots of so many directories, in the order of their paths; absent: all',
+        ),
+      after: path.optional().describe('`next` of the page before'),
     },
     output: { 200: json(schemas.snapshotList, 'snapshots, oldest first') },
-    run: ({ path, check, id }, call) => list(call, path, check, id),
+    run: ({ path, check, ...choice }, call) => list(call, path, check, choice),
   }),
 
   route('POST /v1/snapshots/rollback', {
@@ -152,12 +159,14 @@ async function list(
   call: Call,
   path: string | undefined,
   isChecked = false,
-  name?: string,
+  { id: name, limit, after }: Omit<PageRequest, 'isShown'> & { id?: string | undefined } = {},
 ): Promise<SnapshotList> {
   const { caller, links } = call;
-  const { snapshots: all, stale } = await call.services.snapshots.list(path);
+  const isShown = (root: string): boolean => partsOf(caller, root).length > 0;
+  const page = (limit ?? after) === undefined ? undefined : { limit, after, isShown };
+  const { snapshots: all, ...rest } = await call.services.snapshots.list(path, page);
   const snapshots: SnapshotStatus[] = [];
-  for (const each of all.filter(({ root }) => partsOf(caller, root).length > 0)) {
+  for (const each of all.filter(({ root }) => isShown(root))) {
     if (
       name !== undefined &&
       call.services.snapshots.named(each.root, name)?.snapshot.id !== each.id
@@ -168,7 +177,7 @@ async function list(
     const examples = missing && links.concern(each.root) ? { examples: [] } : {};
     snapshots.push(missing ? { ...each, missing: { ...missing, ...examples } } : each);
   }
-  return { snapshots, stale };
+  return { snapshots, ...rest };
 }
 
 async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {

@@ -53,7 +53,7 @@ export interface ExecutorOptions
   extends PerformerOptions, HasherOptions, IntakeOptions, OrdersOptions {
   readonly cache: SegmentCache & {
     /** Jobs that hold leases in this cache. */
-    leaseHolders(): ReadonlySet<JobId>;
+    openLeaseHolders(): readonly JobId[];
     inheritLease(job: JobId, from: JobId): void;
   };
   readonly catalog: FileCatalog;
@@ -246,7 +246,7 @@ export class Executor {
     // A fill that was running when its run ended takes its lease afterwards, so the cache is asked
     // for all leases.
     const { cache, surplus, runOf } = this.#options;
-    for (const holder of cache.leaseHolders()) {
+    for (const holder of cache.openLeaseHolders()) {
       const { jobId, run } = parseLease(holder);
       const hasYielded = run === undefined && runOf(jobId)?.hasYielded === true;
       if (!hasYielded && !this.isOver(jobId, run)) continue;

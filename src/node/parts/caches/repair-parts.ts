@@ -138,7 +138,7 @@ export function openRepairParts(context: Context): RepairParts {
       const { responses } = await calls.repairStatus.askAll(peers, null);
       return peers.filter((peer) => responses.get(peer)?.isMoving);
     },
-    onCompared: risks.duty.request,
+    onCompared: (root) => risks.recount(root),
     letGo: async (root) => {
       if (root === '') await rescue.duty.run();
       await spares.walk(root);

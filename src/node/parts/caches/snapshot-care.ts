@@ -130,7 +130,8 @@ export function openSnapshotCare(
     placement,
     generation,
     hasAllNames: async (space, peers) => {
-      const meant = keptSnapshots(state.current).filter((it) => it.space === space);
+      const set = state.current.snapshots.withSpace(space)?.set;
+      const meant = keptSnapshots(set ? [set] : []).filter((it) => it.space === space);
       const [count] = await countCopies(counting, meant, { peers, needsSegments: false });
       return count?.lostFiles === 0;
     },

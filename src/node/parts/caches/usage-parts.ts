@@ -3,7 +3,7 @@ import type { TalliedReads } from '../../../base/model/read-tally.ts';
 import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
-import { namedPaths, namesSamePaths } from '../../../retention/usage/named-paths.ts';
+import { NamedPaths, namesSamePaths } from '../../../retention/usage/named-paths.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { UsageService } from '../../../admin/services/usage-service.ts';
@@ -11,6 +11,7 @@ import { readTotalsOf, type HistoryService } from '../../../admin/services/histo
 import { presentIds } from '../../../cluster/state/records/member.ts';
 import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
 import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { ReadDates } from '../../../retention/usage/read-dates.ts';
 
 export function openReadBook(
   { local, cluster: { state }, access, metrics }: Wiring,
@@ -26,10 +27,11 @@ export function openReadBook(
   };
   const hasFreshness = (path: string): boolean => inForce.explicitFreshnessOf(path) !== undefined;
   const book = new ReadBook(local.clock, count, hasFreshness);
-  book.onPaths(() => (waits.paths = book.paths));
+  waits.paths = book.paths;
+  const named = new NamedPaths();
   const update = (): void => {
     const ofPrincipals = access.list?.principals.flatMap(({ paths = [] }) => paths) ?? [];
-    book.setPaths({ named: namedPaths(state.current, ofPrincipals), mounts: local.stores.mounts });
+    book.changePaths({ ...named.follow(state.current, ofPrincipals), mounts: local.stores.mounts });
   };
   let seen = state.current;
   state.onChange((next) => {
@@ -77,19 +79,22 @@ export function openGuestUse(
 }
 
 export function openUsage(
-  { local, cluster, access }: Wiring,
+  { local, cluster, access, closer }: Wiring,
   reads: ReadBook,
   rules: RulesInForce,
 ): UsageService {
   if (!cluster.guests.follower) {
-    const follow = (): void => local.cache.setUsagePaths(reads.list);
-    reads.onPaths(follow);
-    follow();
+    const { named, mounts } = reads.paths.list;
+    local.cache.changeUsagePaths({ added: named, removed: [], mounts });
+    reads.onPaths((change) => local.cache.changeUsagePaths(change));
   }
   return new UsageService({
     state: cluster.state,
     calls: cluster.calls,
     reads,
+    dates: closer.own('last reads', new ReadDates(reads, local.readDates, local.clock)),
+    room: () => local.cache.roomFigures(isSpace),
+    clock: local.clock,
     cached: () => local.cache.cachedBytes(isSpace),
     rules: () => rules.book,
     principals: () => access.list?.principals ?? [],

@@ -17,6 +17,7 @@ import type { MixedListings } from '../../../read/engine/listing/mixed-listings.
 import type { ClusterService } from '../../../admin/services/cluster-service.ts';
 import type { HealthService } from '../../../admin/services/health-service.ts';
 import { troublesOf } from '../access-parts.ts';
+import type { UsageService } from '../../../admin/services/usage-service.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -25,6 +26,7 @@ interface Context {
     readonly cluster: ClusterService;
     readonly health: HealthService;
     readonly schedules: Pick<ScheduleService, 'known'>;
+    readonly usage: UsageService;
   };
 }
 
@@ -56,6 +58,7 @@ export function openDoctor(context: Context): DoctorService {
     self: cluster.self,
     leader: cluster.leader,
     cluster: services.cluster,
+    usage: services.usage,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
     probePort: links.probePort,

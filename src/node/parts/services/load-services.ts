@@ -62,6 +62,7 @@ export function openLoadServices(context: Context): LoadServices {
     readLink,
     caches: jobs.caches,
     limits,
+    limitsOf: cluster.proposer.limitsOf,
     clock,
     random,
     newId,

@@ -94,6 +94,7 @@ export function openServices(context: Context): ServiceParts {
     calls,
     proposer,
   });
+  const usage = openUsage(wiring, reads.readBook, rules);
   const services: HttpServices = {
     jobs: loads.jobs,
     schedules,
@@ -110,12 +111,12 @@ export function openServices(context: Context): ServiceParts {
     cache: cacheService,
     changes,
     appends: new AppendRelay(cluster, changes),
-    usage: openUsage(wiring, reads.readBook, rules),
+    usage,
     readers: openReaders(wiring, reads, rules, plans),
     doctor: openDoctor({
       wiring,
       listings: files.mixedListings,
-      services: { cluster: status.cluster, health: status.health, schedules },
+      services: { cluster: status.cluster, health: status.health, schedules, usage },
     }),
     bench: openBench(wiring, files, (path) => rules.freshnessOf(path) === 'skip'),
     mounts,

@@ -7,6 +7,7 @@ import { type LocalView, votersSeen } from '../../../peers/quorum.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
+import { isSpace } from '../../../base/model/snapshot-path.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -37,6 +38,7 @@ export function watchMetrics({
   metrics.watch({
     cache: () => local.cache.usage(),
     evictions: () => local.cache.evictions.totals,
+    protectedBytes: () => local.cache.roomFigures(isSpace).protectedBytes,
     directories: () => [
       resolve(dataDir),
       ...local.cache.usage().directories.map(({ path }) => path),

@@ -61,7 +61,7 @@ export class PortThreads<Data extends ThreadOptions> {
   /** By number, with those that are retiring. */
   readonly #running = new Map<number, ServingThread>();
   #port: number | undefined;
-  #news: unknown;
+  #news: () => unknown = () => undefined;
   /** Set until the port has listened once. */
   #onStarted: ((error?: Error) => void) | undefined;
   #restart: NodeJS.Timeout | undefined;
@@ -124,9 +124,12 @@ export class PortThreads<Data extends ThreadOptions> {
     for (const thread of this.#running.values()) thread.post(message);
   }
 
-  /** Gives news to each thread, and the last news to one that starts later. Plain values. */
-  notify(news: unknown): void {
-    this.#news = news;
+  /**
+   * Gives news to each thread. Plain values.
+   * @param whole for a thread that starts later, and knows no earlier news. Default: the same.
+   */
+  notify(news: unknown, whole = (): unknown => news): void {
+    this.#news = whole;
     this.postToAll({ kind: 'news', news });
   }
 
@@ -167,7 +170,7 @@ export class PortThreads<Data extends ThreadOptions> {
       hasFailpoints: areFailpointsArmed(),
       // While another thread listens, the port is taken.
       listenerFd: this.ready[0]?.listenerFd,
-      news: this.#news,
+      news: this.#news(),
     });
     worker.once('error', (error: Error) => this.#onStarted?.(error));
     const { onRequest, onMessage, onLost } = options.listenersOf(() => thread);

@@ -1,0 +1,72 @@
+/** What the cluster state has of the snapshots of one directory. `snapshot-record.ts` has the rules. */
+import type { JobId } from '../../../base/ids.ts';
+import type { Copies } from '../../../base/model/copies.ts';
+import type { SnapshotSettings } from './job-record.ts';
+
+/** Somebody who keeps a snapshot from being dropped, such as a mounted folder. */
+export interface SnapshotHolder {
+  readonly name: string;
+  /** The principal. */
+  readonly by: string;
+  /** The hold ends if it is not renewed for this time. */
+  readonly leaseMs: number;
+  /** By the wall clock of the peer that has proposed it. */
+  readonly renewedAtMs: number;
+}
+
+export interface SnapshotRecord extends Copies {
+  readonly id: string;
+  /** Writes that ended before this number was taken are in the snapshot. */
+  readonly number: number;
+  /** So are the writes up to this change number: its listing has seen them. From format 10 on. */
+  readonly afterChange?: number;
+  readonly jobId: JobId;
+  readonly space: string;
+  readonly createdAtMs: number;
+  readonly fileCount: number;
+  readonly bytes: number;
+  /** Sum of the digests of its records, each once. */
+  readonly digest: string;
+  /** Sum of the digests of its symbolic links with their targets, which decide rights. Absent: none, or unknown. */
+  readonly links?: string;
+  /** `startsDigestOf` the cluster that has certified it. */
+  readonly starts: number;
+  /** The principal. */
+  readonly madeBy: string;
+  readonly holders: readonly SnapshotHolder[];
+  /** Id of the snapshot that readers were on when these files were published. From format 8 on. */
+  readonly predecessor?: string;
+  /** From format 10 on. `snapshotSettingsOf` also knows those of earlier snapshots. */
+  readonly settings?: SnapshotSettings;
+  /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
+  readonly isSurplus?: true;
+}
+
+/** The ids of snapshots with the same files: see `snapshot-ids.ts`. */
+export interface IdSeries {
+  /** As `filesOf` gives them. */
+  readonly files: string;
+  /** The random digits of its ids. */
+  readonly digits: string;
+  /** No id with a lower number is part of it. */
+  readonly first: number;
+  /** Ranges, oldest first, in which the root got no other snapshot. The last ends with the newest id. */
+  readonly numbers: readonly (readonly [from: number, to: number])[];
+  /** The newest snapshot that the root got is part of it, so the last range may grow. */
+  readonly isOpen?: true;
+  /** Numbers of the ids that somebody has removed, in order. */
+  readonly removed?: readonly number[];
+}
+
+/** The snapshots of one root. No root is below another one. */
+export interface SnapshotSet {
+  readonly root: string;
+  /** Id of the snapshot that the root shows. */
+  readonly current: string;
+  /** See `ownerOf`. From format 7 on. */
+  readonly owner?: string;
+  /** Oldest first; never empty. */
+  readonly snapshots: readonly SnapshotRecord[];
+  /** From format 10 on. */
+  readonly series?: readonly IdSeries[];
+}

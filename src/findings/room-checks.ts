@@ -1,0 +1,47 @@
+/** What to do when snapshots and pins fill the caches. Pure. */
+import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../base/model/cache-room.ts';
+import { formatSize } from '../base/units.ts';
+import type { Usage } from '../contract/schemas/usage.ts';
+import type { CheckResult } from '../contract/values.ts';
+import { MORE_ROOM, note } from './check.ts';
+import { shellWord } from '../base/text/shell-word.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+
+type Room = Pick<Usage, 'room' | 'unread'>;
+
+export const UNREAD_TITLE = `the largest snapshots that nobody has read in the last ${String(UNREAD_DAYS)} days`;
+
+export function removalOf({ path }: UnreadSnapshots): string {
+  return `ringload snapshot remove ${shellWord(path)} --all`;
+}
+
+/** Undefined unless snapshots take room. */
+export function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
+  const [first] = unread;
+  if (first) {
+    const named = unread.map(({ path, bytes }) => `${path} (${formatSize(bytes)})`).join(', ');
+    return `${UNREAD_TITLE} are ${named}; to remove the first, run: ${removalOf(first)}`;
+  }
+  return room && room.snapshotBytes > 0
+    ? `'ringload cache usage' shows the size and the last read of each path, and 'ringload snapshot remove PATH --all' removes its snapshots`
+    : undefined;
+}
+
+/** Whether the last job of some path has failed for lack of room. */
+export function hasLackedRoom({ jobs }: ClusterState): boolean {
+  const newest = new Map([...jobs.values()].map((job) => [job.spec.path, job]));
+  return [...newest.values()].some(
+    ({ state, failure, checkpoint }) =>
+      state === 'FAILED' &&
+      [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full'),
+  );
+}
+
+export function checkRoom(usage: Room, hasLacked: boolean): CheckResult[] {
+  const { room } = usage;
+  const remedy = snapshotRemedyOf(usage);
+  if (!room || (room.fullestPercent < 100 * TIGHT_SHARE && !(hasLacked && remedy))) return [];
+  const sizes = `${formatSize(room.protectedBytes)} of ${formatSize(room.capacityBytes)}`;
+  const text = `snapshots and pins protect ${sizes} from eviction, and ${String(room.fullestPercent)}% of the fullest cache`;
+  return [note('room', hasLacked ? `a load has lacked room: ${text}` : text, remedy ?? MORE_ROOM)];
+}

@@ -1,0 +1,121 @@
+/**
+ * What the leader's watch knows of each snapshot. There may be tens of thousands, so a change of the state
+ * touches only those of its directory, and an entry that is in order *rests* until its directory has its turn.
+ */
+import type { JobId } from '../../base/ids.ts';
+import type { StopController } from '../../base/stop-signal.ts';
+import type { SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import { Turns } from '../../repair/snapshots/turns.ts';
+import { watchedSnapshotOf, type WatchedPath } from './watched-paths.ts';
+
+interface SnapshotEntry {
+  watched: WatchedPath;
+  readonly stop: StopController;
+  dueMs: number;
+}
+
+const TURN_MS = 600_000;
+/** A report lists the snapshots of so many directories in full. */
+const LISTED_ROOT_MAX_COUNT = 512;
+/** Beyond that, it lists so many of the newest. */
+const NEWEST_COUNT = 500;
+
+export class SnapshotEntries<Entry extends SnapshotEntry> {
+  /** The oldest is first. */
+  readonly #bySpace = new Map<string, Entry>();
+  readonly #byJob = new Map<JobId, Entry>();
+  /** All that do not rest. */
+  readonly #awake = new Set<Entry>();
+  readonly #turns = new Turns();
+  #turnMs: number | undefined;
+  #sets = SnapshotSets.of();
+
+  get size(): number {
+    return this.#bySpace.size;
+  }
+
+  all(): Iterable<Entry> {
+    return this.#bySpace.values();
+  }
+
+  ofJob(id: JobId): Entry | undefined {
+    return this.#byJob.get(id);
+  }
+
+  /**
+   * @param entryOf gives the entry that is known, or one that takes its place
+   * @param isAll also for the snapshots that have not changed
+   */
+  follow(
+    sets: SnapshotSets,
+    entryOf: (watched: WatchedPath, known: Entry | undefined) => Entry,
+    isAll: boolean,
+  ): void {
+    const changes = sets.changesSince(this.#sets);
+    this.#sets = sets;
+    for (const { space, jobId } of changes.flatMap(({ before }) => before?.snapshots ?? [])) {
+      const entry = this.#bySpace.get(space);
+      if (!entry || sets.withSpace(space)) continue;
+      this.#drop(entry);
+      this.#bySpace.delete(space);
+      if (this.#byJob.get(jobId) === entry) this.#byJob.delete(jobId);
+    }
+    const changed = isAll ? sets.values() : changes.flatMap(({ after }) => after ?? []);
+    for (const { root, snapshots } of changed) {
+      for (const snapshot of snapshots) {
+        const known = this.#bySpace.get(snapshot.space);
+        const entry = entryOf(watchedSnapshotOf(root, snapshot), known);
+        this.#byJob.set(snapshot.jobId, entry);
+        if (entry === known) continue;
+        if (known) this.#drop(known);
+        this.#bySpace.set(snapshot.space, entry);
+        this.#awake.add(entry);
+      }
+    }
+  }
+
+  /** Those that may be due or not in order, with those whose turn has come. The newest is first. */
+  awake(nowMs: number): Entry[] {
+    if (nowMs >= (this.#turnMs ??= nowMs + TURN_MS)) {
+      this.#turnMs = nowMs + TURN_MS;
+      for (const entry of this.#entriesOf(this.#turns.next(this.#sets)))
+        if (!this.#awake.has(entry)) this.#wake(entry);
+    }
+    return [...this.#awake].reverse();
+  }
+
+  wakeAll(): void {
+    for (const entry of this.#bySpace.values()) this.#wake(entry);
+  }
+
+  rest(isInOrder: (entry: Entry) => boolean): void {
+    for (const entry of this.#awake) if (isInOrder(entry)) this.#awake.delete(entry);
+  }
+
+  /** For a report, the newest first. A remedy may depend on the other snapshots of a faulty one's directory. */
+  listed(isFaulty: (entry: Entry) => boolean): Entry[] {
+    if (this.#sets.size <= LISTED_ROOT_MAX_COUNT)
+      return this.#entriesOf(this.#sets.values()).reverse();
+    const faulty = [...this.#awake]
+      .filter(isFaulty)
+      .flatMap(({ watched }) => this.#sets.get(watched.path) ?? []);
+    const newest = [...this.#bySpace.values()].slice(-NEWEST_COUNT);
+    return [...new Set([...this.#entriesOf(faulty), ...newest].reverse())];
+  }
+
+  #entriesOf(sets: readonly SnapshotSet[]): Entry[] {
+    const snapshots = sets.flatMap((set) => set.snapshots);
+    return snapshots.flatMap(({ space }) => this.#bySpace.get(space) ?? []);
+  }
+
+  #wake(entry: Entry): void {
+    entry.dueMs = 0;
+    this.#awake.add(entry);
+  }
+
+  #drop(entry: Entry): void {
+    entry.stop.abort();
+    this.#awake.delete(entry);
+  }
+}

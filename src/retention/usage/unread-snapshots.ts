@@ -1,0 +1,51 @@
+/** The snapshot directories that are the first to remove when the caches lack room. Pure. */
+import { UNREAD_DAYS, type UnreadSnapshots } from '../../base/model/cache-room.ts';
+import {
+  currentOf,
+  snapshotJobs,
+  type SnapshotSet,
+  type SnapshotState,
+} from '../../cluster/state/records/snapshot-record.ts';
+import type { PeerUsage } from './read-book.ts';
+
+const NAMED_MAX_COUNT = 5;
+const DAY_MS = 86_400_000;
+
+/**
+ * The largest that nobody has lately read, and that nobody holds or loads. One that is new and was never read
+ * may wait for its first job, so it comes after the others.
+ * @param peers with the reads of all principals
+ */
+export function unreadSnapshotsOf(
+  state: SnapshotState,
+  peers: readonly PeerUsage[],
+  { wallMs, isShown }: { readonly wallMs: number; readonly isShown: (root: string) => boolean },
+): UnreadSnapshots[] {
+  const sinceMs = wallMs - UNREAD_DAYS * DAY_MS;
+  const [sizes, readTimes] = [new Map<SnapshotSet, number>(), new Map<SnapshotSet, number>()];
+  // A path below a root may have a row of its own.
+  for (const { path, snapshotBytes } of peers.flatMap(({ cached }) => cached)) {
+    const set = snapshotBytes > 0 && state.snapshots.at(path);
+    if (set) sizes.set(set, (sizes.get(set) ?? 0) + snapshotBytes);
+  }
+  for (const { path, lastReadAtMs } of peers.flatMap(({ reads }) => reads)) {
+    const set = state.snapshots.at(path);
+    if (set && lastReadAtMs) readTimes.set(set, Math.max(readTimes.get(set) ?? 0, lastReadAtMs));
+  }
+  const loaded = new Set(snapshotJobs(state).map(({ spec }) => spec.path));
+  const isInUse = (set: SnapshotSet): boolean =>
+    (readTimes.get(set) ?? 0) > sinceMs ||
+    loaded.has(set.root) ||
+    set.snapshots.some(({ holders }) => holders.length > 0);
+  const isNew = (set: SnapshotSet): number =>
+    Number(!readTimes.has(set) && set.snapshots.every(({ createdAtMs }) => createdAtMs > sinceMs));
+  return [...sizes]
+    .filter(([set]) => !isInUse(set) && isShown(set.root))
+    .sort(([a, aBytes], [b, bBytes]) => isNew(a) - isNew(b) || bBytes - aBytes)
+    .slice(0, NAMED_MAX_COUNT)
+    .map(([set, bytes]) => {
+      const lastReadAtMs = readTimes.get(set);
+      const loadedAtMs = currentOf(set).createdAtMs;
+      return { path: set.root, bytes, loadedAtMs, ...(lastReadAtMs && { lastReadAtMs }) };
+    });
+}
