@@ -2,7 +2,7 @@
 import { LOAD_FLAGS, OWN_LOAD_FLAGS } from '../../../src/cli/commands/loads/load-flags.ts';
 import { shellWord } from '../../../src/base/text/shell-word.ts';
 import type { Finding } from './manual/reports.ts';
-import { ABSENT, BUCKET, MARKER, sizeOf } from './manual/steps.ts';
+import { ABSENT, BUCKET, LOAD_WAIT, MARKER, sizeOf } from './manual/steps.ts';
 import type { Load, Request, RuleChange, Run, Step } from './manual/steps.ts';
 
 const FLAGS: Readonly<Record<string, { readonly flags: string }>> = {
@@ -78,7 +78,7 @@ function requestOf(request: Request): string {
   const flag = (name: string, isOn: boolean): string => (isOn ? ` --${name}` : '');
   switch (request.kind) {
     case 'load':
-      return `ringload load ${argumentsOf(request.load)}${request.isDetached ? ' -d' : ' --max-wait 30s'}`;
+      return `ringload load ${argumentsOf(request.load)}${request.isDetached ? ' -d' : ` --max-wait ${LOAD_WAIT}`}`;
     case 'stop':
     case 'retry':
     case 'unschedule':

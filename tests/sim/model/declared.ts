@@ -84,7 +84,7 @@ export const LOAD_VALUES: Record<SpecField | 'every', readonly unknown[]> = {
   when: [MARKER],
   ifMissing: [true],
   ignoreNew: [true],
-  bandwidth: [400],
+  bandwidth: [800],
   batchSize: [1],
 };
 
@@ -95,7 +95,7 @@ export const RULE_VALUES: Record<
   pinned: [true, true, true, null],
   keep: ['86400s', '20s'],
   priority: ['high', 'low', null],
-  ttl: ['5s', null],
-  quota: ['48KiB', null],
+  ttl: ['2s', '2s', '86400s', null],
+  quota: ['8KiB', '8KiB', '48KiB', null],
   freshness: ['always', '3s', 'immutable', 'skip', null],
 };

@@ -1,13 +1,17 @@
 /**
  * Draws a run from its seed. Each run first draws the few kinds of steps and options that it favours, and a path
  * around which most steps stay, so that they meet each other often. A round of it has a load, perhaps steps that
- * relate to it and steps of any kind, often a fault of hosts, and mostly a rest.
+ * relate to it and steps of any kind, often a fault of hosts, and mostly a rest. In some runs, kept
+ * bulk takes the room of the caches or of a team, until an admin frees it.
  */
+import { REGION_BYTES } from '../cluster/sim-config.ts';
 import { Chance } from '../raft/chance.ts';
 import { LOAD_VALUES, RULE_VALUES } from './declared.ts';
 import {
   ABSENT,
   BUCKET,
+  BULK,
+  PARTS,
   DIRECTORIES,
   filesIn,
   isWithin,
@@ -23,9 +27,11 @@ const ROUND_COUNT = 3;
 const FAULTS = new Set<Step['kind']>(['stall', 'restart', 'crash', 'wipe', 'die', 'join', 'drain']);
 /** What people often do next to a load that has the option. */
 const RELATED: Readonly<Record<string, readonly Step['kind'][]>> = {
-  snapshot: ['remove', 'remove', 'rollback', 'hold'],
-  when: ['put', 'put', 'put', 'put'],
-  isDetached: ['load', 'load', 'stop'],
+  any: ['change', 'put', 'load', 'rule'],
+  keep: ['change'],
+  snapshot: ['remove', 'rollback', 'hold'],
+  when: ['put', 'put', 'put'],
+  isDetached: ['load', 'stop'],
   every: ['unschedule'],
 };
 /** Of the kinds of steps, the share that a run favours. */
@@ -44,6 +50,14 @@ const EXCLUSIVE = [
   ),
 ] as const;
 
+/** A load that repeats the last one often differs in one of these. */
+const VARIED = ['snapshot', 'snapshot', 'keep', 'replicas', 'exclude', 'priority'] as const;
+const CROWDED_SHARE = 0.15;
+
+const RELIEF: readonly Step[] = [
+  { kind: 'rest', followsRemedies: false },
+  { kind: 'free', path: BULK, evenPinned: true, by: 'admin', at: 0 },
+];
 const ENDING: readonly Step[] = [
   { kind: 'rest', followsRemedies: true },
   { kind: 'read', path: BUCKET, by: 'admin', at: 0 },
@@ -58,13 +72,16 @@ type Draws = {
 
 export function drawRun(seed: number): Run {
   const chance = new Chance(seed, 30);
-  const hostCount = chance.pick([1, 2, 3, 3, 3, 3, 3, 5, 5, 5])!;
+  const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
   const drawer = new Drawer(chance, hostCount);
-  const steps = Array.from({ length: ROUND_COUNT }, () => drawer.round()).flat();
+  const rounds = Array.from({ length: ROUND_COUNT }, (_, at) => drawer.round(at + 1 < ROUND_COUNT));
+  const steps = chance.hit(CROWDED_SHARE)
+    ? [...rounds.toSpliced(chance.whole(0, ROUND_COUNT - 1), 0, drawer.crowd()).flat(), ...RELIEF]
+    : rounds.flat();
   return {
     seed,
     hostCount,
-    isVersioned: chance.hit(0.6),
+    isVersioned: chance.hit(0.7),
     steps: [...steps, ...ENDING],
   };
 }
@@ -73,6 +90,8 @@ class Drawer {
   readonly #chance: Chance;
   readonly #hostCount: number;
   readonly #focus: string;
+  /** It has only related steps on one path, so that no other step hides what they do together. */
+  readonly #isNarrow: boolean;
   readonly #shares = new Map<string, number>();
   readonly #kinds: readonly Step['kind'][];
   #lastContent = 100;
@@ -82,10 +101,14 @@ class Drawer {
     this.#chance = chance;
     this.#hostCount = hostCount;
     this.#focus = this.#pick([...DIRECTORIES, ...DIRECTORIES.slice(0, 2)]);
-    for (const field of [...Object.keys(LOAD_VALUES), 'isDetached'])
+    this.#isNarrow = chance.hit(0.45);
+    for (const kind of new Set(Object.values(RELATED).flat()))
+      this.#shares.set(kind, this.#pick(kind === 'change' ? [0.3, 0.8] : [0, 0.3, 0.8]));
+    this.#shares.set('fault', this.#pick([0.2, 0.6, 1]));
+    for (const field of Object.keys(LOAD_VALUES))
       this.#shares.set(field, chance.hit(0.08) ? 0.4 : 0.01);
     for (const field of ['snapshot', 'replicas', 'exclude', 'isDetached'])
-      this.#shares.set(field, this.#pick([0.05, 0.4, 0.75]));
+      this.#shares.set(field, this.#pick([0.02, 0.3, 0.7]));
     this.#shares.set('keep', this.#pick([0.1, 0.7, 0.9]));
     for (const field of ['when', 'ignoreNew', 'keepSnapshots', 'priority'])
       this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
@@ -95,39 +118,58 @@ class Drawer {
     });
   }
 
-  round(): Step[] {
+  round(mayRest: boolean): Step[] {
     const chance = this.#chance;
     const some = (most: number, kinds = this.#kinds) =>
       Array.from({ length: chance.whole(0, most) }, () => this.#step(this.#pick(kinds)));
     const sometimes = (share: number, kind: Step['kind']) =>
       chance.hit(share) ? [this.#step(kind)] : [];
-    const isQuiet = chance.hit(0.25);
-    const others = [...sometimes(0.05, 'fill'), ...(chance.hit(0.2) ? [this.#slowLoad()] : [])];
+    const noise = (...counts: number[]) => some(this.#isNarrow ? 0 : this.#pick(counts));
+    const before = [...sometimes(0.04, 'fill'), ...sometimes(0.1, 'rule')];
     const first = this.#step('load') as StepOf<'load'>;
-    const related = Object.entries(RELATED).filter(
-      ([option]) => first.load[option] ?? (option === 'isDetached' && first.isDetached),
+    const queue = chance.hit(first.isDetached ? 0.5 : 0.05) ? this.#slowLoads() : [];
+    const related = Object.entries(RELATED).flatMap(([option, kinds]) =>
+      ({ ...first.load, isDetached: first.isDetached, any: true })[option] ? kinds : [],
     );
+    const fault = this.#pick(this.#kinds.filter((it) => FAULTS.has(it)));
     return [
-      ...[...others, first, ...sometimes(0.3, 'rule')],
-      ...some(isQuiet ? 0 : 4, [
-        'change',
-        'change',
-        'put',
-        'load',
-        ...related.flatMap(([, kinds]) => kinds),
-      ]),
-      ...some(isQuiet ? 0 : this.#pick([0, 2, 10])),
-      ...sometimes(isQuiet ? 1 : 0.6, this.#pick(this.#kinds.filter((it) => FAULTS.has(it)))),
-      ...some(this.#pick([0, 0, 0, 5])),
-      ...[...sometimes(0.75, 'rest'), ...sometimes(0.5, 'change'), ...sometimes(0.5, 'read')],
+      ...[...before, ...queue, first],
+      ...chance.shuffled(related).flatMap((kind) => sometimes(this.#shares.get(kind)!, kind)),
+      ...noise(2, 4, 12),
+      ...sometimes(this.#shares.get('fault')!, fault),
+      ...noise(0, 0, 5),
+      ...(mayRest ? [...sometimes(0.8, 'rest'), ...sometimes(0.6, 'change')] : []),
+      ...sometimes(0.5, 'read'),
     ];
   }
 
-  /** It takes a slot of the queue for some seconds. */
-  #slowLoad(): Step {
-    const path = this.#pick(DIRECTORIES.filter((it) => it !== this.#focus));
-    const load = { path, bandwidth: this.#pick(LOAD_VALUES.bandwidth) };
-    return { kind: 'load', path, by: this.#person(path), at: 0, load, isDetached: true };
+  /** Loads of the bulk, and perhaps a team's pin of what others have loaded. */
+  crowd(): Step[] {
+    const chance = this.#chance;
+    const keep = '86400s';
+    const loadOf = (path: string, by: Person, options: Load): Step => {
+      const load = { path, segmentSize: REGION_BYTES, ...options };
+      return { kind: 'load', path, by, at: chance.whole(0, 4), load, isDetached: chance.hit(0.2) };
+    };
+    const parts = PARTS.map((path) =>
+      loadOf(
+        path,
+        this.#pick(['speech', 'speech', 'speech', 'admin']),
+        this.#pick<Load>([{ keep }, { keep }, { snapshot: true }, { keep, replicas: 2 }, {}]),
+      ),
+    );
+    const pin: Step = { kind: 'rule', path: `${BULK}/team`, by: 'speech', at: 0, change: { keep } };
+    const all = loadOf(`${BULK}/all`, 'admin', { keep, fit: 2 ** 30 });
+    return this.#pick([parts, [...parts, pin], [...parts, all], [all]]);
+  }
+
+  /** They take the slots of the queue for some seconds. */
+  #slowLoads(): Step[] {
+    const paths = this.#chance.shuffled(DIRECTORIES.slice(2).filter((it) => it !== this.#focus));
+    return paths.slice(0, this.#pick([1, 2, 2])).map((path) => {
+      const load = { path, bandwidth: this.#pick(LOAD_VALUES.bandwidth) };
+      return { kind: 'load', path, by: this.#person(path), at: 0, load, isDetached: true };
+    });
   }
 
   #step(kind: Step['kind']): Step {
@@ -276,7 +318,7 @@ class Drawer {
   }
 
   #directory(): string {
-    if (this.#chance.hit(0.7)) return this.#focus;
+    if (this.#chance.hit(this.#isNarrow ? 0.95 : 0.65)) return this.#focus;
     return this.#pick(
       DIRECTORIES.filter((it) => overlaps(it, this.#focus) || this.#chance.hit(0.3)),
     );
@@ -293,21 +335,25 @@ class Drawer {
     return this.#pick(this.#chance.hit(0.03) ? all : allowed);
   }
 
-  /** Some loads are the command with which a job starts, and some repeat the last one with another priority. */
+  /** Some loads are the command with which a job starts, and some repeat the last one with one option more or less. */
   #load(): Load {
     const last = this.#loads.at(-1);
-    if (last && this.#chance.hit(0.2))
+    if (last && this.#chance.hit(0.15))
       return { path: this.#directory(), snapshot: true, ifMissing: true };
-    if (last && this.#chance.hit(last.isDetached ? 0.5 : 0.05))
-      return { ...last.load, priority: this.#pick(LOAD_VALUES.priority) };
-    const load: Record<string, unknown> = {};
-    for (const field of this.#chance.shuffled(
-      Object.keys(LOAD_VALUES) as (keyof typeof LOAD_VALUES)[],
-    )) {
+    const isRepeated = last && !last.load['ifMissing'] && this.#chance.hit(last.isDetached ? 0.6 : 0.3);
+    const varied = last?.isDetached && this.#chance.hit(0.6) ? 'priority' : this.#pick(VARIED);
+    const load: Record<string, unknown> = Object.fromEntries(
+      Object.entries(isRepeated ? last.load : {}).filter(([field]) => field !== varied),
+    );
+    const fields = Object.keys(LOAD_VALUES) as (keyof typeof LOAD_VALUES)[];
+    const added = isRepeated
+      ? [varied].filter((it) => it === 'priority' || !last.load[it])
+      : fields.filter((it) => it !== 'path' && this.#has(it));
+    for (const field of this.#chance.shuffled(added)) {
       const isExcluded = EXCLUSIVE.some(
         (pair: readonly string[]) => pair.includes(field) && pair.some((it) => it in load),
       );
-      if (field === 'path' || isExcluded || !this.#has(field)) continue;
+      if (isExcluded) continue;
       load[field] =
         field === 'paths'
           ? [this.#directory(), this.#pick(DIRECTORIES)]
@@ -325,7 +371,7 @@ class Drawer {
   }
 
   #rule(): RuleChange {
-    const field = this.#chance.hit(0.6)
+    const field = this.#chance.hit(0.55)
       ? 'pinned'
       : this.#pick(Object.keys(RULE_VALUES) as (keyof typeof RULE_VALUES)[]);
     return { [field]: this.#pick(RULE_VALUES[field]) };

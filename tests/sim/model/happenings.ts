@@ -7,6 +7,10 @@ import type { Model } from './manual/model.ts';
 import {
   ABSENT,
   BUCKET,
+  BULK,
+  BULK_FILE_BYTES,
+  PART_FILE_COUNT,
+  PARTS,
   FILES,
   INDEXES,
   NAMES,
@@ -20,7 +24,6 @@ import { ADMIN, Refusal, REGION_COUNT, type Stage } from './stage.ts';
 const YEAR_MS = 365 * 86_400_000;
 /** Until a member is down, and the others know it. */
 const SETTLING_MS = 10_000;
-const LARGE_FILE_BYTES = 20 * 1024;
 const HOST_MAX_COUNT = 6;
 
 export class Happenings {
@@ -35,6 +38,8 @@ export class Happenings {
       this.put(path, at + 1, BETWEEN_FILES_MS + (at % 3 ? YEAR_MS : -YEAR_MS));
     for (const [path, lines] of Object.entries(INDEXES))
       stage.bucket.put(path, Buffer.from(lines.join('\n')));
+    for (const path of PARTS) this.#putLarge(path, PART_FILE_COUNT);
+    this.#putLarge(`${BULK}/all`, 1.1 * this.#roomInFiles());
   }
 
   put(path: string, content: Content, mtimeMs = Math.round(this.#stage.nowMs())): void {
@@ -90,14 +95,21 @@ export class Happenings {
     void stage.sleep(ms).then(() => (stage.bucket.isDead = stage.nowMs() + 1 < bucket.awayUntilMs));
   }
 
+  #roomInFiles(): number {
+    return (this.#stage.hosts.length * REGION_COUNT * REGION_BYTES) / BULK_FILE_BYTES;
+  }
+
+  #putLarge(path: string, fileCount: number): void {
+    for (let at = 0; at < fileCount; at++)
+      this.#stage.bucket.put(`${path}/${at}`, new Uint8Array(BULK_FILE_BYTES));
+  }
+
   async #fill(isDetached: boolean): Promise<void> {
     const stage = this.#stage;
     this.#model.isFull = true;
     this.#model.weigh();
-    const fileCount = (0.4 * stage.hosts.length * REGION_COUNT * REGION_BYTES) / LARGE_FILE_BYTES;
     for (const path of [0, 1, 2].map((part) => `${BUCKET}/large/${part}`)) {
-      for (let at = 0; at < fileCount; at++)
-        stage.bucket.put(`${path}/${at}`, new Uint8Array(LARGE_FILE_BYTES));
+      this.#putLarge(path, 0.4 * this.#roomInFiles());
       try {
         const { jobId: id } = await stage.ask(
           ADMIN,

@@ -6,7 +6,7 @@ import { checkAtRest, isSameFinding, noteRest } from './manual/at-rest.ts';
 import type { Model } from './manual/model.ts';
 import type { AtRest, Broken } from './manual/reports.ts';
 import { PIN_SLACK_MS } from './manual/rules.ts';
-import { ABSENT, MARKER } from './manual/steps.ts';
+import { ABSENT, BULK, isWithin, MARKER } from './manual/steps.ts';
 import type { Requests } from './requests.ts';
 import { ADMIN, type Stage } from './stage.ts';
 
@@ -14,6 +14,9 @@ const RESTING_MAX_MS = 150_000;
 /** Longer than the wait for a replaced version to go, and than the interval of a schedule. */
 const SWEEP_MS = 4000;
 const QUIET_MS = 12_000;
+/** Until a new leader counts. */
+const COUNT_MS = 1000;
+const LOOK_INTERVAL_MS = 1000;
 /** A lost snapshot needs a load, and then a removal. */
 const REMEDY_ROUND_COUNT = 3;
 const MARKER_CONTENT = 99;
@@ -35,10 +38,12 @@ export async function inspect(parts: Parts, followsRemedies: boolean): Promise<v
 /** What is broken at first may be right after the next count. */
 async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | undefined> {
   const { stage, model, isExcused } = parts;
-  if (recounts && (await rest(parts))?.states.some(({ isKept }) => isKept)) await recount(stage);
-  for (let isLast = false; ; isLast = true) {
-    const seen = await rest(parts);
-    if (!seen) return undefined;
+  let seen = await rest(parts);
+  if (recounts && seen?.states.some(({ isKept }) => isKept)) {
+    await recount(stage);
+    seen = await rest(parts, COUNT_MS);
+  }
+  for (let isLast = false; seen; isLast = true) {
     const count = model.broken.length;
     checkAtRest(model, seen);
     if (isLast || model.broken.slice(count).every(isExcused)) {
@@ -52,7 +57,9 @@ async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | un
         .join()}`,
     );
     await recount(stage);
+    seen = await rest(parts);
   }
+  return undefined;
 }
 
 /** The leader counts kept paths every ten minutes. A new one does so at once, which costs less to simulate. */
@@ -71,7 +78,9 @@ async function recount(stage: Stage): Promise<void> {
 
 async function followRemedies(parts: Parts, first: AtRest): Promise<void> {
   const { stage, model, requests } = parts;
-  let [seen, open] = [first, first.findings.filter(remedyOf)];
+  // The bulk is short of room, and a later step frees it.
+  let seen = first;
+  let open = first.findings.filter((it) => remedyOf(it) && !isWithin(BULK, it.path ?? ''));
   for (let round = 0; round < REMEDY_ROUND_COUNT && open.length > 0; round++) {
     const followed: typeof open = [];
     for (const finding of open) {
@@ -95,9 +104,12 @@ async function followRemedies(parts: Parts, first: AtRest): Promise<void> {
     model.require(false, '4 a remedy ends its finding', path, `${text}: ${remedy}`);
 }
 
-async function rest({ stage, model, happenings }: Parts): Promise<AtRest | undefined> {
+async function rest(
+  { stage, model, happenings }: Parts,
+  leastMs?: number,
+): Promise<AtRest | undefined> {
   const quietMs = stage.world.history.state.schedules.size > 0 ? QUIET_MS : SWEEP_MS;
-  const quietFromMs = stage.nowMs() + quietMs;
+  const quietFromMs = stage.nowMs() + (leastMs ?? quietMs);
   let [seen, obstacle]: [AtRest | undefined, string | undefined] = [undefined, undefined];
   const attempt = async (): Promise<boolean> => {
     for (const { spec } of model.passes.values())
@@ -116,21 +128,21 @@ async function rest({ stage, model, happenings }: Parts): Promise<AtRest | undef
             changedMs + quietMs,
           ),
       'a pin ends': model.rules.pins.some(
-        ({ untilMs }) => Math.abs(untilMs - nowMs) < 2 * PIN_SLACK_MS,
+        ({ untilMs }) => Math.abs(untilMs - nowMs) < PIN_SLACK_MS + SWEEP_MS,
       ),
       'a job is active': model.passes.size > 0,
     };
     [obstacle] = Object.entries(obstacles).find(([, isThere]) => isThere) ?? [];
     if (obstacle) return false;
     const touchCount = model.touches.length;
-    const looked = await look(stage);
+    const looked = await look(stage, model.crowdedUntilMs > nowMs || model.rules.quotas.size > 0);
     if (typeof looked === 'string') obstacle = looked;
     else if (model.touches.length === touchCount && model.passes.size === 0) seen = looked;
     return seen !== undefined;
   };
-  if (!(await stage.waitFor(attempt, RESTING_MAX_MS, 1500))) {
+  if (!(await stage.waitFor(attempt, RESTING_MAX_MS, LOOK_INTERVAL_MS))) {
     await recount(stage);
-    await stage.waitFor(attempt, RESTING_MAX_MS, 1500);
+    await stage.waitFor(attempt, RESTING_MAX_MS, LOOK_INTERVAL_MS);
   }
   model.require(
     seen !== undefined,
@@ -139,13 +151,13 @@ async function rest({ stage, model, happenings }: Parts): Promise<AtRest | undef
     obstacle ?? 'jobs keep running',
   );
   stage.world.say(
-    `at rest: ${JSON.stringify({ ...(seen as AtRest | undefined), cached: undefined })}`,
+    `at rest: ${JSON.stringify({ ...(seen as AtRest | undefined), cached: undefined, bulk: undefined })}`,
   );
   return seen;
 }
 
 /** Resolves with a text if the cluster says that it still works. */
-async function look(stage: Stage): Promise<AtRest | string> {
+async function look(stage: Stage, mayLackRoom: boolean): Promise<AtRest | string> {
   const view = await stage.ask(ADMIN, 'GET /v1/cluster', {});
   const { members, repair, epoch, keptPaths = [] } = view;
   const isLive = (id: string): boolean => stage.hosts.some((it) => it.id === id);
@@ -156,7 +168,8 @@ async function look(stage: Stage): Promise<AtRest | string> {
     )
   )
     return 'members change';
-  if (repair.some((it) => !it.idle || it.epoch !== epoch))
+  // Repair keeps offering what its owner has no room for.
+  if (repair.some((it) => it.epoch !== epoch || !(it.idle || (mayLackRoom && !it.bytesPerSecond))))
     return `repair works: ${JSON.stringify(repair)}`;
   const busy = keptPaths.find(
     ({ pathState, reason = '' }) =>

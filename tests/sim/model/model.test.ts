@@ -118,7 +118,7 @@ test('model: a run shrinks to the commands that its failure needs', async (t) =>
     commandsOf(await shrink({ seed: 1, hostCount: 5, isVersioned: true, steps }, fails)),
     [
       '# 2 peers, and s3://b with versioning',
-      "ringload load s3://b/d --exclude '*.tmp' --max-wait 30s   # as admin, at peer 0",
+      "ringload load s3://b/d --exclude '*.tmp' --max-wait 8s   # as admin, at peer 0",
       'ringload cache free s3://b/d --even-pinned   # as admin, at peer 0',
     ],
   );

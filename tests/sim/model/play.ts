@@ -8,6 +8,7 @@ import { inspect } from './inspection.ts';
 import { checkEnd } from './manual/effects.ts';
 import { Model } from './manual/model.ts';
 import type { Broken } from './manual/reports.ts';
+import { checkLimits } from './manual/room.ts';
 import { BUCKET, type Run, type Step } from './manual/steps.ts';
 import { Requests } from './requests.ts';
 import { ADMIN, Stage } from './stage.ts';
@@ -63,12 +64,24 @@ export async function play(run: Run, { log, sought }: Options = {}): Promise<Out
 /** The lists of jobs and snapshots, as soon as any peer could show them. */
 function tell(model: Model, { jobs, snapshots }: Stage['world']['history']['state']): void {
   const ended = model.follow(
-    [...jobs.values()].map((job) => ({ ...job, spec: job.spec as JobSpec })),
+    [...jobs.values()].map((job) => ({
+      ...job,
+      spec: job.spec as JobSpec,
+      mostFetchedBytes: Math.max(
+        0,
+        ...Object.values(job.checkpoint?.tallies ?? {}).map(
+          (it) => it.previous.ufsBytes + it.current.ufsBytes,
+        ),
+      ),
+    })),
     [...snapshots.values()].flatMap(({ root, current, snapshots: all }) =>
       all.map(({ id, jobId }) => ({ id, root, jobId, current: id === current })),
     ),
   );
-  for (const [job, pass] of ended) checkEnd(model, job, pass);
+  for (const [job, pass] of ended) {
+    checkEnd(model, job, pass);
+    checkLimits(model, job, pass);
+  }
 }
 
 async function playSteps(

@@ -10,10 +10,12 @@ import {
 } from './manual/effects.ts';
 import { checkSettings } from './manual/settings.ts';
 import type { Model, Snapshot } from './manual/model.ts';
+import { bytesBelow } from './manual/room.ts';
 import { beforeStart } from './manual/starts.ts';
 import {
   BUCKET,
   isWithin,
+  LOAD_WAIT,
   rootsOf,
   type Request,
   type StepOf,
@@ -21,9 +23,6 @@ import {
 } from './manual/steps.ts';
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
-
-/** Then a load goes on in the background. */
-const LOAD_WAIT = '30s';
 
 export class Requests {
   readonly #stage: Stage;
@@ -88,12 +87,7 @@ export class Requests {
       case 'free':
         return this.#free(request);
       case 'rule':
-        return stage
-          .ask(request, 'POST /v1/cache/rules', {}, { path, ...request.change })
-          .then(({ rule }) => {
-            rules.change(path, request.by, request.change);
-            checkRule(this.#model, path, request.change, rule);
-          });
+        return this.#setRule(request);
       case 'apply': {
         const setup = {
           mounts: [
@@ -152,7 +146,7 @@ export class Requests {
     } = await stage.ask(request, 'POST /v1/jobs', {}, load);
     const id = followUpJobId ?? jobId;
     if (load.keep)
-      for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep });
+      for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep }, id);
     const accepted = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
     if (followUpJobId ?? !shortfall)
       checkOptions(
@@ -212,6 +206,19 @@ export class Requests {
           model.rules.change(root, by, { keep: load.keep });
     }
     if (!request.isDetached) await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: LOAD_WAIT });
+  }
+
+  async #setRule(request: StepOf<'rule'>): Promise<void> {
+    const [stage, model, { path, by, change }] = [this.#stage, this.#model, request];
+    const { rule } = await stage.ask(request, 'POST /v1/cache/rules', {}, { path, ...change });
+    model.rules.change(path, by, change);
+    checkRule(model, path, change, rule);
+    if (!change.quota) return;
+    model.weigh();
+    await stage.sleep(100);
+    const mostBytes =
+      1024 * Number.parseInt(change.quota, 10) + bytesBelow(await stage.disks(), path);
+    model.rules.quotas.set(path, { mostBytes, sinceMs: stage.nowMs() });
   }
 
   async #steer(request: StepOf<'stop' | 'retry' | 'verify'>): Promise<void> {

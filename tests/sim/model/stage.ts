@@ -12,6 +12,9 @@ import type { Got } from './manual/readers.ts';
 import type { Disks } from './manual/reports.ts';
 import {
   ABSENT,
+  BULK,
+  BULK_FILE_BYTES,
+  isWithin,
   FILES,
   LABEL,
   PEOPLE,
@@ -211,13 +214,16 @@ export class Stage extends SimCluster {
       string,
       { path: string; content: Content; segments: { bytes: number; copies: number }[] }
     >();
+    const bulk: { path: string; bytes: number }[] = [];
     for (const cache of caches) {
       const seen = new Set<string>();
       for await (const { key } of cache.segments()) {
         const { path, version, segmentSizeBytes: size, index } = key;
         const [name, content] = [[path, version, size].join(), contentOfEtag(version)];
-        if (!FILES.includes(path) || seen.has(`${name} ${index}`)) continue;
+        if (seen.has(`${name} ${index}`)) continue;
         seen.add(`${name} ${index}`);
+        if (isWithin(BULK, path)) bulk.push({ path, bytes: Math.min(size, BULK_FILE_BYTES) });
+        if (!FILES.includes(path)) continue;
         const length = Math.ceil(sizeOf(content) / size);
         const segments = Array.from({ length }, (_, at) => ({
           bytes: Math.min(size, sizeOf(content) - at * size),
@@ -231,6 +237,7 @@ export class Stage extends SimCluster {
       caches.reduce((sum, it) => sum + it.usage()[field], 0);
     return {
       cached: [...cached.values()],
+      bulk,
       pinnedBytes: sumOf('pinnedBytes'),
       leasedBytes: sumOf('leasedBytes'),
     };

@@ -2,7 +2,8 @@
 import { copiesOn } from './effects.ts';
 import { only, passes, type File, type Held, type Model } from './model.ts';
 import type { AtRest, Finding, PathState, Schedule } from './reports.ts';
-import { ABSENT, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
+import { checkRoom, protectedBulk } from './room.ts';
+import { ABSENT, BULK, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
 
 /** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
 const FURTHER_COPIES_MS = 20_000;
@@ -12,6 +13,7 @@ export function checkAtRest(model: Model, seen: AtRest): void {
   checkSnapshots(model, seen);
   for (const state of seen.states) checkAlarm(model, seen, state);
   checkProtection(model, seen);
+  checkRoom(model, seen);
   checkFindings(model, seen);
   checkSchedules(model, seen);
 }
@@ -26,6 +28,7 @@ export function noteRest(model: Model, seen: AtRest): void {
       isKept && isWhole(seen, path, held) && !held.mayBeLost && isIdentifiable(model, held);
     if (isSafe && !model.broken.some((it) => overlaps(it.path, path)))
       Object.assign(held, { risk: undefined, deathCount: 0 });
+    else if (lacksRoom(model, held) && !isWhole(seen, path, held)) held.risk = 'name';
   }
   model.weigh();
 }
@@ -69,8 +72,15 @@ function isIdentifiable(model: Model, held: Held): boolean {
   return !pass.spec.index && !model.touches.some(isLater);
 }
 
+/** Where the bulk has the room, a kept file stays, but need not come back or move. */
+function lacksRoom(model: Model, { risk, pass }: Held): boolean {
+  const mayHaveLost = risk !== undefined || model.unsettledUntilMs >= (pass?.sinceMs ?? Infinity);
+  return mayHaveLost && model.crowdedUntilMs > model.nowMs();
+}
+
 function isOwed(model: Model, path: string, held: Held): boolean {
   const isRefused = model.rules.of(path, 'quota') ?? model.rules.of(path, 'freshness') === 'skip';
+  if (lacksRoom(model, held)) return false;
   return isAsked(held) && !held.mayBeLost && !isRefused && isIdentifiable(model, held);
 }
 
@@ -151,8 +161,12 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
 
 function checkProtection(model: Model, seen: AtRest): void {
   const snapshots = [...model.snapshots.values()];
-  const bounds = { pins: { least: 0, most: 0 }, snapshots: { least: 0, most: 0 } };
-  let belowPinsBytes = 0;
+  const bulk = protectedBulk(model, seen);
+  const bounds = {
+    pins: { least: 0, most: bulk.pins },
+    snapshots: { least: 0, most: bulk.snapshots },
+  };
+  let belowPinsBytes = bulk.pins;
   const hasFurther =
     model.nowMs() < model.unsettledUntilMs + FURTHER_COPIES_MS || seen.dead.length > 0;
   for (const { path, content, segments } of seen.cached) {
@@ -202,8 +216,11 @@ function checkProtection(model: Model, seen: AtRest): void {
   for (const path of new Set([...model.rules.pins, ...seen.rules].map((it) => it.path))) {
     const isListed = seen.rules.some((it) => it.path === path && it.pinned);
     const isWanted = model.rules.pinsOf(path).some((it) => it.path === path);
+    // A pin that has grown beyond `maxKept` protects less, or nothing.
+    const mayBeSuspended =
+      overlaps(BULK, path) && model.rules.pinsOf(path).some(({ by }) => PEOPLE[by].maxKept);
     model.require(
-      isListed === isWanted,
+      isListed === isWanted || (isWanted && mayBeSuspended),
       '3 the pins are those that were asked for',
       path,
       `it is ${isListed ? '' : 'not '}pinned`,

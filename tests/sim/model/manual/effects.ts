@@ -147,6 +147,7 @@ export function checkEnd(
     ) ||
     (spec.snapshot && !files.some((it) => passes(spec, it, model.bucket.newest(it)))) ||
     (spec.fit && model.isFull) ||
+    model.crowdedUntilMs >= sinceMs ||
     (model.hasLostHost && (spec.replicaCount > 1 || spec.on));
   model.require(
     !!mayFail || files.length === 0,

@@ -7,7 +7,17 @@
 import { Bucket, type Version } from './bucket.ts';
 import type { Broken, Job, ListedSnapshot, Spec } from './reports.ts';
 import { Rules } from './rules.ts';
-import { ABSENT, FILES, filesIn, isWithin, msOf, overlaps, rootsOf, sizeOf } from './steps.ts';
+import {
+  ABSENT,
+  BULK,
+  FILES,
+  filesIn,
+  isWithin,
+  msOf,
+  overlaps,
+  rootsOf,
+  sizeOf,
+} from './steps.ts';
 import type { Content } from './steps.ts';
 
 /** A load from its start on. */
@@ -120,6 +130,12 @@ export class Model {
   }[] = [];
   /** Other data has filled the caches. */
   isFull = false;
+  /** Until then, protected bulk may leave no room. */
+  crowdedUntilMs = NEVER;
+  /** The parts of the bulk that are pinned or in a snapshot. */
+  readonly keptParts = new Map<string, Pass>();
+  /** The end of the last read. */
+  readMs = NEVER;
   /** The hosts that have failed since the last rest, and the last time at which the members were not settled. */
   faultCount = 0;
   unsettledUntilMs = NEVER;
@@ -230,6 +246,10 @@ export class Model {
   }
 
   free(root: string, evenPinned: boolean, isDone: boolean): void {
+    if (evenPinned && isWithin(root, BULK)) {
+      this.keptParts.clear();
+      if (isDone) this.crowdedUntilMs = Math.min(this.crowdedUntilMs, this.nowMs());
+    }
     for (const file of this.filesIn(root)) {
       const { path } = file;
       if (!evenPinned && this.rules.pinsOf(path).length > 0) continue;
@@ -252,7 +272,7 @@ export class Model {
   weigh(): void {
     for (const file of this.files.values()) {
       const { path } = file;
-      const isPressed = this.isFull || (this.rules.of(path, 'ttl') ?? this.rules.of(path, 'quota'));
+      const isPressed = this.isFull || this.rules.expires(path) || this.rules.of(path, 'quota');
       if (file.isCompared && !file.versions.has(this.bucket.has(path))) file.versions.add(ABSENT);
       if (isPressed && this.rules.pinsOf(path).length === 0) file.risk ??= 'bytes';
     }
@@ -347,6 +367,7 @@ export class Model {
       isRetry: this.retried === id,
       isScheduled: !!scheduleId,
     };
+    if (isWithin(BULK, spec.path)) [this.isFull, this.crowdedUntilMs] = [true, Infinity];
     this.passes.set(id, pass);
     this.#lastPasses.set(id, pass);
   }

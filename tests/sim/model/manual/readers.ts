@@ -18,7 +18,9 @@ export function beginRead(model: Model, path: string): (got: Got<Content>) => vo
   const sinceMs = model.nowMs();
   const before = model.mayGet(path, sinceMs);
   const shown = model.shownOf(path);
+  model.readMs = Infinity;
   return (got) => {
+    model.readMs = model.nowMs();
     const file = model.files.get(path)!;
     if (typeof got === 'string') {
       const isCached =

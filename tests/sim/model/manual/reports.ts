@@ -18,6 +18,7 @@ export interface Spec {
   readonly snapshot?: true | undefined;
   readonly keepSnapshots?: number | undefined;
   readonly ignoreNew?: true | undefined;
+  readonly bandwidthBps?: number | undefined;
   readonly when?: string | undefined;
   readonly fileFilterRegex?: string | undefined;
   readonly include?: readonly string[] | undefined;
@@ -32,6 +33,9 @@ export interface Job {
   readonly id: string;
   readonly spec: Spec;
   readonly state: string;
+  readonly createdAtMs: number;
+  /** What its busiest peer has fetched from the store. */
+  readonly mostFetchedBytes: number;
   readonly scheduleId?: string | undefined;
   readonly failure?: { readonly code: string; readonly message: string } | undefined;
 }
@@ -74,6 +78,8 @@ export interface Disks {
     readonly content: Content;
     readonly segments: readonly { readonly bytes: number; readonly copies: number }[];
   }[];
+  /** Each cached segment of the bulk. */
+  readonly bulk: readonly { readonly path: string; readonly bytes: number }[];
   /** What pins protect, and what snapshots or loads protect. */
   readonly pinnedBytes: number;
   readonly leasedBytes: number;

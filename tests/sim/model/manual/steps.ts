@@ -14,11 +14,21 @@ export const INDEXES: Readonly<Record<string, readonly string[]>> = {
 /** Every second host has it. */
 export const LABEL = 'pool=a';
 
-/** The paths of the teams overlap. No run reaches the `maxKept`. */
+/** Large files that never change. Their directory `all` is larger than the caches. */
+export const BULK = `${BUCKET}/bulk`;
+export const BULK_FILE_BYTES = 20 * 1024;
+/** One of them fits into `maxKept` beside the small files, and two do not. */
+export const PARTS = [`${BULK}/team/0`, `${BULK}/team/1`];
+export const PART_FILE_COUNT = 14;
+
+/** The paths of the teams overlap. */
 export const PEOPLE = {
   admin: { paths: [BUCKET], maxKept: undefined },
   vision: { paths: [`${BUCKET}/d`, `${BUCKET}/lists`], maxKept: undefined },
-  speech: { paths: [`${BUCKET}/d/a`, `${BUCKET}/d2`, `${BUCKET}/lists/inner`], maxKept: 2 ** 26 },
+  speech: {
+    paths: [`${BUCKET}/d/a`, `${BUCKET}/d2`, `${BUCKET}/lists/inner`, `${BULK}/team`],
+    maxKept: 512 * 1024,
+  },
 } as const;
 export type Person = keyof typeof PEOPLE;
 
@@ -38,6 +48,9 @@ export const filesIn = (...roots: readonly string[]): string[] =>
 
 /** Of a duration in seconds, such as `20s`. */
 export const msOf = (duration: string): number => 1000 * Number.parseInt(duration, 10);
+
+/** Then a load goes on in the background. */
+export const LOAD_WAIT = '8s';
 
 /** The fields of a request for a load or a schedule. */
 export interface Load {
