@@ -57,7 +57,8 @@ export async function play(run: Run, { log, sought }: Options = {}): Promise<Out
     }
     judgedCount = model.broken.length;
   }
-  for (const peer of stage.peers) peer.running?.life.end();
+  // Steps that are still under way find no host, and wait for a time that never comes.
+  for (const peer of stage.peers) peer.crash(false);
   return { broken, excused, called: stage.called, stepCount: played.length };
 }
 
