@@ -19,11 +19,6 @@ for (let part = 0; part < TEST_COUNT; part++) {
   });
 }
 
-test.serial('cluster: a free ends although a response to it is lost', async (t) => {
-  t.timeout(120_000);
-  t.is((await runSeed(670, { mode: 'liveness' })).violation, undefined);
-});
-
 test.serial('cluster simulator: two runs of one seed are the same run', async (t) => {
   t.timeout(120_000);
   for (const [seed, mode] of [

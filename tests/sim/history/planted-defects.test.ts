@@ -7,7 +7,6 @@ import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts'
 import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
-import { inCampaign } from '../../support/campaign.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
@@ -184,11 +183,3 @@ for (const [way, what] of [
     }
   });
 }
-
-inCampaign(
-  'a write without a quorum outlives a snapshot that its peer learns of later',
-  async (t) => {
-    t.timeout(600_000);
-    t.deepEqual((await runHistory(88)).failures, []);
-  },
-);

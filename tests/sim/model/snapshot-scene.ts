@@ -55,11 +55,11 @@ export class SnapshotScene extends Stage {
 }
 
 /** The body of a test that plays the story on virtual time. */
-export function inScene(story: (t: ExecutionContext, scene: SnapshotScene) => Promise<void>) {
+export function inScene(story: (t: ExecutionContext, scene: SnapshotScene) => Promise<void>, hostCount = 2) {
   return async (t: ExecutionContext): Promise<void> => {
-    const scene = new SnapshotScene({ seed: 1, hostCount: 2, isVersioned: false, steps: [] });
+    const scene = new SnapshotScene({ seed: 1, hostCount, isVersioned: false, steps: [] });
     t.teardown(() => {
-      for (const peer of scene.peers) peer.running?.life.end();
+      for (const peer of scene.peers) peer.crash(false);
     });
     scene.bucket.onPeerWrite = (path, content) =>
       scene.store({ [path.slice(ROOT.length + 1)]: content });
