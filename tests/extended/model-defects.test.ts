@@ -1,11 +1,10 @@
-/** Checks the model: drawn seeds find each known fault, and each defect that is planted here. */
+/** Checks the model: drawn seeds find each defect that is planted here. */
 import test, { type ExecutionContext } from 'ava';
 import { PathCare } from '../../src/retention/kept/path-care.ts';
 import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
 import { VersionGuard } from '../../src/write/hidden/version-guard.ts';
 import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
-import { EXCUSED } from '../sim/model/excused.ts';
 import { play, type Outcome } from '../sim/model/play.ts';
 
 /** A search ends at the first seed that meets the fault. */
@@ -59,12 +58,3 @@ for (const [name, { breaks, plant }] of Object.entries(DEFECTS)) {
     return search(t, ({ broken }) => breaks.test(broken?.promise ?? ''));
   });
 }
-
-test.serial('model: each excuse is still needed', async (t) => {
-  const unmet = new Set(Object.keys(EXCUSED));
-  await search(t, ({ excused }) => {
-    for (const kind of excused) unmet.delete(kind);
-    return unmet.size === 0;
-  });
-  t.deepEqual([...unmet], []);
-});

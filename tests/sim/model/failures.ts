@@ -12,13 +12,13 @@ export const textOf = ({ promise, path, text }: Broken): string =>
 export async function reportOf(
   run: Run,
   { broken, stepCount }: Outcome,
-  { log, sought }: Options = {},
+  { log }: Options = {},
 ): Promise<string> {
   const small = await shrink(
     { ...run, steps: run.steps.slice(0, stepCount) },
-    async (smaller) => (await play(smaller, { sought })).broken?.kind === broken?.kind,
+    async (smaller) => (await play(smaller)).broken?.promise === broken?.promise,
   );
-  const last = await play(small, { log, sought });
+  const last = await play(small, { log });
   const head = `seed ${run.seed}, ${small.steps.length} steps: ${textOf(last.broken ?? broken!)}`;
   return [head, ...commandsOf(small)].join('\n').replaceAll('\n', '\n  ');
 }

@@ -4,7 +4,7 @@ import { remedyOf } from './commands.ts';
 import type { Happenings } from './happenings.ts';
 import { checkAtRest, isSameFinding, noteRest } from './manual/at-rest.ts';
 import type { Model } from './manual/model.ts';
-import type { AtRest, Broken } from './manual/reports.ts';
+import type { AtRest } from './manual/reports.ts';
 import { PIN_SLACK_MS } from './manual/rules.ts';
 import { ABSENT, BULK, isWithin, MARKER } from './manual/steps.ts';
 import type { Requests } from './requests.ts';
@@ -26,8 +26,6 @@ interface Parts {
   readonly model: Model;
   readonly happenings: Happenings;
   readonly requests: Requests;
-  /** A known fault is not worth the wait for the next count. */
-  readonly isExcused: (broken: Broken) => boolean;
 }
 
 export async function inspect(parts: Parts, followsRemedies: boolean): Promise<void> {
@@ -37,7 +35,7 @@ export async function inspect(parts: Parts, followsRemedies: boolean): Promise<v
 
 /** What is broken at first may be right after the next count. */
 async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | undefined> {
-  const { stage, model, isExcused } = parts;
+  const { stage, model } = parts;
   let seen = await rest(parts);
   if (recounts && seen?.states.some(({ isKept }) => isKept)) {
     await recount(stage);
@@ -46,7 +44,7 @@ async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | un
   for (let isLast = false; seen; isLast = true) {
     const count = model.broken.length;
     checkAtRest(model, seen);
-    if (isLast || model.broken.slice(count).every(isExcused)) {
+    if (isLast || model.broken.length === count) {
       noteRest(model, seen);
       return seen;
     }

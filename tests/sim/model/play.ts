@@ -1,7 +1,6 @@
-/** Plays a run on a simulated cluster and in the model. It ends at the first broken promise that has no excuse. */
+/** Plays a run on a simulated cluster and in the model. It ends at the first broken promise. */
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { commandOf } from './commands.ts';
-import { excuseOf } from './excused.ts';
 import { FileRequests } from './file-requests.ts';
 import { Happenings } from './happenings.ts';
 import { inspect } from './inspection.ts';
@@ -9,14 +8,12 @@ import { checkEnd } from './manual/effects.ts';
 import { Model } from './manual/model.ts';
 import type { Broken } from './manual/reports.ts';
 import { checkLimits } from './manual/room.ts';
-import { BUCKET, type Run, type Step } from './manual/steps.ts';
+import { BUCKET, type Run } from './manual/steps.ts';
 import { Requests } from './requests.ts';
 import { ADMIN, Stage } from './stage.ts';
 
 export interface Outcome {
-  /** Its kind is the name of its excuse, or else its promise. */
-  readonly broken: (Broken & { readonly kind: string }) | undefined;
-  readonly excused: ReadonlySet<string>;
+  readonly broken: Broken | undefined;
   readonly stepCount: number;
   /** The routes that have succeeded. */
   readonly called: ReadonlySet<string>;
@@ -24,42 +21,31 @@ export interface Outcome {
 
 export interface Options {
   readonly log?: ((line: string) => void) | undefined;
-  /** The run ends at an excused kind that matches, too. */
-  readonly sought?: RegExp | undefined;
 }
 
-export async function play(run: Run, { log, sought }: Options = {}): Promise<Outcome> {
+export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
   const stage = new Stage(run, log);
   const { world } = stage;
   const model = new Model(() => stage.nowMs(), run.isVersioned);
-  const played: Step[] = [];
-  const excuse = (broken: Broken) => excuseOf(broken, model, played);
-  const excused = new Set<string>();
-  let [broken, judgedCount, isOver] = [undefined as Outcome['broken'], 0, false];
+  let [stepCount, isOver] = [0, false];
   await stage.formed();
-  void playSteps(stage, model, run, played, (it) => excuse(it) !== undefined)
+  void playSteps(stage, model, run, () => stepCount++)
     .catch((thrown: unknown) =>
       model.require(false, '4 the run goes on', '', String((thrown as Error).stack)),
     )
     .finally(() => (isOver = true));
-  for (let seen = world.history.state, isLast = false; !broken && !isLast;) {
+  for (let seen = world.history.state, isLast = false; model.broken.length === 0 && !isLast;) {
     isLast = isOver;
     await world.time.step(world.time.nowMs + 1000);
     const { state } = world.history;
     if (state.jobs !== seen.jobs || state.snapshots !== seen.snapshots) tell(model, (seen = state));
     if (world.violation)
       model.require(false, '4 the simulator finds nothing', '', world.violation.message);
-    for (const each of model.broken.slice(judgedCount)) {
-      const kind = excuse(each);
-      world.say(`${kind ? 'excused' : 'BROKEN'} ${JSON.stringify(each)}`);
-      if (kind) excused.add(kind);
-      if (!kind || sought?.test(kind)) broken ??= { ...each, kind: kind ?? each.promise };
-    }
-    judgedCount = model.broken.length;
   }
+  for (const each of model.broken) world.say(`BROKEN ${JSON.stringify(each)}`);
   // Steps that are still under way find no host, and wait for a time that never comes.
   for (const peer of stage.peers) peer.crash(false);
-  return { broken, excused, called: stage.called, stepCount: played.length };
+  return { broken: model.broken[0], called: stage.called, stepCount };
 }
 
 /** The lists of jobs and snapshots, as soon as any peer could show them. */
@@ -89,8 +75,7 @@ async function playSteps(
   stage: Stage,
   model: Model,
   run: Run,
-  played: Step[],
-  isExcused: (broken: Broken) => boolean,
+  onStep: () => void,
 ): Promise<void> {
   const happenings = new Happenings(stage, model);
   const files = new FileRequests(stage, model, happenings);
@@ -101,9 +86,9 @@ async function playSteps(
   await stage.waitFor(() => voterCount() >= run.hostCount, 10_000);
   for (const step of run.steps) {
     stage.world.say(`STEP ${commandOf(step)}`);
-    played.push(step);
+    onStep();
     if (step.kind === 'rest')
-      await inspect({ stage, model, happenings, requests, isExcused }, step.followsRemedies);
+      await inspect({ stage, model, happenings, requests }, step.followsRemedies);
     else if (!('by' in step)) await happenings.play(step);
     else await requests.send(step);
     await stage.sleep(20);
