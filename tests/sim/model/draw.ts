@@ -340,7 +340,8 @@ class Drawer {
     const last = this.#loads.at(-1);
     if (last && this.#chance.hit(0.15))
       return { path: this.#directory(), snapshot: true, ifMissing: true };
-    const isRepeated = last && !last.load['ifMissing'] && this.#chance.hit(last.isDetached ? 0.6 : 0.3);
+    const isRepeated =
+      last && !last.load['ifMissing'] && this.#chance.hit(last.isDetached ? 0.6 : 0.3);
     const varied = last?.isDetached && this.#chance.hit(0.6) ? 'priority' : this.#pick(VARIED);
     const load: Record<string, unknown> = Object.fromEntries(
       Object.entries(isRepeated ? last.load : {}).filter(([field]) => field !== varied),

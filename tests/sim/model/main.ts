@@ -23,9 +23,7 @@ for (let seed = first; seed <= last; seed++) {
   if (!broken) continue;
   failedCount++;
   console.log(
-    values.shrink
-      ? await reportOf(run, outcome, { log })
-      : `seed ${seed}: ${textOf(broken)}`,
+    values.shrink ? await reportOf(run, outcome, { log }) : `seed ${seed}: ${textOf(broken)}`,
   );
 }
 console.log(`${last - first + 1 - failedCount} passed, ${failedCount} failed`);

@@ -71,12 +71,7 @@ function tell(model: Model, { jobs, snapshots }: Stage['world']['history']['stat
   }
 }
 
-async function playSteps(
-  stage: Stage,
-  model: Model,
-  run: Run,
-  onStep: () => void,
-): Promise<void> {
+async function playSteps(stage: Stage, model: Model, run: Run, onStep: () => void): Promise<void> {
   const happenings = new Happenings(stage, model);
   const files = new FileRequests(stage, model, happenings);
   const requests = new Requests(stage, model, happenings, files);

@@ -55,7 +55,10 @@ export class SnapshotScene extends Stage {
 }
 
 /** The body of a test that plays the story on virtual time. */
-export function inScene(story: (t: ExecutionContext, scene: SnapshotScene) => Promise<void>, hostCount = 2) {
+export function inScene(
+  story: (t: ExecutionContext, scene: SnapshotScene) => Promise<void>,
+  hostCount = 2,
+) {
   return async (t: ExecutionContext): Promise<void> => {
     const scene = new SnapshotScene({ seed: 1, hostCount, isVersioned: false, steps: [] });
     t.teardown(() => {
