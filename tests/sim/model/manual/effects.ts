@@ -160,7 +160,7 @@ export function checkEnd(
 /** Of a load that has just succeeded, and was alone on its files. */
 export function checkLoaded(
   model: Model,
-  { spec }: Job,
+  { spec }: Pick<Job, 'spec'>,
   sinceMs: number,
   counters: Readonly<Record<string, number | undefined>>,
   disks: Disks,
