@@ -73,7 +73,7 @@ const OTHER_PROGRAMS = {
     ],
   },
   MinIO: {
-    seconds: 60,
+    seconds: 90,
     programs: ['minio', 'fuse'],
     files: ['fuse-minio', 'load-minio', 'under-store-minio'],
   },
