@@ -4,7 +4,7 @@
  */
 import type { Copies } from '../base/model/copies.ts';
 import type { WireError } from '../base/errors.ts';
-import type { JobId } from '../base/ids.ts';
+import type { JobId, PeerId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import { isLaterTime } from '../base/model/file-time.ts';
 
@@ -62,6 +62,10 @@ export interface FileRecord extends Copies {
    * were read through. They stand beside the plain record of the same path, under the name that {@link nameOf} gives.
    */
   readonly space?: string;
+  /** Only in {@link WITNESS_SPACE}: the member that owns the record. */
+  readonly heldAt?: PeerId;
+  /** Only there, from cluster format 10 on: changes flag the record as they flag a plain one. */
+  readonly isSwept?: true;
   /** Only in {@link JOINT_SPACE}: the spaces of the snapshots that have this version. */
   readonly spaces?: readonly string[];
   /** Only in what readers find: id of the snapshot that has this version. */

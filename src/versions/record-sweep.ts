@@ -4,7 +4,7 @@
  *
  * The record of a changed file is deleted. It is only flagged while a running load counts on it, unless
  * the change has removed its very version; if the change has removed another version; and if all that this
- * peer knows is a mark of its directory.
+ * peer knows is a mark of its directory. The records of a witness are only flagged.
  *
  * `swept-changes.json` keeps how far this peer has come, so only a member that was away for long doubts
  * its records under the marks.
@@ -12,7 +12,7 @@
 import { sleep, type Clock } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import { nameOf, WITNESS_SPACE, type FileRecord } from '../cache/file-catalog.ts';
 import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
 import { groupBy } from '../base/collections/group-by.ts';
@@ -122,21 +122,24 @@ export class RecordSweep {
               ? isInUse(state.current, path)
               : change.version !== version,
           ) === true;
-      const records = await catalog.getAll([...byPath.keys()]);
-      await this.#revise(records, (record) => (isKept(record) ? record : undefined));
+      const records = await catalog.getAll([...byPath.keys()].flatMap(namesOf));
+      await this.#revise(records, (it) => (it.isSwept || isKept(it) ? it : undefined));
     }
   }
 
   async #sweepMarks(marks: LaterChanges['marks']): Promise<void> {
     const { catalog, changes } = this.#options;
-    for (const root of new Set(marks.map(({ path }) => path))) {
+    for (const path of new Set(marks.map((mark) => mark.path))) {
       // What a free deletes need not be flagged first.
-      await changes.whenMayStore({ path: root }, this.#closed.signal);
-      let page: readonly FileRecord[] = [];
-      do {
-        page = await catalog.scan({ root, after: page.at(-1)?.path, limit: PAGE_MAX_COUNT });
-        await this.#revise(page, (record) => record);
-      } while (page.length === PAGE_MAX_COUNT);
+      await changes.whenMayStore({ path }, this.#closed.signal);
+      for (const root of namesOf(path)) {
+        let page: readonly FileRecord[] = [];
+        do {
+          const [after] = page.slice(-1).map(nameOf);
+          page = await catalog.scan({ root, after, limit: PAGE_MAX_COUNT });
+          await this.#revise(page, (record) => record);
+        } while (page.length === PAGE_MAX_COUNT);
+      }
     }
   }
 
@@ -145,9 +148,13 @@ export class RecordSweep {
     decide: (record: FileRecord) => FileRecord | undefined,
   ): Promise<void> {
     this.#closed.signal.throwIfAborted();
-    const paths = records.flatMap((record) => (record?.isDoubted ? record.path : []));
+    const paths = records.flatMap((record) => (record?.isDoubted ? nameOf(record) : []));
     if (paths.length > 0) await this.#options.catalog.revise(paths, decide);
   }
+}
+
+function namesOf(path: string): string[] {
+  return [path, nameOf({ path, space: WITNESS_SPACE })];
 }
 
 /** Whether a running job may load the path. One with an index file, which is not read here, may load any. */

@@ -5,7 +5,7 @@
  * Invariant: a stored record is flagged as doubted, or no change up to the number `swept` has overtaken
  * it. A record that comes late is flagged as it is stored, and `RecordSweep` sees to those that are
  * there. So the catalogue can vouch for a record under a mark of its directory: it hands the record out
- * with the number `swept`, and no peer doubts it.
+ * with the number `swept`, and no peer doubts it. The same holds for the records of a witness that have `isSwept`.
  *
  * No sweep finds the symbolic links to a changed file. Their records are flagged as they are read.
  */
@@ -131,6 +131,7 @@ export class SweptCatalog implements FileCatalog {
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
     const changes = this.#changes;
+    if (record.isSwept) return this.#asWitnessed(record, swept);
     // The peer that asks may not have been told.
     if (
       record.space === undefined &&
@@ -138,6 +139,20 @@ export class SweptCatalog implements FileCatalog {
     )
       return { ...record, isDoubted: true };
     return this.#underChanges(record, swept);
+  }
+
+  /** A higher number would also say that its owner has missed no load. */
+  #asWitnessed(record: FileRecord, swept: number): FileRecord {
+    const { space: _, heldAt, ...plain } = record;
+    const changes = this.#changes;
+    if (!changes.doubts(plain)) return record;
+    const isSwept =
+      !plain.isDoubted &&
+      !changes.doubtsTarget(plain) &&
+      changes.numberOf(plain.path) <= Math.min(swept, this.swept);
+    if (!isSwept) return { ...record, isDoubted: true };
+    const isBehind = heldAt !== undefined && changes.loadMarks.isBehind(heldAt, plain);
+    return isBehind ? record : { ...record, afterChange: swept };
   }
 
   #underChanges(record: FileRecord, swept: number): FileRecord {
@@ -200,10 +215,10 @@ export class SweptCatalog implements FileCatalog {
 
   /** The record with the flag that its number calls for. The same object if it has that. */
   #admitted(record: FileRecord): FileRecord {
-    if (record.space !== undefined) return record;
+    if (record.space !== undefined && !record.isSwept) return record;
     const { path, afterChange = 0, linkTarget, isGuestCopy } = record;
     const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget, isGuestCopy });
-    if (isDoubted) this.#report(record);
+    if (isDoubted && !record.isSwept) this.#report(record);
     if (isDoubted === (record.isDoubted ?? false)) return record;
     const { isDoubted: _, ...plain } = record;
     return isDoubted ? { ...plain, isDoubted } : plain;

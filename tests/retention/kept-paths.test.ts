@@ -1,5 +1,6 @@
 /** Kept paths come back from the store, among peers with real consensus and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
+import { RECENT_MAX_COUNT } from '../../src/cluster/state/apply/apply-change.ts';
 import { checkCluster } from '../../src/findings/cluster-checks.ts';
 import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import type { FleetPeer } from '../sim/fleet/fleet-peer.ts';
@@ -262,4 +263,24 @@ test('kept paths: a verdict waits for the witnesses', async (t) => {
     story.stored,
   );
   t.like(story.state.loadedPaths, [{ held: { isWitnessed: true, count: { fileCount: 12 } } }]);
+});
+
+test('kept paths: a write that the log has folded into its directory silences only its own witness', async (t) => {
+  const { story, fleet, ...scene } = await kept(t, {}, null);
+  const [written, ...others] = await scene.homedAt(story.third);
+  const group = { writer: story.leader.id, generation: 0, sequence: 0, mounts: [] };
+  const write = (paths: readonly string[]) =>
+    scene.commit({
+      kind: 'changes.add',
+      ...{ ...group, begun: [], open: [], closed: [] },
+      changes: paths.map((path) => ({ kind: 'write', path })),
+    });
+  story.third.powerOff();
+  await write([written!]);
+  await fleet.pass(500);
+  await write(Array.from({ length: RECENT_MAX_COUNT / 2 }, () => `${ROOT}-other/a`));
+  await write(Array.from({ length: RECENT_MAX_COUNT / 2 }, () => `${ROOT}-other/b`));
+  t.false(story.state.changes.recent.some(({ path }) => path === written));
+  await fleet.pass(UNTIL_DOWN_MS);
+  t.like(await scene.loads(), [{ reason: `${others.length} of its 12 files are lost` }]);
 });

@@ -117,7 +117,7 @@ async function lostIn(
   const page = await recordsIn((it) => catalog.scan(it), named(root), names, PAGE_COUNT);
   const placement = ring.readPlacement();
   const taken = (page as WitnessedRecord[])
-    .map(({ space: _, heldAt, ...record }) => ({ record, heldAt }))
+    .map(({ space: _, isSwept: _swept, heldAt, ...record }) => ({ record, heldAt }))
     .filter(({ record }) => takes(record) && !changes.isOvertaken(record));
   const byHome = groupBy(taken, ({ record, heldAt }) =>
     homesOf(placement, record.path, record)

@@ -22,6 +22,7 @@ import {
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { homesOf, EVERY_PEER } from '../../base/model/copies.ts';
+import { knowsDataSets } from '../../cluster/state/cluster-format.ts';
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
@@ -119,9 +120,10 @@ export class Witnesses {
 
   constructor(options: WitnessesOptions) {
     this.#options = options;
-    options.calls.witness.handle((records, heldAt) =>
-      options.catalog.putAll(records.map((record) => ({ ...record, heldAt, space }))),
-    );
+    options.calls.witness.handle((records, heldAt) => {
+      const swept = knowsDataSets(options.state.current) && { isSwept: true as const };
+      return options.catalog.putAll(records.map((it) => ({ ...it, heldAt, space, ...swept })));
+    });
     options.calls.witnessed.handle(() => this.#isWitnessed());
   }
 
