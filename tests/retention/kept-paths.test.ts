@@ -284,3 +284,13 @@ test('kept paths: a write that the log has folded into its directory silences on
   await fleet.pass(UNTIL_DOWN_MS);
   t.like(await scene.loads(), [{ reason: `${others.length} of its 12 files are lost` }]);
 });
+
+test('kept paths: a file that only an early witness knows comes back with the copies of the last load', async (t) => {
+  const { story, fleet, ...scene } = await kept(t);
+  await story.load({ segmentSizeBytes: SEGMENT_BYTES, replicaCount: 2 });
+  const [path] = await scene.homedAt(story.third);
+  for (const { catalog } of fleet.peers) await catalog.delete(path!);
+  const witnessed = await Promise.all(fleet.peers.map(({ catalog }) => catalog.get(`$/${path}`)));
+  await scene.lose(fleet.peers.find((it, at) => it !== story.leader && !witnessed[at]));
+  for (const { catalog } of fleet.running) t.like(await catalog.get(path!), { replicaCount: 2 });
+});

@@ -10,7 +10,7 @@
  * | no loss is open, and fewer catalogues have gone than each name is in | whole |
  * | a witness has a name that its home lacks | lost |
  * | the witnesses had all names, and none of them can have gone too | whole |
- * | a loss is known, and no load or free has followed | lost |
+ * | a count has shown a loss, and only writes have followed | lost |
  * | otherwise | unproved |
  *
  * So an outdated count never says that a name is lost.
@@ -24,6 +24,8 @@ export interface NameFacts {
   readonly gone: readonly PeerId[];
   /** Undefined unless the count is current, and the names were counted again. */
   readonly lackingCount: number | undefined;
+  /** Of the names that are there. Undefined: they were not counted. */
+  readonly foundCount: number | undefined;
   /** The count has no files of other loads that this one would not take. */
   readonly isOwnCount: boolean;
   readonly isRenewed: boolean;
@@ -58,8 +60,10 @@ export function verdictByWitnesses(facts: NameFacts, testimony?: Testimony): Nam
   const { lostCount = 0, example, isUnsure = false } = testimony ?? { isUnsure: true };
   if (lostCount > 0) return { names: 'lost', lostCount, example };
   if (!isUnsure && !lossOf(facts).isUnproved) return WHOLE;
-  const known = facts.held.loss?.fileCount;
-  return known === undefined ? { names: 'unproved' } : { names: 'lost', lostCount: known };
+  const { held, foundCount = Infinity } = facts;
+  const known = held.loss?.fileCount ?? Infinity;
+  const isStillLost = foundCount + known <= (held.count?.fileCount ?? 0);
+  return isStillLost ? { names: 'lost', lostCount: known } : { names: 'unproved' };
 }
 
 /** The members whose names may be missing, and whether their witnesses can tell. */

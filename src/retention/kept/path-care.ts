@@ -239,6 +239,7 @@ export class PathCare {
       gone: [...held.gone, ...repaired],
       lackingCount:
         wanted === undefined || fileCount === undefined ? undefined : wanted - fileCount,
+      foundCount: fileCount,
       isOwnCount: isAll && !this.#watched.isPart,
       isRenewed:
         repaired.length === 0 && this.#watched.paths.every((it) => isRenewed({ held }, it)),

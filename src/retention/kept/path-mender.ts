@@ -35,6 +35,7 @@ import {
 } from './witnessed-names.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
+import { withCopiesOf } from '../../base/model/copies.ts';
 import { withPart } from '../../base/model/part.ts';
 import { othersAt } from '../../cluster/state/narrow-pins.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
@@ -109,8 +110,14 @@ export async function mendPath(
     const takes = (record: FileRecord): boolean =>
       isOfLoad?.(record) !== false && (!request.isKept || witnesses.isKept(record.path));
     if (task === 'testify') return testify(witnessed, { root, span, takes, facts });
-    const jobOf = (record: FileRecord): JobId => loaderOf(state.current, record) ?? jobId;
-    const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, jobOf);
+    // A witness hears nothing of a load that gives a file several copies.
+    const asLoaded = (record: FileRecord): FileRecord => ({
+      ...(load?.filters && firstNumberOf(record) <= load.number
+        ? withCopiesOf(record, load)
+        : record),
+      loadedBy: loaderOf(state.current, record) ?? jobId,
+    });
+    const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, asLoaded);
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
   const { records, ...page } = cut(
@@ -224,6 +231,8 @@ function bytesWantedBy(
 ): (record: FileRecord) => boolean {
   const ofMetadata = loadedPathsOf(options.state.current)
     .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
+    // The load has asked for the bytes of all that earlier ones have brought.
+    .filter(({ number }) => !load.filters || number >= load.number)
     .map((other) => takerOf(options, other));
   return (record) =>
     (load.filters ? firstNumberOf(record) <= load.number : record.loadNumber === load.number) ||

@@ -121,7 +121,8 @@ export class Recounts {
       const { verdict, facts, fileCount, hasDoubts } = names;
       if (hasDoubts) continue;
       repairedUpTo = Math.max(repairedUpTo, names.repairedUpTo);
-      const lost = verdict.names === 'lost' && { fileCount: verdict.lostCount };
+      // What witnesses have told, they tell again.
+      const lost = verdict.names === 'lost' && !verdict.example && { fileCount: verdict.lostCount };
       found.push({
         jobId: load.jobId,
         ...(verdict.names === 'whole'

@@ -6,7 +6,7 @@
  * would give an outdated one as well.
  */
 import { groupBy } from '../../base/collections/group-by.ts';
-import type { JobId, PeerId } from '../../base/ids.ts';
+import type { PeerId } from '../../base/ids.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { homesOf } from '../../base/model/copies.ts';
 import { nameOf, WITNESS_SPACE, type FileRecord, type Span } from '../../cache/file-catalog.ts';
@@ -75,11 +75,14 @@ export async function testify(
   return { next, testimony: { lostCount: sure.length, example: sure[0]?.record.path, isUnsure } };
 }
 
-/** Gives the homes the records that they lack. Resolves also with a file whose version the store does not give. */
+/**
+ * Gives the homes the records that they lack. Resolves also with a file whose version the store does not give.
+ * @param asLoaded adds what a witness does not know
+ */
 export async function bringBack(
   options: WitnessedNamesOptions,
   page: WitnessedPage,
-  jobOf: (record: FileRecord) => JobId,
+  asLoaded: (record: FileRecord) => FileRecord,
 ): Promise<{ readonly next: string; readonly gone: string | undefined }> {
   const { catalog, changes, rules, state, versionAtStore, givesVersion } = options;
   const afterChange = state.current.changes.last;
@@ -103,7 +106,7 @@ export async function bringBack(
   const left = await catalog.getAll(found.map(({ path }) => named(path)));
   await handToHomes(
     options,
-    found.flatMap((it, at) => (left[at] ? { ...it, loadedBy: jobOf(it), afterChange } : [])),
+    found.flatMap((it, at) => (left[at] ? { ...asLoaded(it), afterChange } : [])),
   );
   return { next, gone };
 }

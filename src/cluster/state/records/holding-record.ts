@@ -31,7 +31,7 @@ export interface NameCount {
 export interface NameLoss {
   /** The members whose catalogues had the names. */
   readonly of: readonly PeerId[];
-  /** So many are known to be lost. */
+  /** The count has shown so many to be lost. */
   readonly fileCount?: number;
   /** Their witnesses may lack some names, or have outdated versions. */
   readonly isUnproved?: true;
