@@ -62,10 +62,6 @@ export interface FileRecord extends Copies {
    * were read through. They stand beside the plain record of the same path, under the name that {@link nameOf} gives.
    */
   readonly space?: string;
-  /** Only in {@link WITNESS_SPACE}: the member that owns the record. */
-  readonly heldAt?: PeerId;
-  /** Only there, from cluster format 10 on: changes flag the record as they flag a plain one. */
-  readonly isSwept?: true;
   /** Only in {@link JOINT_SPACE}: the spaces of the snapshots that have this version. */
   readonly spaces?: readonly string[];
   /** Only in what readers find: id of the snapshot that has this version. */
@@ -130,6 +126,17 @@ export const READ_THROUGH_SPACE = '#';
 
 /** The space of the records that another member alone owns (`src/versions/loads/witnesses.ts`). */
 export const WITNESS_SPACE = '$';
+
+export interface WitnessedRecord extends FileRecord {
+  /** The member that owns the record. */
+  readonly heldAt: PeerId;
+  /** From cluster format 10 on: changes flag the record as they flag a plain one. */
+  readonly isSwept?: true;
+}
+
+export function isSweptWitness(record: FileRecord): record is WitnessedRecord {
+  return record.space === WITNESS_SPACE && 'isSwept' in record;
+}
 
 /** The spaces of no snapshot. Their records end with a free, and repair copies no segments for them. */
 export const LIVE_SPACES: readonly string[] = [READ_THROUGH_SPACE, WITNESS_SPACE];

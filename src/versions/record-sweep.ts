@@ -123,7 +123,7 @@ export class RecordSweep {
               : change.version !== version,
           ) === true;
       const records = await catalog.getAll([...byPath.keys()].flatMap(namesOf));
-      await this.#revise(records, (it) => (it.isSwept || isKept(it) ? it : undefined));
+      await this.#revise(records, (it) => (it.space !== undefined || isKept(it) ? it : undefined));
     }
   }
 

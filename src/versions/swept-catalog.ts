@@ -10,14 +10,16 @@
  * No sweep finds the symbolic links to a changed file. Their records are flagged as they are read.
  */
 import type { JobId } from '../base/ids.ts';
-import type {
-  Confirmation,
-  FileCatalog,
-  FileRecord,
-  HeldRecord,
-  RecordInventory,
-  ScanRequest,
-  Unchanged,
+import {
+  isSweptWitness,
+  type Confirmation,
+  type FileCatalog,
+  type FileRecord,
+  type HeldRecord,
+  type RecordInventory,
+  type ScanRequest,
+  type Unchanged,
+  type WitnessedRecord,
 } from '../cache/file-catalog.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 
@@ -131,7 +133,7 @@ export class SweptCatalog implements FileCatalog {
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
     const changes = this.#changes;
-    if (record.isSwept) return this.#asWitnessed(record, swept);
+    if (isSweptWitness(record)) return this.#asWitnessed(record, swept);
     // The peer that asks may not have been told.
     if (
       record.space === undefined &&
@@ -142,7 +144,7 @@ export class SweptCatalog implements FileCatalog {
   }
 
   /** A higher number would also say that its owner has missed no load. */
-  #asWitnessed(record: FileRecord, swept: number): FileRecord {
+  #asWitnessed(record: WitnessedRecord, swept: number): FileRecord {
     const { space: _, heldAt, ...plain } = record;
     const changes = this.#changes;
     if (!changes.doubts(plain)) return record;
@@ -151,7 +153,7 @@ export class SweptCatalog implements FileCatalog {
       !changes.doubtsTarget(plain) &&
       changes.numberOf(plain.path) <= Math.min(swept, this.swept);
     if (!isSwept) return { ...record, isDoubted: true };
-    const isBehind = heldAt !== undefined && changes.loadMarks.isBehind(heldAt, plain);
+    const isBehind = changes.loadMarks.isBehind(heldAt, plain);
     return isBehind ? record : { ...record, afterChange: swept };
   }
 
@@ -215,10 +217,10 @@ export class SweptCatalog implements FileCatalog {
 
   /** The record with the flag that its number calls for. The same object if it has that. */
   #admitted(record: FileRecord): FileRecord {
-    if (record.space !== undefined && !record.isSwept) return record;
+    if (record.space !== undefined && !isSweptWitness(record)) return record;
     const { path, afterChange = 0, linkTarget, isGuestCopy } = record;
     const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget, isGuestCopy });
-    if (isDoubted && !record.isSwept) this.#report(record);
+    if (isDoubted && record.space === undefined) this.#report(record);
     if (isDoubted === (record.isDoubted ?? false)) return record;
     const { isDoubted: _, ...plain } = record;
     return isDoubted ? { ...plain, isDoubted } : plain;

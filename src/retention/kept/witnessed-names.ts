@@ -9,17 +9,19 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { homesOf } from '../../base/model/copies.ts';
-import { nameOf, WITNESS_SPACE, type FileRecord, type Span } from '../../cache/file-catalog.ts';
+import {
+  nameOf,
+  WITNESS_SPACE,
+  type FileRecord,
+  type Span,
+  type WitnessedRecord,
+} from '../../cache/file-catalog.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
-import {
-  handToHomes,
-  type WitnessedRecord,
-  type WitnessesOptions,
-} from '../../versions/loads/witnesses.ts';
+import { handToHomes, type WitnessesOptions } from '../../versions/loads/witnesses.ts';
 import type { Testimony } from './name-verdict.ts';
 
 export interface WitnessedNamesOptions extends Pick<

@@ -18,6 +18,7 @@ import {
   WITNESS_SPACE as space,
   type FileCatalog,
   type FileRecord,
+  type WitnessedRecord,
 } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -32,7 +33,6 @@ import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { currentOf, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 
 type Records = readonly FileRecord[];
-export type WitnessedRecord = FileRecord & { readonly heldAt: PeerId };
 
 export interface WitnessSearch {
   readonly calls: { readonly records: Pick<Call<readonly string[], Records>, 'ask'> };
