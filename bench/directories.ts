@@ -23,7 +23,7 @@ const USED_COUNT = 10;
 const FILES_IN_USED = 20;
 const ROUND = { publications: 20, holds: 100, reads: 400, listings: 100, statuses: 20 };
 /** A peer that takes less of a core has ended the work of its start. The profiler alone takes a tenth. */
-const QUIET_SHARE = 0.2;
+const QUIET_SHARE = 0.15;
 
 type Step = (at: number) => Promise<unknown>;
 
@@ -58,7 +58,13 @@ class Bench {
     this.#count = count;
     await peer.start();
     await peer.waitReady();
-    while ((await this.#cost(1, () => delay(3000))) > 3000 * QUIET_SHARE);
+    const isUncounted = async (): Promise<boolean> =>
+      (await peer.api.cluster()).keptPaths?.some((it) => it.pathState === 'unproved') ?? true;
+    const isBusy = async (): Promise<boolean> =>
+      (await this.#cost(1, () => delay(3000))) > 3000 * QUIET_SHARE;
+    // The leader counts the snapshots after the repair of the start, with a pause between the two.
+    while (await isUncounted()) await delay(3000);
+    while (await isBusy());
     const seconds = await ownCpuSeconds([peer.pid]);
     // A peer that had found fault with the written directories would be measured at its repairs.
     const last = await peer.api.readFile(`${this.#pathOf(count - 1)}/0`);
