@@ -34,7 +34,7 @@ runs=(
   'fuse-changes --rounds 20'
   'load-cluster --pairs 3 --count 512'
   'idle --rounds 1 --peers 30 --seconds 10'
-  'directories'
+  'directories --seconds 5'
   'failover --runs 3 --count 1000'
   'threads --files 4 --tls off'
   'guests --rounds 3 --rows new'
