@@ -167,6 +167,7 @@ function asOpenCache(cache: MemorySegmentCache): FileSegmentCache {
     whenRead: async () => undefined,
     roomFigures: () => ({ ...cache.usage(), protectedBytes: 0 }),
     changeUsagePaths: () => undefined,
+    evictions: { totals: [], segmentCount: 0, takeSums: () => [], of: () => undefined },
     ownSpaceByGroup: () => [],
     spaceByGroup: () => new Map(),
     distantReads: () => ({ collect: () => () => [], count: () => undefined }),
