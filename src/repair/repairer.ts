@@ -43,7 +43,8 @@ import { type Difference, type DifferenceQuery, hasFewRecords } from './differen
 import type { Duty, RepairLoop } from './repair-loop.ts';
 import { Requests } from './requests.ts';
 
-export interface RepairerOptions extends PageOptions {
+export interface RepairerOptions {
+  readonly pages: PageOptions;
   readonly loop: RepairLoop;
   readonly differences: (query: DifferenceQuery) => Promise<readonly Difference[]>;
   /** Those of these peers that say that they still move files. */
@@ -133,7 +134,7 @@ export class Repairer {
     return {
       epoch: this.#walkedEpoch,
       idle: this.#duty.isAtRest() && this.#lettingGoCount === 0,
-      isMoving: (this.#movedEpoch ?? Infinity) < this.#options.placement().epoch,
+      isMoving: (this.#movedEpoch ?? Infinity) < this.#options.pages.placement().epoch,
       requestCount: this.#requestCount,
       ...this.#progress.work(this.#options.clock.nowMs()),
       missingSegmentCount: this.#lacks.missingCount,
@@ -149,7 +150,7 @@ export class Repairer {
 
   /** Goes on from where an earlier process has rested. */
   resume({ epoch, lacks }: RepairRest): void {
-    if (this.#requestCount > 0 || epoch !== this.#options.placement().epoch) return;
+    if (this.#requestCount > 0 || epoch !== this.#options.pages.placement().epoch) return;
     [this.#movedEpoch, this.#walkedEpoch, this.#lacks] = [epoch, epoch, new Lacks(lacks)];
   }
 
@@ -197,7 +198,8 @@ export class Repairer {
 
   /** False when something has to be tried again later. */
   async #run(signal: StopSignal): Promise<boolean> {
-    const { clock, placement, onPause } = this.#options;
+    const { clock, onPause } = this.#options;
+    const { placement } = this.#options.pages;
     // A round also sees to the requests that come while it waits for the ring.
     if (!this.#isWanted()) {
       onPause();
@@ -226,11 +228,12 @@ export class Repairer {
 
   #isWanted(): boolean {
     const { isAll, size } = this.#requests;
-    return isAll || size > 0 || this.#movedEpoch !== this.#options.placement().epoch;
+    return isAll || size > 0 || this.#movedEpoch !== this.#options.pages.placement().epoch;
   }
 
   #end(missingBefore: number): true {
-    const { clock, logger } = this.#options;
+    const { clock } = this.#options;
+    const { logger } = this.#options.pages;
     this.#missingBefore = undefined;
     this.#progress.end(clock.nowMs());
     if (this.#lacks.missingCount > missingBefore)
@@ -248,7 +251,8 @@ export class Repairer {
 
   /** Waits until the ring rests, so that peers which join one after the other cause one walk. */
   async #settle(signal: StopSignal): Promise<void> {
-    const { clock, settleDelayMs, placement } = this.#options;
+    const { clock, settleDelayMs } = this.#options;
+    const { placement } = this.#options.pages;
     for (let count = 0; count < SETTLE_MAX_COUNT; count++) {
       const { epoch } = placement();
       await sleep(clock, settleDelayMs, signal);
@@ -257,7 +261,8 @@ export class Repairer {
   }
 
   async #move(round: Round): Promise<void> {
-    const { self, catalog, pins, ownersAt, placement, witnesses } = this.#options;
+    const { ownersAt, witnesses } = this.#options;
+    const { self, catalog, pins, placement } = this.#options.pages;
     const { epoch } = round;
     const length = epoch - (this.#movedEpoch ?? -Infinity);
     if (length === 0) return;
@@ -291,7 +296,8 @@ export class Repairer {
 
   /** While files move, no range is equal. False: some still do. A ring that never rests is not waited for. */
   async #awaitMoves(round: Round): Promise<boolean> {
-    const { clock, placement, movingAmong, settleDelayMs, catalog } = this.#options;
+    const { clock, movingAmong, settleDelayMs } = this.#options;
+    const { placement, catalog } = this.#options.pages;
     const { epoch, members, isReachable } = withoutSlow(placement());
     if (!this.#isCurrent(round)) return false;
     if (epoch - (this.#walkedEpoch ?? epoch) > CHANGE_MAX_COUNT) return true;
@@ -307,7 +313,7 @@ export class Repairer {
 
   /** Requests again what it cannot finish. */
   async #check(round: Round, requests: Requests, mayCompare: boolean): Promise<void> {
-    const { catalog } = this.#options;
+    const { catalog } = this.#options.pages;
     const { isAll, isLoss, names, roots, passes } = requests;
     const { missingCount, leftOutCount } = this.#lacks;
     if (requests.size > 0) this.#progress.startRound(names.size);
@@ -338,7 +344,8 @@ export class Repairer {
     care: SegmentCare,
     withWitnessed = false,
   ): Promise<boolean> {
-    const { self, catalog, pins, placement, differences, witnesses, onCompared } = this.#options;
+    const { differences, witnesses, onCompared } = this.#options;
+    const { self, catalog, pins, placement } = this.#options.pages;
     if (!this.#isCurrent(round)) return false;
     const now = placement();
     const peers = now.members.filter(now.isReachable);
@@ -372,7 +379,8 @@ export class Repairer {
     care: SegmentCare,
     tasksIn?: (page: readonly FileRecord[], ring: RepairPlacement) => Promise<readonly FileTask[]>,
   ): Promise<void> {
-    const { self, loop, placement } = this.#options;
+    const { loop } = this.#options;
+    const { self, placement } = this.#options.pages;
     for await (const page of pages) {
       await loop.giveWay();
       round.signal.throwIfAborted();
@@ -380,7 +388,7 @@ export class Repairer {
       const ring = placement();
       const tasks = (await tasksIn?.(page, ring)) ?? page.map((it) => checkOf(it, ring, self));
       this.#progress.startPage(page.length);
-      const outcome = await new PageRepair(this.#options, care, {
+      const outcome = await new PageRepair(this.#options.pages, care, {
         ...round,
         ring,
         progress: this.#progress,
@@ -398,7 +406,7 @@ export class Repairer {
   }
 
   #isCurrent({ epoch }: Round): boolean {
-    return this.#options.placement().epoch === epoch;
+    return this.#options.pages.placement().epoch === epoch;
   }
 }
 

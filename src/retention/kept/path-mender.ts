@@ -70,7 +70,8 @@ export interface MendReply {
   readonly testimony?: Testimony | undefined;
 }
 
-export interface PathMenderOptions extends PageOptions {
+export interface PathMenderOptions {
+  readonly pages: PageOptions;
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly state: ReplicatedState;
@@ -95,7 +96,8 @@ export async function mendPath(
   options: PathMenderOptions,
   request: MendRequest,
 ): Promise<MendReply> {
-  const { self, state, clock, placement, witnesses, witnessed, loop } = options;
+  const { state, clock, witnesses, witnessed, loop } = options;
+  const { self, placement } = options.pages;
   const { root, span, jobId, space, task, epoch, facts } = request;
   const loadOf = (): PathRecord | undefined =>
     loadedPathsOf(state.current).findLast((load) => load.jobId === jobId);
@@ -130,7 +132,9 @@ export async function mendPath(
     fullPeers: new Set<typeof self>(),
   };
   const tasks = records.map((record) => ({ record, targets: [], plans: true }));
-  const { missingCounts, thin, refusal } = await new PageRepair(options, task, round).run(tasks);
+  const { missingCounts, thin, refusal } = await new PageRepair(options.pages, task, round).run(
+    tasks,
+  );
   return {
     ...page,
     refusal,
@@ -155,7 +159,8 @@ async function plainPage(
   { root, span, isKept }: MendRequest,
   load: PathRecord,
 ): Promise<Page> {
-  const { self, sums, cache, catalog, placement, pins } = options;
+  const { sums, cache } = options;
+  const { self, catalog, placement, pins } = options.pages;
   const [segments, ring] = [await cache.hashed(), placement()];
   const [takes, wantsBytes] = [takerOf(options, load), bytesWantedBy(options, load, root)];
   const isOpen = (record: FileRecord): boolean =>
@@ -191,7 +196,7 @@ async function plainPage(
 }
 
 async function snapshotPage(
-  { self, catalog, placement }: PathMenderOptions,
+  { pages: { self, catalog, placement } }: PathMenderOptions,
   { root, span, space = '' }: MendRequest,
 ): Promise<Page> {
   const page = await recordsIn(

@@ -90,58 +90,60 @@ export class RepairWorld {
       return storeOffered(this.peer(peer).catalog, records, this.#jobOrder);
     };
     const repairer = new Repairer({
-      isBehind: () => false,
       hasSnapshots: () => false,
       witnesses: { repair: async () => undefined },
       onCompared: () => undefined,
       letGo: async () => undefined,
       onMissing: () => undefined,
       onPause: () => undefined,
-      self: id,
-      catalog,
       loop,
       differences: (query) => this.#differences(id, query),
       movingAmong: async (peers) =>
         peers.filter(
           (it) => this.peers.get(it)?.reachable && this.peer(it).repairer.status.isMoving,
         ),
-      network: {
-        keep: async (_peer, files) => files.map(({ indexes }) => indexes),
-        holds: async (peer, keys) => {
-          await this.#visit(id, peer);
-          await this.onHolds(peer);
-          return keys.map((key) => this.peer(peer).segments.has(nameOf(key)));
-        },
-        copy: async (peer, orders) => {
-          await this.#visit(id, peer);
-          this.batchCount += 1;
-          return Promise.all(
-            orders.slice(0, this.takenCount).map((order) => this.#copy(peer, order)),
-          );
-        },
-        move: async (peer, records) => {
-          const { kept } = await offer(peer, records);
-          this.peer(peer).repairer.requestMoves(id);
-          return kept;
-        },
-        handOver: async (peer, records) => {
-          const { taken, kept } = await offer(peer, records);
-          if (taken.length > 0) this.peer(peer).repairer.request(taken.map(({ path }) => path));
-          return kept;
-        },
-      },
-      placement: () => this.placementOf(id),
       ownersAt: (at) => this.#rings.get(at),
-      isJobActive: (job) => this.activeJobs.has(job),
-      jobOrder: this.#jobOrder,
-      isFreed: () => false,
-      pins: () => ({
-        otherJobOf: () => undefined,
-        roots: this.pinned,
-        has: (path) => this.pinned.some((root) => path.startsWith(root)),
-      }),
+      pages: {
+        self: id,
+        catalog,
+        isBehind: () => false,
+        logger: silentLogger,
+        network: {
+          keep: async (_peer, files) => files.map(({ indexes }) => indexes),
+          holds: async (peer, keys) => {
+            await this.#visit(id, peer);
+            await this.onHolds(peer);
+            return keys.map((key) => this.peer(peer).segments.has(nameOf(key)));
+          },
+          copy: async (peer, orders) => {
+            await this.#visit(id, peer);
+            this.batchCount += 1;
+            return Promise.all(
+              orders.slice(0, this.takenCount).map((order) => this.#copy(peer, order)),
+            );
+          },
+          move: async (peer, records) => {
+            const { kept } = await offer(peer, records);
+            this.peer(peer).repairer.requestMoves(id);
+            return kept;
+          },
+          handOver: async (peer, records) => {
+            const { taken, kept } = await offer(peer, records);
+            if (taken.length > 0) this.peer(peer).repairer.request(taken.map(({ path }) => path));
+            return kept;
+          },
+        },
+        placement: () => this.placementOf(id),
+        isJobActive: (job) => this.activeJobs.has(job),
+        jobOrder: this.#jobOrder,
+        isFreed: () => false,
+        pins: () => ({
+          otherJobOf: () => undefined,
+          roots: this.pinned,
+          has: (path) => this.pinned.some((root) => path.startsWith(root)),
+        }),
+      },
       clock: this.clock,
-      logger: silentLogger,
       settleDelayMs: 10,
     });
     const peer: ModelPeer = {

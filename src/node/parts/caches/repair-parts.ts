@@ -127,7 +127,7 @@ export function openRepairParts(context: Context): RepairParts {
     logger,
   };
   const repairer = new Repairer({
-    ...pages,
+    pages,
     loop,
     differences: (query) =>
       differencesOf(
@@ -164,7 +164,7 @@ export function openRepairParts(context: Context): RepairParts {
   });
   const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
   const mending = {
-    ...pages,
+    pages,
     cache: local.cache,
     clock: local.clock,
     state,

@@ -67,11 +67,7 @@ export async function openClusterParts(
     logger,
   };
   const parts = await (config.peer.guest
-    ? visitCluster({
-        ...options,
-        version: platform.version,
-        stateFile: disks.openStateFile(logger),
-      })
+    ? visitCluster(options, platform.version, disks.openStateFile(logger))
     : formCluster(options));
   const { roll } = parts.guests;
   roll.declared = config.cluster.guestLabels;

@@ -34,14 +34,13 @@ import {
 } from '../../../cluster/membership/guests/welcome.ts';
 import { linkLimitsOf, endpointsOf } from '../../../cluster/membership/link-rules.ts';
 
-interface VisitOptions extends FormOptions {
-  readonly version: string;
-  readonly stateFile: StateFile;
-}
-
 /** Resolves when the guest has a cluster state, from a member or from its disk. @throws peer_refused, data_dir_foreign */
-export async function visitCluster(options: VisitOptions): Promise<ClusterParts> {
-  const { config, local, ground, state, closer, logger, version } = options;
+export async function visitCluster(
+  options: FormOptions,
+  version: string,
+  stateFile: StateFile,
+): Promise<ClusterParts> {
+  const { config, local, ground, state, closer, logger } = options;
   const { clock } = local;
   const self = local.identity.peerId;
   const { network, announcement } = await ground.openLinks({
@@ -56,7 +55,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
   });
   const { calls, changes } = openCalls(self, state, bindCalls);
   const guestCalls = bindCalls(GUEST_CALLS);
-  const { clusterId, members, saved } = await findCluster(options, guestCalls);
+  const { clusterId, members, saved } = await findCluster(options, stateFile, guestCalls);
   if (saved) state.restore(saved.state, saved.index);
   local.cluster.id = clusterId;
   const book = new AddressBook(self);
@@ -137,7 +136,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
   if (members.length > 0)
     await untilCaughtUp(options, follower, saved ? guestCalls.state.deadlineMs : Infinity);
   const marks = storedMarks ?? new GuestMarks(state, changes);
-  keepSaved(options, { clusterId, follower, marks });
+  keepSaved(options, stateFile, { clusterId, follower, marks });
   return {
     self,
     network,
@@ -174,11 +173,12 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
 
 /** A guest with a stored state waits for one attempt only. It keeps no record of another cluster. */
 async function findCluster(
-  options: VisitOptions,
+  options: FormOptions,
+  stateFile: StateFile,
   calls: GuestCalls,
 ): Promise<Welcome & { readonly saved?: SavedState }> {
   const { clock, catalog, snapshotRecords } = options.local;
-  const saved = await options.stateFile.read();
+  const saved = await stateFile.read();
   const askOnce = () =>
     askForWelcome(options, calls).catch((thrown: unknown) => {
       if (isLastingRefusal(toRingloadError(thrown))) throw thrown;
@@ -198,7 +198,8 @@ async function findCluster(
 }
 
 function keepSaved(
-  { stateFile: file, state, local: { clock }, closer, logger }: VisitOptions,
+  { state, local: { clock }, closer, logger }: FormOptions,
+  file: StateFile,
   {
     clusterId,
     follower,
