@@ -22,6 +22,12 @@ export interface SegmentKey {
   readonly index: number;
 }
 
+/** A segment that a peer is asked for. */
+export interface AskedKey extends SegmentKey {
+  /** The asker relies on the copy from now on, so the peer revives it if it is retired. 0.6.0 ignores that. */
+  readonly isCounted?: true;
+}
+
 /** The path of segments that hold written bytes for a load. It is below no mount, so no rule applies. */
 export const HELD_PATH = 'written://held';
 
@@ -322,6 +328,8 @@ export interface SegmentCache {
    * `missing` also stands for one that is retired already. A restart forgets that it is retired.
    */
   retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'>;
+  /** If the segment is retired, it counts as loaded again. */
+  revive(key: SegmentKey): void;
   /**
    * Leases the segment for `job`, so that it is not evicted until {@link releaseLease}. False when
    * it is not resident.

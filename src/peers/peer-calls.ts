@@ -23,7 +23,7 @@ import type { ExpectedFiles } from '../cache/index/eviction-order.ts';
 import type { Eviction } from '../cache/index/evictions.ts';
 import type { VersionRequest } from '../read/engine/records/read-through.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
-import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
+import type { AskedKey, CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { Start } from '../retention/versions/restarts.ts';
@@ -152,7 +152,7 @@ export const PEER_CALLS = {
   snapshotProved: call<ProofRequest, boolean>('snapshot.proved', 5000),
   /** Has the peer count its snapshots again. */
   snapshotRecount: call<null>('snapshot.recount', 5000),
-  holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
+  holds: call<readonly AskedKey[], readonly boolean[]>('segments.held', 5000),
   /** For each segment, why the peer has evicted it. Null: it does not know. */
   evictions: call<readonly SegmentKey[], readonly (Eviction | null)[]>('segments.evicted', 2000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),

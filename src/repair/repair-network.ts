@@ -1,7 +1,7 @@
 /** How a repairing peer reaches the other peers. */
 import type { PeerId, JobId } from '../base/ids.ts';
 import type { FileRecord, FileRef } from '../cache/file-catalog.ts';
-import type { SegmentKey } from '../cache/segment-cache.ts';
+import type { AskedKey } from '../cache/segment-cache.ts';
 
 /** Some segments of one file. A peer that lacks the record of a snapshot has to get all of it. */
 export interface FileSegments<File = FileRecord | FileRef> {
@@ -43,7 +43,7 @@ export interface Refusal {
 export type Results<Result> = readonly (Result | null)[];
 
 export interface RepairNetwork {
-  holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
+  holds(peer: PeerId, keys: readonly AskedKey[]): Promise<readonly boolean[]>;
   /** @throws peer_unreachable, … */
   copy(peer: PeerId, orders: readonly CopyOrder[]): Promise<Results<CopyResult>>;
   /**

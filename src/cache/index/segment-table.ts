@@ -321,14 +321,19 @@ export class SegmentTable {
     this.#usedBytes -= space;
   }
 
-  /** The segment counts as loaded from now on. */
-  lease(id: EntryId, job: JobId): void {
+  /** Also brings a retired segment back. */
+  countAsLoaded(id: EntryId): void {
     if (this.isRetired(id)) {
       const group = this.groupOf(id).slice(RETIRED.length);
       this.#changeGroup(id, this.#leaseSets.inGroup(this.index.leaseSetOf(id), group));
     }
     this.reads.mark(id, false);
     this.#setStanding(id, LOADED | (this.index.standingOf(id) & READ));
+  }
+
+  /** The segment counts as loaded from now on. */
+  lease(id: EntryId, job: JobId): void {
+    this.countAsLoaded(id);
     this.#setLeaseSet(id, this.#leaseSets.withLease(this.index.leaseSetOf(id), job));
     this.cohorts.of(id).usedAt = this.reads.now;
   }

@@ -278,6 +278,13 @@ export class FileSegmentCache implements SegmentCache {
     return 'freed';
   }
 
+  revive(key: SegmentKey): void {
+    const id = this.#find(key);
+    if (id === NO_ENTRY || !this.#parts.table.isRetired(id)) return;
+    this.#wiring.policy.setTime();
+    this.#parts.table.countAsLoaded(id);
+  }
+
   lease(key: SegmentKey, job: JobId): boolean {
     const { table, leaseRecords } = this.#parts;
     const id = this.#find(key);

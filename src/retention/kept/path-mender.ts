@@ -22,6 +22,7 @@ import { segmentCountOf } from '../../repair/copy-plan.ts';
 import { spanIn } from '../../repair/differences.ts';
 import type { RepairLoop } from '../../repair/repair-loop.ts';
 import type { Refusal } from '../../repair/repair-network.ts';
+import type { RepairNetwork } from '../../repair/repair-network.ts';
 import { type PageOptions, PageRepair, checkOf } from '../../repair/repair-page.ts';
 import { RepairProgress } from '../../repair/repair-progress.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
@@ -132,9 +133,11 @@ export async function mendPath(
     fullPeers: new Set<typeof self>(),
   };
   const tasks = records.map((record) => ({ record, targets: [], plans: true }));
-  const { missingCounts, thin, refusal } = await new PageRepair(options.pages, task, round).run(
-    tasks,
-  );
+  const { missingCounts, thin, refusal } = await new PageRepair(
+    relyingOnCopies(options.pages),
+    task,
+    round,
+  ).run(tasks);
   return {
     ...page,
     refusal,
@@ -242,4 +245,17 @@ function bytesWantedBy(
   return (record) =>
     (load.filters ? firstNumberOf(record) <= load.number : record.loadNumber === load.number) ||
     !ofMetadata.some((takes) => takes(record));
+}
+
+/**
+ * A peer gives a segment up when no home has its record and the store has another version. If the record comes
+ * back, such a copy must not count unless it is protected again.
+ */
+function relyingOnCopies(pages: PageOptions): PageOptions {
+  const holds: RepairNetwork['holds'] = (peer, keys) =>
+    pages.network.holds(
+      peer,
+      keys.map((key) => ({ ...key, isCounted: true })),
+    );
+  return { ...pages, network: { ...pages.network, holds } };
 }

@@ -66,6 +66,38 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
   },
 };
 
+test.serial(
+  'model: a segment that was given up while its record was lost is protected again',
+  async (t) => {
+    t.timeout(300_000);
+    const root = `${BUCKET}/d`;
+    const file = `${root}/a/x/1.bin`;
+    const others = Object.fromEntries(
+      Object.entries({ 0: 114, 1: 0, 2: 116, 4: 119 }).map(([n, it]) => [`${root}/b/${n}.bin`, it]),
+    );
+    const rest: Step = { kind: 'rest', followsRemedies: false };
+    const steps: Step[] = [
+      { ...admin, path: root, by: 'vision', kind: 'load', load: { path: root }, isDetached: true },
+      wipe,
+      rest,
+      { kind: 'change', contents: { [file]: 110, ...others } },
+      { ...admin, path: root, kind: 'read' },
+      {
+        ...admin,
+        path: root,
+        at: 1,
+        kind: 'load',
+        load: { path: root, keep: '86400s' },
+        isDetached: false,
+      },
+      change([file], 154),
+      { kind: 'die', at: 2, count: 1 },
+      rest,
+    ];
+    t.is((await play({ seed: 331, hostCount: 3, isVersioned: true, steps })).broken, undefined);
+  },
+);
+
 for (const [name, { hostCount, steps }] of Object.entries(STORIES)) {
   test.serial(`model: ${name}`, async (t) => {
     t.timeout(300_000);

@@ -213,6 +213,8 @@ export class MemorySegmentCache implements SegmentCache {
     return this.free(key);
   }
 
+  revive(): void {}
+
   lease(key: SegmentKey, job: JobId): boolean {
     const held = this.#contents.find(key);
     held?.leases.add(job);

@@ -3,7 +3,7 @@ import type { HungMembers, SourceChoice } from '../../../base/calls/source-choic
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
-import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
+import type { AskedKey, SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isDeadSpace } from '../../../cluster/state/records/snapshot-record.ts';
 import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
@@ -24,7 +24,7 @@ export interface ReadLinkOptions {
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly scan: Call<LevelScan, readonly FileRecord[]>;
-    readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
+    readonly holds: Call<readonly AskedKey[], readonly boolean[]>;
     readonly isLoading: Call<SegmentKey, boolean>;
   };
   readonly state: { readonly current: ClusterState };
@@ -94,6 +94,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     calls.isLoading.handle((key) => loader.isLoading(key));
     calls.holds.handle(async (keys) => {
       const found = await Promise.all(keys.map((key) => cache.lookup(key)));
+      for (const key of keys) if (key.isCounted) cache.revive(key);
       return found.map((segment) => segment !== undefined);
     });
   }
@@ -117,7 +118,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     return this.#options.calls.scan.askTogether(peer, request);
   }
 
-  async holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]> {
+  async holds(peer: PeerId, keys: readonly AskedKey[]): Promise<readonly boolean[]> {
     const held: boolean[] = [];
     for (let at = 0; at < keys.length; at += HOLDS_MAX_COUNT) {
       held.push(
