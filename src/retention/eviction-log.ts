@@ -1,10 +1,10 @@
 /** Logs what the cache has evicted, summed up by path and cause. Read-through data comes and goes all the time. */
-import { type Clock, repeat, type Timer } from '../base/clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Evictions } from '../cache/index/evictions.ts';
 
 export interface EvictionLogOptions {
-  readonly evictions: Pick<Evictions, 'takeSums'>;
+  readonly evictions: Pick<Evictions, 'takeSums' | 'onFirst'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -15,20 +15,28 @@ const LINE_MAX_COUNT = 20;
 
 export class EvictionLog {
   readonly #options: EvictionLogOptions;
-  readonly #timer: Timer;
+  #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(options: EvictionLogOptions) {
     this.#options = options;
-    this.#timer = repeat(options.clock, INTERVAL_MS, () => this.#write());
+    const wake = (): void => {
+      if (!this.#isClosed) this.#timer ??= options.clock.setTimer(INTERVAL_MS, () => this.#write());
+    };
+    options.evictions.onFirst(wake);
+    // The start may have evicted already.
+    wake();
   }
 
   close(): void {
-    this.#timer.cancel();
+    this.#isClosed = true;
+    this.#timer?.cancel();
     this.#write();
   }
 
   #write(): void {
     const { evictions, logger } = this.#options;
+    this.#timer = undefined;
     const all = evictions.takeSums();
     for (const [level, data] of [
       ['info', 'loaded'],

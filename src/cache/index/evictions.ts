@@ -50,6 +50,7 @@ export class Evictions {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #sums = new Map<string, EvictedSum>();
   readonly #remembered = new BoundedMap<number, Eviction>(REMEMBERED_MAX_COUNT);
+  readonly #listeners: (() => void)[] = [];
 
   constructor(table: SegmentTable, clock: Pick<Clock, 'wallMs'>) {
     this.#table = table;
@@ -58,6 +59,11 @@ export class Evictions {
 
   get segmentCount(): number {
     return this.totals.reduce((sum, { segmentCount }) => sum + segmentCount, 0);
+  }
+
+  /** The listener is called at the first eviction after each {@link takeSums}. */
+  onFirst(listener: () => void): void {
+    this.#listeners.push(listener);
   }
 
   /** Call it just before the entries leave the table. */
@@ -70,6 +76,7 @@ export class Evictions {
       const [isLoaded, path] = [table.isLoaded(id), table.cohorts.of(id).label];
       const at = first + Number(isLoaded);
       const name = `${at} ${path}`;
+      if (this.#sums.size === 0) for (const listener of this.#listeners) listener();
       let sum = this.#sums.get(name);
       if (!sum)
         this.#sums.set(name, (sum = { cause, isLoaded, path, forPath, segmentCount: 0, bytes: 0 }));

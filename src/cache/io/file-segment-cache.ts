@@ -74,7 +74,7 @@ export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
   readonly reservations: Reservations;
   readonly copies: KeptCopies;
-  readonly evictions: Pick<Evictions, 'totals' | 'segmentCount' | 'takeSums' | 'of'>;
+  readonly evictions: Pick<Evictions, 'totals' | 'segmentCount' | 'takeSums' | 'onFirst' | 'of'>;
   readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
