@@ -52,7 +52,7 @@ test.serial(
     await scene.ask({ ...ADMIN, at }, 'PUT /v1/writes', { path: `${ROOT}/a` }, bytesOf(3));
     setLinks('mend');
     const got = new Set<unknown>();
-    for (const untilMs = scene.nowMs() + 15_000; scene.nowMs() < untilMs; ) {
+    for (const untilMs = scene.nowMs() + 15_000; scene.nowMs() < untilMs;) {
       await scene.sleep(5);
       const read = await scene.read(at, `${ROOT}/a`);
       if (typeof read !== 'string') got.add(read.value);
