@@ -51,6 +51,8 @@ const IMPORTS = {
   admin: [
     'findings',
     'types:cache',
+    // `bench` puts segments of its own into the cache.
+    ...['cache/segment-cache.ts', 'cache/regions/layout.ts'],
     'stores',
     'cluster',
     'versions',
@@ -220,6 +222,7 @@ const SERVICES = [
     'read',
   ],
   ...['repair', 'retention', 'write', 'guests', 'peers', 'admin', 'http'],
+  ...['load/fill/segment-loader.ts', 'load/fill/copier.ts', 'auth/audit-trail.ts'],
 ];
 /** The exceptions: settings, rights, a constant, the memory of the state, and the work of a store thread. */
 const PLATFORM_PARTS = [

@@ -19,6 +19,7 @@ export interface OpenParts {
   readonly reads: ReadParts;
   readonly jobs: JobParts;
   readonly schedules: ScheduleService;
+  readonly twins: ReturnType<LaterParts['twins']>;
 }
 
 const NO_USAGE = { usedBytes: 0, selectedBytes: 0, keptBytes: 0, leftOutBytes: 0 };
@@ -63,6 +64,7 @@ export function laterPartsOf(open: () => OpenParts | undefined): LaterParts {
       awaitDeleted: (job) => open()?.jobs.deletedWaits.waitOf(job),
       mayEnd: (member) => open()?.jobs.duties.mayEnd(member) ?? false,
     },
+    twins: () => open()?.twins ?? [],
     schedules: { listingOf: (job) => open()?.schedules.listingOf(job) },
   };
 }

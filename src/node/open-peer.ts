@@ -65,7 +65,7 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
   const reads = openReadParts({ wiring, order, readLink, repair, rules, compat });
   const jobs = openJobParts({ wiring, order, repair, reads });
   const writing = openWriteParts({ wiring, order, reads });
-  const { services, readiness, repositories, schedules } = openServices({
+  const { services, readiness, repositories, schedules, revisions } = openServices({
     wiring,
     ports,
     order,
@@ -76,7 +76,8 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
     jobs,
     writing,
   });
-  open = { wiring, order, readLink, repair, rules, reads, jobs, schedules };
+  const twins = [writing.kept, revisions];
+  open = { wiring, order, readLink, repair, rules, reads, jobs, schedules, twins };
   const life = await openLife({ wiring, repair, ports });
   const restRoutes: Peer['restRoutes'] = (socket) =>
     restRoutesOf({ wiring, reads, services, repositories }, socket);

@@ -31,7 +31,7 @@ export interface RetentionOptions {
   /** This peer's share of the ring. */
   readonly share: () => number;
   /** Pins keep the copies of the ring. On a guest they would let readers fill its disk for good. */
-  readonly ignoresPins?: boolean;
+  readonly ignoresPins: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }

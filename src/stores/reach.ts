@@ -7,7 +7,7 @@
  */
 import { backoff, repeat, sleep, within, withTimeout, type Clock } from '../base/clock.ts';
 import { HUNG, RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
-import { DEFAULT_TIMERS, type ShortTimers } from '../base/short-timers.ts';
+import type { ShortTimers } from '../base/short-timers.ts';
 import { mountOf } from './path.ts';
 import { kindOf } from './table.ts';
 import type { UnderStore, UnderStores } from './under-store.ts';
@@ -23,7 +23,7 @@ const SLOWNESS_MARGIN = 2;
 export interface StoreReachOptions {
   readonly stores: UnderStores;
   readonly clock: Clock;
-  readonly timers?: ShortTimers;
+  readonly timers: ShortTimers;
 }
 
 interface Watched {
@@ -60,7 +60,7 @@ export class StoreReach {
   readonly #watched = new WeakMap<UnderStore, Watched>();
   readonly #closed = new AbortController();
 
-  constructor({ stores, clock, timers = DEFAULT_TIMERS }: StoreReachOptions) {
+  constructor({ stores, clock, timers }: StoreReachOptions) {
     this.#stores = stores;
     this.#clock = clock;
     this.#timers = timers;

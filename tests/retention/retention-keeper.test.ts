@@ -24,6 +24,7 @@ class World {
       () => mounts,
     );
     this.keeper = new RetentionKeeper({
+      ignoresPins: false,
       cache: {
         setRetention: (retention) => {
           this.given.push(retention);

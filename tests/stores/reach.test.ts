@@ -1,4 +1,5 @@
 /** When readers wait for a store, and when they do without it. */
+import { DEFAULT_TIMERS } from '../../src/base/short-timers.ts';
 import test from 'ava';
 import { sleep } from '../../src/base/clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
@@ -14,7 +15,11 @@ function stage(mount = 's3://bucket') {
   const store = new MemoryUnderStore();
   const path = `${mount}/f`;
   store.put(path, new Uint8Array(1));
-  const reach = new StoreReach({ stores: { mounts: [mount], storeOf: () => store }, clock });
+  const reach = new StoreReach({
+    timers: DEFAULT_TIMERS,
+    stores: { mounts: [mount], storeOf: () => store },
+    clock,
+  });
   const stat = () => store.stat(path, new AbortController().signal).then(() => 'store');
   /** Who has answered, and after how long. */
   const read = async (): Promise<[string, number]> => {

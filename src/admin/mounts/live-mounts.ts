@@ -31,7 +31,7 @@ export interface LiveMountsOptions {
   /** @throws config_invalid */
   readonly open: (mount: MountConfig) => Promise<UnderStore>;
   /** The variables that the kinds of stores read. */
-  readonly env?: Readonly<Record<string, string | undefined>>;
+  readonly env: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -145,7 +145,7 @@ export class LiveMounts implements UnderStores {
       return open ? [{ path, store: open.store }] : [];
     });
     this.#inForce = inForce;
-    this.#named = nameMounts(inForce, this.#options.env ?? {});
+    this.#named = nameMounts(inForce, this.#options.env);
     this.#table = new MountTable(mounted);
     const paths = new Set(this.#table.mounts);
     for (const [path, { store }] of this.#open) {

@@ -21,7 +21,7 @@ export interface ChangeFeedOptions {
   readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
   readonly book: () => RuleBook;
   /** `host:port` of this peer, if it is a guest. */
-  readonly guest?: string | undefined;
+  readonly guest: string | undefined;
   readonly currency: Pick<Currency, 'isCutOff' | 'isRefusing'>;
   readonly patienceMs: number;
   readonly clock: Clock;

@@ -57,7 +57,7 @@ export interface ReaderServiceOptions {
   readonly guests: () => readonly Addressed[];
   readonly silentGuests: (sinceMs: number) => readonly string[];
   readonly causeOf: (need: Need) => Promise<Reason>;
-  readonly limit?: StoreFacts['limit'];
+  readonly limit: StoreFacts['limit'];
   readonly troubles: (
     span: Span,
   ) => Pick<Told, 'failingStores' | 'setbacks' | 'leftOutBytes' | 'lacked'>;

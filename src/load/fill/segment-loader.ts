@@ -44,6 +44,8 @@ export interface SegmentLoaderOptions {
   readonly hungPeers: SourceChoice<string>;
   readonly logger: Logger;
   readonly observe: FillObserver;
+  /** A path has twins in at most one of them. */
+  readonly twins: () => readonly Twins[];
   /** Counts the fills that readers wait for. */
   readonly demands: DemandCount;
 }
@@ -78,8 +80,6 @@ class SharedFill extends Fill {
 const REPORTED_MAX_COUNT = 1024;
 
 export class SegmentLoader {
-  /** A path has twins in at most one of them. */
-  readonly twins: Twins[] = [];
   readonly #options: SegmentLoaderOptions;
   readonly #steps: FillSteps<SharedFill>;
   /** By segment name. */
@@ -303,7 +303,7 @@ export class SegmentLoader {
   }
 
   #findTwin(key: SegmentKey): Promise<Twin | undefined> | undefined {
-    for (const twins of this.twins) {
+    for (const twins of this.#options.twins()) {
       const search = twins.find(key);
       if (search) return search;
     }

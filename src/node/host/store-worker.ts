@@ -42,7 +42,7 @@ const main = new PortCalls(parentPort as MessagePort);
 const buckets = new BandwidthBuckets(data.bandwidth);
 const demands = new DemandCount(data.demands);
 // The main thread logs the mounts that cannot be opened.
-const mounted = new LiveMounts({ ...data, open, clock, logger: silentLogger });
+const mounted = new LiveMounts({ ...data, env: {}, open, clock, logger: silentLogger });
 const admit = admitOnMainThread(main, admissionOf);
 const limited = limitStores(mounted, { limitsUfs: data.limitsUfs, admit });
 const withSnapshots = withSnapshotReads(main, limited, data.peers);

@@ -1,5 +1,5 @@
 /** Opens load jobs on this peer: its part as an owner, and the coordinator for when it is the leader. */
-import type { Command } from '../../cluster/state/commands.ts';
+import { jobCommits } from '../../peers/job-commits.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { DeletedWaits } from '../../load/job/owner/deleted-waits.ts';
 import type { Executor } from '../../load/job/owner/executor.ts';
@@ -55,18 +55,13 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   state.onChange((next) => {
     times.follow(next);
   });
-  const append = (command: Command) => proposer.commitAsLeader(times.timed(command));
-  let stepCount = 0;
-  const commit = async (command: Command): Promise<void> => {
-    if (command.kind === 'job.finish' && command.listed) {
-      const step = [self, local.identity.generation, ++stepCount].join(' ');
-      await order.steps.take(append, step, command);
-    } else {
-      await append(command);
-    }
-    if (command.kind === 'job.missed') await order.writes.untilApplied();
-    if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
-  };
+  const commit = jobCommits({
+    start: `${self} ${local.identity.generation}`,
+    append: (command) => proposer.commitAsLeader(times.timed(command)),
+    steps: order.steps,
+    writes: order.writes,
+    onFinished: (counters) => countFiles(metrics, counters),
+  });
   const link = ownerLink(calls, state);
   const deadVersions = openDeadVersions(context);
   const executor = openExecutor(context, link, deadVersions);

@@ -9,6 +9,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../cache/segment-cache.ts';
 import type { GuestUsage } from '../../cluster/membership/guests/log-follower.ts';
 import type { JobRecord } from '../../cluster/state/records/job-record.ts';
+import type { SegmentLoaderOptions } from '../../load/fill/segment-loader.ts';
 import type { CheckedListing } from '../../load/job/leader/checked-listing.ts';
 import type { CachedVersionsParts } from '../../read/snapshots/cached-versions.ts';
 
@@ -40,5 +41,7 @@ export interface LaterParts {
     readonly awaitDeleted: (job: JobId) => Promise<void> | undefined;
     readonly mayEnd: (member: PeerId) => boolean;
   };
+  /** They know segments with the same bytes: those of writes, and of other revisions of a model. */
+  readonly twins: SegmentLoaderOptions['twins'];
   readonly schedules: { readonly listingOf: (job: JobRecord) => CheckedListing | undefined };
 }

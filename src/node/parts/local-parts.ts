@@ -161,6 +161,7 @@ export async function openLocalParts(
     hungPeers,
     logger,
     demands,
+    twins: later.twins,
     observe: ({ from, receivedBytes }) => {
       metrics.count('load_bytes_total', { source: from }, receivedBytes);
       if (from === 'ufs') metrics.count('ufs_bytes_total', {}, receivedBytes);

@@ -72,7 +72,7 @@ export interface PathReadinessOptions extends HeldSpansOptions {
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
   /** Absent on a member. */
-  readonly guest?: GuestReadiness | undefined;
+  readonly guest: GuestReadiness | undefined;
   readonly compileFilters: CompileChoice;
   readonly clock: Clock;
 }

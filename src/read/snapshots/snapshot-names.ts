@@ -34,7 +34,7 @@ export interface SnapshotNamesOptions {
   readonly placement: () => ReadPlacement;
   readonly proofs: Pick<NameProofs, 'prove'>;
   /** Present on a guest. Its records count only if they are all, because the proofs are about members. */
-  readonly kept?: GuestNames | undefined;
+  readonly kept: GuestNames | undefined;
   readonly clock: Clock;
 }
 

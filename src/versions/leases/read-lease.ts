@@ -27,7 +27,7 @@ export interface Grant {
 
 export interface ReadLeaseOptions {
   /** Of a guest, whose `line` leads to its host: see `guest-leases.ts`. */
-  readonly askHost?: ((host: PeerId) => Promise<Grant>) | undefined;
+  readonly askHost: ((host: PeerId) => Promise<Grant>) | undefined;
   readonly calls: {
     readonly changesLease: Call<null, number>;
     readonly changesApplied: Call<number, boolean>;

@@ -15,6 +15,7 @@ async function world(...configured: readonly string[]) {
   const opened: MountConfig[] = [];
   const closed: string[] = [];
   const mounted = new LiveMounts({
+    env: {},
     ufs: config.ufs,
     socketMaxCount: 1000,
     open: (mount) => {

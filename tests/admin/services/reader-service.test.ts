@@ -38,6 +38,7 @@ function clusterOf(
     };
     const activity = (): Activity => activities[name] ?? activityOf([]);
     return new ReaderService({
+      limit: undefined,
       silentGuests: () => (name === 'host' ? ['vanished'] : []),
       troubles: () => ({}),
       behind: { judgeOf: () => () => Promise.resolve(undefined) },

@@ -1,4 +1,5 @@
 /** The hub's repositories of a peer that has no mount of a hub. */
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { HubRepositories } from '../../../src/http/hub/repositories.ts';
 import { MountTable } from '../../../src/stores/mount-table.ts';
 import { systemClock } from '../../support/ufs-dependencies.ts';
@@ -11,7 +12,7 @@ export function fakeRepositories(prefix = '', xetThresholdBytes = 50e9): HubRepo
   return new HubRepositories(settings, {
     clock: systemClock,
     stores,
-    reach: new StoreReach({ stores, clock: systemClock }),
+    reach: new StoreReach({ timers: DEFAULT_TIMERS, stores, clock: systemClock }),
     revisions: {
       lastFree: 0,
       rootsOf: () => Promise.resolve([]),

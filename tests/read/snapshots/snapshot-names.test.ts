@@ -28,6 +28,7 @@ function namesAfterAPause(): { names: SnapshotNames; link: { isUp: boolean } } {
     isReachable: (peer: PeerId) => peer === SELF || link.isUp,
   } as unknown as ReadPlacement;
   const names = new SnapshotNames({
+    kept: undefined,
     state: () => EMPTY_STATE,
     catalog: {
       get: () => Promise.resolve(undefined),

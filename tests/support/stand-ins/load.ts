@@ -25,6 +25,7 @@ export function loaderStandIns() {
   return {
     bandwidth: new Bandwidth(new ManualClock(), undefined),
     observe: ignore,
+    twins: () => [],
     demands: new DemandCount(),
   } satisfies Partial<SegmentLoaderOptions>;
 }
@@ -39,6 +40,7 @@ export function executorStandIns() {
     bottleneck: undefined,
   };
   return {
+    hashThreadCount: 1,
     snapshotRecords: new SnapshotRecords(new MemoryFileCatalog(), {
       ...LASTING_SNAPSHOTS,
       clock: new ManualClock(),
@@ -97,6 +99,7 @@ export const SILENT_ROOMS = new Rooms({
 /** A cluster without guests, principals and snapshots. */
 export const COORDINATOR_STAND_INS = {
   checkedOf: () => undefined,
+  compare: undefined,
   cached: { areKnown: async () => false, list: unexpected },
   caches: EMPTY_CACHES,
   rooms: SILENT_ROOMS,
@@ -117,6 +120,7 @@ export const DRIVER_STAND_INS = {
 
 /** No rule skips a path, and nothing is cached. */
 export const PREFLIGHT_STAND_INS = {
+  limits: { throttlePatienceMs: Infinity },
   isSkipped: () => false,
   isCached: async () => false,
 } satisfies Partial<PreflightOptions>;

@@ -1,4 +1,5 @@
 /** Collaborators of reads that do nothing. A test spreads them first, and then gives those that it looks at. */
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import type { HungMembers } from '../../../src/base/calls/source-choice.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { MIB } from '../../../src/base/units.ts';
@@ -34,6 +35,8 @@ export const UNWATCHED = {
 
 /** All members respond, and the main thread asks the store. */
 export const LISTER_STAND_INS = {
+  guest: undefined,
+  guestNames: undefined,
   absent: { of: async () => new Map(), damagedSince: async () => 0 },
   inThread: ignore,
   onUnsure: ignore,
@@ -48,7 +51,7 @@ export function readerStandIns(stores: UnderStores, clock: Clock) {
     ...LISTER_STAND_INS,
     openStoreRange: rangesOf(stores),
     evictionsAt: async () => [],
-    reach: new StoreReach({ stores, clock }),
+    reach: new StoreReach({ timers: DEFAULT_TIMERS, stores, clock }),
     renames: { find: (_path, work) => work(), browse: (_request, work) => work() },
     names: {
       browse: async () => undefined,

@@ -24,8 +24,7 @@ export interface PreflightOptions {
   readonly isSkipped: (path: string) => boolean;
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
-  /** Absent: a refusal for the index file does not say whether it is worth the wait. */
-  readonly limits?: { readonly throttlePatienceMs: number };
+  readonly limits: { readonly throttlePatienceMs: number };
   /** Largest segment: a segment must fit into one region of the cache. */
   readonly segmentMaxBytes: number;
 }
@@ -64,7 +63,7 @@ export class JobPreflight {
       ).catch((thrown: unknown) => {
         // Without the version of its index there is no job yet, so the wait is the caller's.
         const error = toRingloadError(thrown);
-        throw (limits && beyondPatience(error, announcedWaitMs(error) ?? 0, limits)) ?? thrown;
+        throw beyondPatience(error, announcedWaitMs(error) ?? 0, limits) ?? thrown;
       });
       return { ...spec, index };
     }

@@ -8,7 +8,7 @@ import type { HashReply, HashRequest } from '../protocol.ts';
 
 export interface HasherOptions {
   readonly hashSegment: HashSegment;
-  readonly hashThreadCount?: number;
+  readonly hashThreadCount: number;
   /** Data endpoint of a member. Undefined when it is unknown. */
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
@@ -33,5 +33,5 @@ export async function hashSegments(
     }
     if (value !== undefined) reply = { value };
   }
-  return threadCount === undefined ? reply : { ...reply, threadCount };
+  return { ...reply, threadCount };
 }

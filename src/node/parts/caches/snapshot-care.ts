@@ -12,6 +12,7 @@ import { folded } from '../../../repair/ring-moves.ts';
 import { type CopyCountParts, countCopies } from '../../../repair/snapshots/copy-counts.ts';
 import { OwnerWait } from '../../../repair/spares/owner-wait.ts';
 import type { SpareSweep } from '../../../repair/spares/spare-sweep.ts';
+import { wakeCare } from '../../../repair/snapshots/wake-care.ts';
 import { Risks } from '../../../repair/snapshots/risks.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { AwayMembers, type AwayMembersOptions } from '../../../repair/snapshots/away-members.ts';
@@ -75,13 +76,12 @@ export function openSnapshotCare(
         : calls.repairKeepSegments.ask(peer, files, keepDeadlineMs),
   });
   const { generation } = local.identity;
-  const onChange: AwayMembersOptions['onChange'] = (what) => {
-    if (what === 'copies' || !rescue.duty.isAtRest()) rescue.duty.request();
-    // Another peer may count these snapshots from now on, and has to find what this one has found.
-    if (what !== 'copies' && !risks.duty.isAtRest())
-      void calls.snapshotRecount.askAll(placement().members, null);
-    if (what !== 'ring') risks.duty.request();
-  };
+  const onChange: AwayMembersOptions['onChange'] = (what) =>
+    wakeCare(what, {
+      rescue: rescue.duty,
+      count: risks.duty,
+      askAllToCount: () => void calls.snapshotRecount.askAll(placement().members, null),
+    });
   const away = new AwayMembers({
     self,
     state,

@@ -5,7 +5,8 @@ import { BenchService } from '../../../admin/doctor/bench/bench-service.ts';
 import { isPresent } from '../../../cluster/state/records/member.ts';
 import type { NameSource } from '../../../read/engine/door.ts';
 import { mountOf } from '../../../stores/path.ts';
-import { NodeBenchCache } from './bench-cache.ts';
+import { PeerBenchCache } from '../../../admin/doctor/bench/bench-cache.ts';
+import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
 export function openBench(
@@ -25,7 +26,22 @@ export function openBench(
     storeOf: (path) => local.stores.storeOf(path),
     setbackOf: (path, ms) => local.health.setbackOf(mountOf(path, local.stores.mounts) ?? path, ms),
     segmentSizeBytes: load.segmentSizeBytes,
-    cache: new NodeBenchCache(wiring, isSkipped),
+    cache: new PeerBenchCache({
+      cache: local.cache,
+      loader: local.loader,
+      checksumsOf: (bytes) => {
+        const sums = new Checksummer(bytes.length);
+        sums.update(bytes);
+        return sums.result();
+      },
+      measure: (usage, ms, signal) => platform.disks.measure(usage, ms, signal),
+      isSkipped,
+      dataEndpoint: cluster.announcement.dataEndpoint,
+      regionSizeBytes: wiring.loaded.config.cache.regionSizeBytes,
+      segmentSizeBytes: load.segmentSizeBytes,
+      newId: platform.newId,
+      clock: local.clock,
+    }),
     watch: platform.machine.watchProcess,
     requestCount: () => local.control.demand().requestCount,
     onFetched: (bytes) => metrics.count('ufs_bytes_total', {}, bytes),

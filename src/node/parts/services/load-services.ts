@@ -37,6 +37,7 @@ export interface LoadServices {
   readonly schedules: ScheduleService;
   readonly snapshots: SnapshotService;
   readonly repositories: HubRepositories;
+  readonly revisions: Revisions;
 }
 
 export function openLoadServices(context: Context): LoadServices {
@@ -87,7 +88,7 @@ export function openLoadServices(context: Context): LoadServices {
       }),
     ),
   });
-  const repositories = openRepositories(context);
+  const { repositories, revisions } = openRepositories(context);
   const onJob = ({ path, paths }: JobSpec): void =>
     void repositories.keepIndexes(reads.files, paths ?? [path]);
   const jobService = new JobService({
@@ -174,10 +175,14 @@ export function openLoadServices(context: Context): LoadServices {
     risks: repair.risks,
   });
   closer.own('holds of snapshots', snapshots);
-  return { jobs: jobService, waits, plans, schedules, snapshots, repositories };
+  return { jobs: jobService, waits, plans, schedules, snapshots, repositories, revisions };
 }
 
-function openRepositories({ wiring, readLink, reads: { files } }: Context): HubRepositories {
+function openRepositories({
+  wiring,
+  readLink,
+  reads: { files },
+}: Context): Pick<LoadServices, 'repositories' | 'revisions'> {
   const { loaded, local, cluster } = wiring;
   const { state, ring, calls } = cluster;
   const { stores, clock } = local;
@@ -194,11 +199,11 @@ function openRepositories({ wiring, readLink, reads: { files } }: Context): HubR
     lastChange: () => state.current.changes.last,
     segmentSizeBytes: load.segmentSizeBytes,
   });
-  local.loader.twins.push(revisions);
-  return new HubRepositories(loaded.config.hf, {
+  const repositories = new HubRepositories(loaded.config.hf, {
     stores,
     clock,
     reach: local.reach,
     revisions,
   });
+  return { repositories, revisions };
 }

@@ -9,6 +9,7 @@ import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { pathsOf } from '../../../contract/buckets.ts';
 import type { HubRepositories } from '../../../http/hub/repositories.ts';
 import type { HttpServices } from '../../../http/rest/services.ts';
+import type { Revisions } from '../../../read/engine/records/revisions.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import type { PathReadiness } from '../../../read/readiness/path-readiness.ts';
 import { linkResolver } from '../../../read/rights/link-rights.ts';
@@ -45,6 +46,7 @@ export interface ServiceParts {
   readonly readiness: PathReadiness;
   readonly repositories: HubRepositories;
   readonly schedules: ScheduleService;
+  readonly revisions: Revisions;
 }
 
 export function openServices(context: Context): ServiceParts {
@@ -149,7 +151,13 @@ export function openServices(context: Context): ServiceParts {
     },
   };
   watchMetrics({ wiring, order, repair, coordinator, schedules });
-  return { services, readiness: status.readiness, repositories: loads.repositories, schedules };
+  return {
+    services,
+    readiness: status.readiness,
+    repositories: loads.repositories,
+    revisions: loads.revisions,
+    schedules,
+  };
 }
 
 /** Each change reaches the clients that follow changes, and the search for replaced versions. */

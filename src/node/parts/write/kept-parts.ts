@@ -1,4 +1,4 @@
-/** Opens the keeping of written bytes on this peer, and offers them to its loader. */
+/** Opens the keeping of written bytes on this peer. */
 import type { PeerId } from '../../../base/ids.ts';
 import { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
@@ -20,6 +20,5 @@ export function openKeptWrites({ platform, local, cluster, closer, loaded }: Wir
     clock: local.clock,
   });
   calls.writesKept.handle((notes) => kept.learn(notes));
-  local.loader.twins.push(kept);
   return closer.own('kept writes', kept);
 }

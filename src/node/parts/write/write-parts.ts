@@ -4,6 +4,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { WriteService } from '../../../http/rest/services.ts';
 import { Authenticator } from '../../../http/s3/authenticator.ts';
 import { guardedWrites } from '../../../write/hidden/guarded-writes.ts';
+import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import { withShares } from '../../../write/objects/shared-writes.ts';
 import type { Writes } from '../../../write/objects/writes.ts';
 import { s3Clients } from '../access-parts.ts';
@@ -27,6 +28,7 @@ interface Context {
 export interface WritingParts extends RenameParts {
   readonly attempts: Attempts;
   readonly hidden: HiddenParts;
+  readonly kept: KeptWrites;
   /** For the S3 port. */
   readonly writes: Writes;
   /** For the REST port. */
@@ -76,7 +78,7 @@ export function openWriteParts(context: Context): WritingParts {
     authenticator,
     isS3Public: mayOpenS3(config, secrets) && !isLoopback(config.s3.host),
   });
-  return { renamer, notices, attempts, hidden, writes, write, authenticator };
+  return { renamer, notices, attempts, hidden, kept, writes, write, authenticator };
 }
 
 /** The data endpoints of these peers. @param bytes will be read from the first one */

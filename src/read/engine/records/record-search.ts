@@ -45,8 +45,8 @@ export interface GuestNames {
 
 export interface RecordSearchOptions {
   /** Both are present on a guest. */
-  readonly guestNames?: GuestNames | undefined;
-  readonly guest?: GuestRecords | undefined;
+  readonly guestNames: GuestNames | undefined;
+  readonly guest: GuestRecords | undefined;
   readonly catalog: Pick<FileCatalog, 'get'>;
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;

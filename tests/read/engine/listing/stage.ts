@@ -1,4 +1,5 @@
 /** A lister over a store in memory, with the records and the log of changes in the hands of the test. */
+import { DEFAULT_TIMERS } from '../../../../src/base/short-timers.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import type { JobId, PeerId } from '../../../../src/base/ids.ts';
 import type { FileRecord, ScanRequest } from '../../../../src/cache/file-catalog.ts';
@@ -81,7 +82,7 @@ export class ListingStage {
     this.lister = new Lister({
       ...LISTER_STAND_INS,
       ...{ stores, clock, list, names: this.known, maxAgeMs: 1000 },
-      reach: new StoreReach({ stores, clock }),
+      reach: new StoreReach({ timers: DEFAULT_TIMERS, stores, clock }),
       loaded: () => this.current,
       find: (path) =>
         Promise.resolve({ ...this.records.find((it) => it.path === path)!, source: 'catalog' }),

@@ -58,8 +58,8 @@ export interface DriverOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. */
   readonly cached: CachedObjects;
-  /** Absent: every file gets tasks. */
-  readonly compare?: DifferencesOptions['compare'] | undefined;
+  /** Undefined: every file gets tasks. */
+  readonly compare: DifferencesOptions['compare'] | undefined;
   readonly keepsCopies?: true | undefined;
   /** Its passes do not wait for comparisons. Default false. */
   readonly isFirstLoad?: boolean;

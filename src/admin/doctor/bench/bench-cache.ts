@@ -1,16 +1,45 @@
 /** What `ringload bench` does in the cache directories of this peer. It uses only room that is free. */
 import { randomBytes } from 'node:crypto';
-import type { MeasuredDisk, Offer } from '../../../admin/doctor/bench/bench-calls.ts';
-import type { BenchCache } from '../../../admin/doctor/bench/bench-host.ts';
-import { withTimeout } from '../../../base/clock.ts';
+import type { MeasuredDisk, Offer } from './bench-calls.ts';
+import type { BenchCache } from './bench-host.ts';
+import { type Clock, withTimeout } from '../../../base/clock.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { MIB } from '../../../base/units.ts';
-import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
 import { paddedBytesOf } from '../../../cache/regions/layout.ts';
-import { HELD_PATH, type SegmentKey } from '../../../cache/segment-cache.ts';
+import {
+  type CacheUsage,
+  type Extent,
+  HELD_PATH,
+  type SegmentCache,
+  type SegmentChecksums,
+  type SegmentKey,
+} from '../../../cache/segment-cache.ts';
 import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
-import type { Wiring } from '../cluster/cluster-parts.ts';
+import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+
+export interface PeerBenchCacheOptions {
+  readonly cache: SegmentCache & {
+    readonly reservations: { unusedBytes(path: string): number };
+    entryOf(key: SegmentKey): number;
+    write(extent: Extent, position: number, bytes: Uint8Array): Promise<void>;
+    dropUnloaded(key: SegmentKey): Promise<unknown>;
+  };
+  readonly checksumsOf: (bytes: Uint8Array) => SegmentChecksums;
+  readonly loader: Pick<SegmentLoader, 'load'>;
+  readonly measure: (
+    usage: CacheUsage,
+    ms: number,
+    signal: AbortSignal,
+  ) => Promise<readonly MeasuredDisk[]>;
+  /** Whether reads of that path bypass the caches. */
+  readonly isSkipped: (path: string) => boolean;
+  readonly dataEndpoint: string;
+  readonly regionSizeBytes: number;
+  readonly segmentSizeBytes: number;
+  readonly newId: () => string;
+  readonly clock: Clock;
+}
 
 /** A smaller segment would measure requests, and not the link. */
 const OFFERED_BYTES = { min: MIB, max: 8 * MIB };
@@ -18,33 +47,25 @@ const SEARCHED_MAX_COUNT = 10_000;
 /** One fill at a time for large segments, so that a slow store completes some. */
 const KEPT = { maxCount: 256, smallAtOnce: 8 };
 
-export class NodeBenchCache implements BenchCache {
-  readonly #wiring: Wiring;
-  readonly #isSkipped: (path: string) => boolean;
+export class PeerBenchCache implements BenchCache {
+  readonly #options: PeerBenchCacheOptions;
 
-  /** @param isSkipped whether reads of that path bypass the caches */
-  constructor(wiring: Wiring, isSkipped: (path: string) => boolean) {
-    this.#wiring = wiring;
-    this.#isSkipped = isSkipped;
+  constructor(options: PeerBenchCacheOptions) {
+    this.#options = options;
   }
 
   measureDisks(ms: number, signal: AbortSignal): Promise<readonly MeasuredDisk[]> {
-    const { platform, local } = this.#wiring;
-    return platform.disks.measure(local.cache.usage(), ms, signal);
+    return this.#options.measure(this.#options.cache.usage(), ms, signal);
   }
 
   /** A new segment is in the page cache, so the disk plays no part. A full cache offers one that it has. */
   async offer(ended: AbortSignal): Promise<Offer | undefined> {
-    const {
-      local: { cache },
-      loaded,
-      cluster,
-    } = this.#wiring;
-    const source = { kind: 'peer', endpoint: cluster.announcement.dataEndpoint } as const;
-    const lengthBytes = Math.min(OFFERED_BYTES.max, loaded.config.cache.regionSizeBytes);
+    const { cache, dataEndpoint, regionSizeBytes, newId } = this.#options;
+    const source = { kind: 'peer', endpoint: dataEndpoint } as const;
+    const lengthBytes = Math.min(OFFERED_BYTES.max, regionSizeBytes);
     const key = {
       path: HELD_PATH,
-      version: this.#wiring.platform.newId(),
+      version: newId(),
       segmentSizeBytes: lengthBytes,
       index: 0,
     };
@@ -53,11 +74,10 @@ export class NodeBenchCache implements BenchCache {
         ? await cache.reserve(key, lengthBytes, undefined, 'trial')
         : cache.reserveNow(key, lengthBytes, undefined, 'trial');
     if (reservation) {
-      const [bytes, sums] = [randomBytes(lengthBytes), new Checksummer(lengthBytes)];
-      sums.update(bytes);
+      const bytes = randomBytes(lengthBytes);
       try {
         await cache.write(reservation.extent, 0, bytes);
-        await reservation.commit(sums.result());
+        await reservation.commit(this.#options.checksumsOf(bytes));
       } finally {
         reservation.abort();
       }
@@ -75,8 +95,7 @@ export class NodeBenchCache implements BenchCache {
   }
 
   async keep(ranges: Iterable<RangeRequest>, ms: number, ended: AbortSignal) {
-    const { cache, loader, clock } = this.#wiring.local;
-    const { segmentSizeBytes } = this.#wiring.loaded.config.load;
+    const { cache, loader, clock, segmentSizeBytes, isSkipped } = this.#options;
     const kept = { pieces: [] as BenchPiece[], bytes: 0 };
     const filled: SegmentKey[] = [];
     const wanted = [...ranges].slice(0, KEPT.maxCount);
@@ -89,8 +108,7 @@ export class NodeBenchCache implements BenchCache {
       const hasRoom =
         cache.entryOf(key) > 0 ||
         cache.reservations.unusedBytes(path) >= 2 * atOnce * paddedBytesOf(length);
-      if (!isWhole || !hasRoom || this.#isSkipped(path) || ended.aborted || clock.nowMs() > endMs)
-        return;
+      if (!isWhole || !hasRoom || isSkipped(path) || ended.aborted || clock.nowMs() > endMs) return;
       const request = {
         key,
         lengthBytes: length,
@@ -111,7 +129,7 @@ export class NodeBenchCache implements BenchCache {
 
   #dropAt(ended: AbortSignal, keys: readonly SegmentKey[]): void {
     const drop = (): void =>
-      void Promise.allSettled(keys.map((key) => this.#wiring.local.cache.dropUnloaded(key)));
+      void Promise.allSettled(keys.map((key) => this.#options.cache.dropUnloaded(key)));
     if (ended.aborted) drop();
     else ended.addEventListener('abort', drop);
   }
