@@ -1,7 +1,7 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
-import { riskText } from '../base/model/snapshot-risk.ts';
+import { REPEAT_ADVICE, riskText, type NextSnapshot } from '../base/model/snapshot-risk.ts';
 import type { CheckResult, ClusterView, MemberView } from '../contract/values.ts';
 import { CLUSTER, hint, note, ok, startOrRemove, wrong, AFTER_FAILURE } from './check.ts';
 import { kindOf } from '../stores/table.ts';
@@ -249,22 +249,25 @@ function checkGuests({ guests = [], ailments = [] }: ClusterView): readonly Chec
 
 function checkSnapshots(view: ClusterView): readonly CheckResult[] {
   return (view.snapshotsAtRisk ?? []).map((risk) => {
+    const { command, obstacle = REPEAT_ADVICE } = replacementOf(view, risk.root, risk.id);
+    const otherwise = command ? `if they are gone for good: ${command}` : obstacle;
     const remedy =
       risk.lostFiles > 0
-        ? `start the peers that are down; if they are gone for good: ${replacementOf(view, risk.root, risk.id)}`
+        ? `start the peers that are down; ${otherwise}`
         : 'peers copy these files by themselves; if this lasts, add a peer or make room in the caches';
     return { ...wrong(SNAPSHOT, riskText(risk), remedy), path: risk.root };
   });
 }
 
 /** A new snapshot does not mend a lost one, which then has to go. An id begins with its number. */
-function replacementOf({ keptPaths = [] }: ClusterView, root: string, id?: string): string {
-  if (id === undefined) return `ringload load ${shellWord(root)}`;
+function replacementOf(view: ClusterView, root: string, id?: string): NextSnapshot {
+  const { keptPaths = [], nextSnapshots = [] } = view;
+  if (id === undefined) return { command: `ringload load ${shellWord(root)}` };
   const isReplacedBy = ({ path, snapshot = '', pathState }: KeptPath): boolean =>
     path === root && pathState === 'whole' && parseInt(snapshot, 10) > parseInt(id, 10);
   return keptPaths.some(isReplacedBy)
-    ? `ringload snapshot remove ${shellWord(root)} ${id}`
-    : `ringload load ${shellWord(root)} --snapshot`;
+    ? { command: `ringload snapshot remove ${shellWord(root)} ${id}` }
+    : (nextSnapshots.find(({ path }) => path === root) ?? {});
 }
 
 function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
@@ -279,8 +282,12 @@ function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
       };
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
-    const remedy = `remove the cause, or take the files that the store has now, and run: ${replacementOf(view, path, snapshot)}`;
-    return pathState === 'short' ? { ...wrong('loads', text, remedy), path } : [];
+    if (pathState !== 'short') return [];
+    const { command, obstacle = REPEAT_ADVICE } = replacementOf(view, path, snapshot);
+    const remedy = command
+      ? `remove the cause, or take the files that the store has now, and run: ${command}`
+      : `remove the cause; ${obstacle}`;
+    return { ...wrong('loads', text, remedy), path };
   });
 }
 

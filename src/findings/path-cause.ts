@@ -12,6 +12,7 @@ import { sumOf } from '../base/waits/activity.ts';
 import type { Need, Reason } from '../base/waits/cause.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { copyCountOf } from '../cluster/state/kept-bytes.ts';
+import { loadCommandOf } from '../cluster/state/load-command.ts';
 import { isWithin, reachOf } from '../cluster/state/records/guests.ts';
 import {
   activeJobsAround,
@@ -46,13 +47,6 @@ type Asked = PathFacts & Need & { readonly load: PathRecord | undefined };
 const CROWDED_SHARE = 0.75;
 /** No cache fills evenly, or to its last byte. */
 const USABLE_SHARE = 0.9;
-const FILTER_FLAGS: Readonly<Record<keyof LastingFilters, string>> = {
-  fileFilterRegex: '--file-filter-regx',
-  include: '--include',
-  exclude: '--exclude',
-  minSizeBytes: '--min-size',
-  maxSizeBytes: '--max-size',
-};
 
 export async function pathCauseOf(need: Need, facts: PathFacts): Promise<Reason> {
   const { directory, silent } = need;
@@ -169,15 +163,6 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
 function lackedRoom({ jobs }: ClusterState, { jobId, state }: PathRecord): boolean {
   const { failure, checkpoint } = (state === 'FAILED' && jobs.get(jobId)) || {};
   return [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full');
-}
-
-export function loadCommandOf(wanted: WantedLoad): string {
-  const flags = Object.entries(FILTER_FLAGS).flatMap(([field, flag]) =>
-    [wanted[field as keyof LastingFilters] ?? []]
-      .flat()
-      .map((it) => `${flag} ${shellWord(String(it))}`),
-  );
-  return ['ringload load', shellWord(wanted.path), ...flags].join(' ');
 }
 
 /** Advises this load if it has room, and otherwise what makes room. */

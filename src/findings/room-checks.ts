@@ -23,7 +23,7 @@ export function snapshotRemedyOf({ room, unread = [] }: Room): string | undefine
     return `${UNREAD_TITLE} are ${named}; to remove the first, run: ${removalOf(first)}`;
   }
   return room && room.snapshotBytes > 0
-    ? `'ringload cache usage' shows the size and the last read of each path, and 'ringload snapshot remove PATH --all' removes its snapshots`
+    ? `'ringload cache usage' shows the size and the last read of each path, and 'ringload snapshot remove PATH --all' removes its snapshots; a pinned path also needs 'ringload cache unpin PATH'`
     : undefined;
 }
 

@@ -22,13 +22,15 @@ function checkRuns({ spec: { path }, behind, failure }: ScheduleStatus): CheckRe
   return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
 }
 
-function checkReach({
-  id,
-  spec: { path },
-  paused,
-  frozen,
-  warning,
-}: ScheduleStatus): CheckResult[] {
+/** For a schedule that a rollback has paused. Peers of 0.6.0 do not tell its command. */
+export function resumeAdviceOf({ command }: ScheduleStatus): string {
+  const step = command === undefined ? 'repeat the command that has set it' : `run: ${command}`;
+  return `when the store is fixed, ${step}`;
+}
+
+function checkReach(schedule: ScheduleStatus): CheckResult[] {
+  const { id, spec, paused, frozen, warning } = schedule;
+  const { path } = spec;
   if (frozen) {
     const text = `the schedule of ${path} does not reach readers: it makes no snapshots, and they stay on one`;
     const remedy = `let the snapshot directory have a schedule with --snapshot, and end this one: ringload job unschedule ${id}`;
@@ -36,7 +38,7 @@ function checkReach({
   }
   if (paused) {
     const text = `the schedule of ${path} is paused by a rollback, so readers get no new version`;
-    return [hint(SCHEDULE, text, 'when the store is fixed, repeat the command that has set it')];
+    return [hint(SCHEDULE, text, resumeAdviceOf(schedule))];
   }
   if (warning === undefined) return [];
   return [hint(SCHEDULE, `the schedule of ${path} makes no snapshots, so ${warning}`)];

@@ -110,6 +110,16 @@ export function retentionSuite(
     await put(cache, 's3://b/more');
   });
 
+  check('the figures of a full cache count what is pinned and leased once', async (t, cache) => {
+    await cache.setRetention(rulesOf({ path: 's3://b/pinned', pinned: true }));
+    for (let n = 0; n < 6; n += 1) await put(cache, `s3://b/pinned/${n}`, 'wanted', JOB);
+    let count = 0;
+    const { message } = await t.throwsAsync(async () => {
+      for (; count < 100; count += 1) await put(cache, `s3://b/${count}`, 'wanted', JOB);
+    });
+    t.regex(message, new RegExp(` ${count * SIZE} and rules pin ${6 * SIZE}\\b`));
+  });
+
   check('low goes before medium, medium before high', async (t, cache) => {
     await cache.setRetention(
       rulesOf({ path: 's3://b/low', priority: 'low' }, { path: 's3://b/high', priority: 'high' }),

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch, peerId, term } from '../../src/base/ids.ts';
+import type { NextSnapshot } from '../../src/base/model/snapshot-risk.ts';
 import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { checkCluster, leastOffset } from '../../src/findings/cluster-checks.ts';
 import { checkQuorum } from '../../src/findings/quorum-check.ts';
@@ -204,4 +205,20 @@ test('cluster checks: a small cluster is told one number of voters', (t) => {
   );
   t.deepEqual([...(texts.join().match(/\d of \d voters/g) ?? [])], ['1 of 1 voters']);
   t.regex(texts.join(), /only one peer votes/);
+});
+
+test('cluster checks: a lost snapshot is replaced only as its directory allows', (t) => {
+  const [path, id] = ['s3://b/d', '1-a'];
+  const remediesOf = (next: NextSnapshot) =>
+    checkCluster(
+      view({
+        snapshotsAtRisk: [{ root: path, id, fileCount: 1, lostFiles: 1, singleCopyFiles: 0 }],
+        keptPaths: [{ path, snapshot: id, pathState: 'short', hasAllBytes: false }],
+        nextSnapshots: [{ path, ...next }],
+      }),
+      clocks({}),
+    ).flatMap((it) => (it.path === path ? [it.remedy?.replace(/.*[:;] /, '')] : []));
+  const command = `ringload load ${path} --snapshot --when _SUCCESS`;
+  t.deepEqual(remediesOf({ command }), [command, command]);
+  t.deepEqual(remediesOf({ obstacle: 'a rollback' }), ['a rollback', 'a rollback']);
 });

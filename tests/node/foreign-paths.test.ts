@@ -25,6 +25,9 @@ test('foreign paths: a text ends where the first of them begins', (t) => {
   }
   t.is(shown('rules pin 5 (s3://b/team a, s3://b/other plan/x)'), 'rules pin 5 (s3://b/team a, …');
   t.is(shown('s3://b/team ab failed'), '…');
+  const team = { name: 'a', role: 'read', paths: ['s3://b/a'] } as const;
+  t.is(textFor(team, 'pins (s3://b/x); more'), 'pins (…) [other paths are not shown]');
+  t.is(textFor(team, 'pins (5) of s3://b/x'), 'pins (5) of … [other paths are not shown]');
   t.is(shown('mounts: file:///data'), 'mounts: …');
 });
 

@@ -12,11 +12,11 @@ import { setOf } from '../support/snapshot-sets.ts';
 
 const DAY_MS = 86_400_000;
 
-test('unread snapshots: the largest come first, without those that are read, held or not shown', (t) => {
+test('unread snapshots: the largest come first, without those that are read, held, pinned or not shown', (t) => {
   const holders = [{ name: 'job', by: 'ann', leaseMs: 1, renewedAtMs: 0 }];
   const wallMs = 100 * DAY_MS;
   const snapshots = SnapshotSets.of([
-    ...['small', 'large', 'read', 'read-below', 'secret'].map((it, at) =>
+    ...['small', 'large', 'read', 'read-below', 'secret', 'kept'].map((it, at) =>
       setOf(`s3://b/${it}`, at),
     ),
     setOf('s3://b/held', 7, { holders }),
@@ -38,10 +38,14 @@ test('unread snapshots: the largest come first, without those that are read, hel
   });
   const peers = [
     peerOf({ small: 3, large: 2, read: 9, 'read-below': 9, secret: 9 }, { read: 30, large: 8 }),
-    peerOf({ 'large/pinned': 2, held: 9, new: 9 }, { read: 6, 'read-below/pinned': 1 }),
+    peerOf(
+      { 'large/pinned': 2, held: 9, new: 9, kept: 9, 'small/kept': 9 },
+      { read: 6, 'read-below/pinned': 1 },
+    ),
   ];
   const isShown = (root: string): boolean => root !== 's3://b/secret';
-  t.deepEqual(unreadSnapshotsOf({ ...EMPTY_STATE, snapshots }, peers, { wallMs, isShown }), [
+  const choice = { wallMs, isShown, isPinned: (path: string) => path.endsWith('/kept') };
+  t.deepEqual(unreadSnapshotsOf({ ...EMPTY_STATE, snapshots }, peers, choice), [
     { path: 's3://b/large', bytes: 4, loadedAtMs: 0, lastReadAtMs: wallMs - 8 * DAY_MS },
     { path: 's3://b/small', bytes: 3, loadedAtMs: 0 },
     { path: 's3://b/new', bytes: 9, loadedAtMs: wallMs - DAY_MS },

@@ -1,5 +1,6 @@
 /** The loads that the cluster repeats, each with its last success and a button that ends it. */
 import type { JSX } from 'preact';
+import { resumeAdviceOf } from '../../src/findings/schedule-checks.ts';
 import { plural } from '../../src/cli/text/format.ts';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
@@ -46,9 +47,7 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         every {lasting(everyMs)}
         {spec.owner !== undefined && `, for ${spec.owner}`}
       </span>
-      {paused && (
-        <strong title="ringload load --snapshot --every sets it again">paused by a rollback</strong>
-      )}
+      {paused && <strong title={resumeAdviceOf(schedule)}>paused by a rollback</strong>}
       {frozen && (
         <strong class="is-bad" title={schedule.warning}>
           readers stay on a snapshot

@@ -11,6 +11,7 @@ import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { nextSnapshotOf } from '../../cluster/state/next-snapshot.ts';
 import { isPresent, isSlow, presentIds, type Member } from '../../cluster/state/records/member.ts';
 import type {
   ClusterView,
@@ -87,6 +88,11 @@ export class ClusterService {
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
     const losses = reports.flatMap(([, report]) => report.losses ?? []);
     const keptPaths = reports.flatMap(([, report]) => report.keptPaths ?? []);
+    const snapshotsAtRisk = risksOf(reports.map(([, report]) => report));
+    const nextSnapshots = nextSnapshotsOf(current, [
+      ...snapshotsAtRisk.flatMap(({ root, lostFiles }) => (lostFiles > 0 ? root : [])),
+      ...keptPaths.flatMap(({ path, pathState }) => (pathState === 'short' ? path : [])),
+    ]);
     const unlistedSnapshots = reports.reduce((sum, [, it]) => sum + (it.unlistedSnapshots ?? 0), 0);
     const failedLoads = failedLoadsOf(current).slice(-FAILED_MAX_COUNT);
     const fullDisks = reports.flatMap(([id, report]) =>
@@ -118,7 +124,8 @@ export class ClusterService {
       repair: reports.map(([id, report]) => viewOfRepair(id, report)),
       fullDisks,
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
-      snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
+      snapshotsAtRisk,
+      ...(nextSnapshots.length > 0 && { nextSnapshots }),
       ...(keptPaths.length > 0 && { keptPaths }),
       ...(unlistedSnapshots > 0 && { unlistedSnapshots }),
       ...(failedLoads.length > 0 && { failedLoads }),
@@ -259,6 +266,16 @@ function ailmentsOf(
   return [
     ...new Map(all.map((each) => [`${each.id} ${each.kind} ${each.subject}`, each])).values(),
   ];
+}
+
+function nextSnapshotsOf(
+  state: ClusterState,
+  paths: readonly string[],
+): NonNullable<ClusterView['nextSnapshots']> {
+  return [...new Set(paths)].flatMap((path) => {
+    const set = state.snapshots.get(path);
+    return set ? { path, ...nextSnapshotOf(state, set) } : [];
+  });
 }
 
 /** Peers that differ on who is away may both count a snapshot. */

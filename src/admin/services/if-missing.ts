@@ -8,16 +8,16 @@ import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { gapsOf, gapsText } from '../../cluster/state/load-fields.ts';
+import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
+import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';
 import { brings, presenceOf, type Presence } from '../../cluster/state/presence.ts';
 import {
   isSameLoad,
   rootsOf,
   withCopies,
   type JobRecord,
-  type RecordedSpec,
+  type SnapshotSettings,
 } from '../../cluster/state/records/job-record.ts';
 import type { PathRecord } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
@@ -81,9 +81,10 @@ export class IfMissing {
         return withWarnings(commonAnswer(sources as Submitted[]), [...warnings, ...pin]);
       }
       try {
-        const isPlain = sources.some((it) => 'kind' in it && it.whyPlain);
-        const answer = await load(loadOf(asked, missing, isPlain), state.changes.last);
-        return withWarnings(answer, [...warnings, ...(answer.warnings ?? [])]);
+        const spec = loadOf(asked, missing, sources);
+        const answer = await load(spec, state.changes.last);
+        const own = [...ownLoadWarnings(spec, asked), ...(answer.warnings ?? [])];
+        return withWarnings(answer, [...warnings, ...own]);
       } catch (thrown) {
         if (toRingloadError(thrown).code !== 'pending' || count === LOOK_MAX_COUNT) throw thrown;
       }
@@ -104,7 +105,7 @@ export class IfMissing {
       case 'loading':
         return inJob(found.job, asked, path);
       case 'planned':
-        throw awaited(found.schedule, path);
+        throw awaited(found.schedule, asked, path);
       case 'missing':
         return found;
     }
@@ -113,20 +114,22 @@ export class IfMissing {
   async #inSnapshot(look: Look, set: SnapshotSet, path: string): Promise<Submitted> {
     const [{ root }, snapshot] = [set, currentOf(set)];
     const { id, jobId } = snapshot;
-    const remedy = `its publisher makes the next one with 'ringload load ${shellWord(root)} --snapshot'`;
+    const remedy = (): string => nextSnapshotText(look.state, set);
+    const settings = snapshotSettingsOf(look.state, snapshot);
+    const part = `has only the files that pass ${filtersText(settings ?? {})}`;
     const [condition] = await look.conditionsOf([jobId]);
     if (condition && !condition.hasAllBytes && condition.pathState !== 'unproved') {
       const text = pathStateText({ ...condition, path: root, snapshot: id });
       throw condition.pathState === 'restoring'
         ? new RingloadError('pending', text)
-        : new RingloadError('snapshot_lost', `${text}; ${remedy}`);
+        : new RingloadError('snapshot_lost', `${text}; ${remedy()}`);
     }
-    if (path !== root && !(await this.#has(snapshotPathOf(root, id) + path.slice(root.length))))
-      throw new RingloadError('not_found', `${path} is not in snapshot ${id}; ${remedy}`);
-    const filters = snapshotSettingsOf(look.state, snapshot) ?? {};
-    const warnings = lessOf(`snapshot ${id}`, doneWith(snapshot, look.asked), look.asked);
-    if (!hasAllFiles(filters, look.asked))
-      warnings.push(`snapshot ${id} has only the files that pass ${filtersText(filters)}`);
+    if (path !== root && !(await this.#has(snapshotPathOf(root, id) + path.slice(root.length)))) {
+      const cause = hasAllFiles(settings ?? {}, {}) ? '' : `, which ${part}`;
+      throw new RingloadError('not_found', `${path} is not in snapshot ${id}${cause}; ${remedy()}`);
+    }
+    const warnings = lessOf(`snapshot ${id}`, gapsOfEnded(snapshot, settings, look.asked));
+    if (!hasAllFiles(settings ?? {}, look.asked)) warnings.push(`snapshot ${id} ${part}`);
     return { jobId, outcome: 'present', snapshot: id, warnings };
   }
 
@@ -149,7 +152,7 @@ export class IfMissing {
     const warnings = [
       ...(doubt ? [pathStateText({ ...doubt, path })] : []),
       ...(asked.snapshot ? [plainWarning('its files are loaded without snapshots')] : []),
-      ...lessOf(`the load of ${path}`, doneWith(load, asked), asked),
+      ...lessOf(`the load of ${path}`, gapsOfEnded(load, load.filters, asked)),
     ];
     return { jobId: load.jobId, outcome: 'present', warnings };
   }
@@ -184,30 +187,58 @@ export class IfMissing {
 /** Only a job whose end settles the request is named in a response. */
 function inJob({ id, spec }: JobRecord, asked: JobSpec, path: string): Submitted {
   if (!isSameLoad(spec, asked) || !brings(spec, asked))
-    throw new RingloadError('pending', `job ${id} is loading ${path}`);
+    throw new RingloadError(
+      'pending',
+      `job ${id} is loading ${path}${although(gapsOf(spec, asked))}`,
+    );
   const plain = asked.snapshot && !spec.snapshot;
   const warnings = [
     ...(plain ? [plainWarning('its files are loaded without snapshots')] : []),
-    ...lessOf(`job ${id}`, spec, asked),
+    ...lessOf(`job ${id}`, gapsOf(spec, asked)),
   ];
   return { jobId: id, outcome: 'already-running', warnings };
 }
 
-function awaited({ id, lastRun }: ScheduleRecord, path: string): RingloadError {
+function awaited(
+  { id, spec, lastRun }: ScheduleRecord,
+  asked: JobSpec,
+  path: string,
+): RingloadError {
   const failure = lastRun?.failure ? `; its last run has failed: ${lastRun.failure.message}` : '';
-  const message = `${path} gets its first snapshot from the next run of schedule ${id}${failure}`;
+  const message = `${path} gets its first snapshot from the next run of schedule ${id}${although(gapsOf(spec, asked))}${failure}`;
   return new RingloadError('pending', message);
 }
 
-/** Of a load that has ended, only the copies still matter, and that nothing is verified. */
-function doneWith(copies: Copies, asked: JobSpec): RecordedSpec {
-  return withCopies({ ...asked, verify: false }, copies);
+/**
+ * Of a load that has ended, only what it has left behind still matters, and that nothing is verified.
+ * @param settings undefined if they are not known
+ */
+function gapsOfEnded(
+  copies: Copies,
+  settings: SnapshotSettings | undefined,
+  asked: JobSpec,
+): Gap[] {
+  const ofCopies = gapsOf(withCopies({ ...asked, verify: false }, copies), asked);
+  return [...ofCopies, ...(settings ? gapsOfSettings(settings, asked) : [])];
 }
 
-function lessOf(name: string, found: RecordedSpec, asked: JobSpec): string[] {
-  const gaps = gapsOf(found, asked).filter(({ kind }) => kind !== 'conflict');
-  const text = gapsText(gaps);
-  return text === undefined ? [] : [`${name} is used, although ${text}`];
+/** Empty if there is no gap. That the path gets no snapshot has a warning of its own. */
+function although(gaps: readonly Gap[]): string {
+  const text = gapsText(gaps.filter(({ kind }) => kind !== 'conflict'));
+  return text === undefined ? '' : `, although ${text}`;
+}
+
+function lessOf(name: string, gaps: readonly Gap[]): string[] {
+  return although(gaps) ? [`${name} is used${although(gaps)}`] : [];
+}
+
+/** Of the load that the request itself starts. */
+function ownLoadWarnings(spec: JobSpec, asked: JobSpec): string[] {
+  if (!spec.snapshot) return lessOf('a plain load', gapsOf(spec, asked));
+  if (hasAllFiles(spec, {})) return [];
+  return [
+    `this load makes the first snapshot of ${spec.path}, so all its readers get only the files that pass ${filtersText(spec)}`,
+  ];
 }
 
 function plainWarning(reason: string): string {
@@ -216,7 +247,12 @@ function plainWarning(reason: string): string {
 
 function warningsOf(source: Source): readonly string[] {
   if (!('kind' in source)) return source.warnings ?? [];
-  return source.whyPlain === undefined ? [] : [plainWarning(source.whyPlain)];
+  const { whyPlain, unfinished } = source;
+  if (!unfinished) return whyPlain === undefined ? [] : [plainWarning(whyPlain)];
+  const { id, spec, state } = unfinished;
+  return [
+    `job ${id} is ${state} and had the marker ${spec.when}, so this load waits for that marker too`,
+  ];
 }
 
 /** Several paths have no common snapshot. */
@@ -229,8 +265,14 @@ function withWarnings({ warnings: _, ...answer }: Submitted, all: readonly strin
   return { ...answer, ...(all.length > 0 && { warnings: [...new Set(all)] }) };
 }
 
-function loadOf(asked: JobSpec, missing: readonly string[], isPlain: boolean): JobSpec {
-  const { paths: _paths, ...whole } = asked;
+function loadOf(asked: JobSpec, missing: readonly string[], sources: readonly Source[]): JobSpec {
+  const lacking = sources.filter((it) => 'kind' in it);
+  const isPlain = lacking.some(({ whyPlain }) => whyPlain);
+  // Only a load of one path makes a snapshot.
+  const when = lacking[0]?.unfinished?.spec.when;
+  const { ignoreNew: _ignored, ...unmarked } = asked;
+  const marked: JobSpec = when === undefined ? asked : { ...unmarked, when };
+  const { paths: _paths, ...whole } = marked;
   const {
     snapshot: _snapshot,
     keepSnapshots: _count,

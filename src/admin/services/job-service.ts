@@ -89,14 +89,16 @@ export class JobService {
 
   /**
    * Resolves when the job is committed. If an active job loads the same, returns that job.
-   * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
+   * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file, and
+   * before `ifMissing` starts a load.
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded; as {@link IfMissing}
    */
   submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
-    return this.#ifMissing.submit(spec, attempt, (missing, lackingUpTo) =>
-      this.#start(missing, { mayLoad, attempt, ifMissing: { lackingUpTo } }),
-    );
+    return this.#ifMissing.submit(spec, attempt, (missing, lackingUpTo) => {
+      mayLoad?.(missing.path);
+      return this.#start(missing, { mayLoad, attempt, ifMissing: { lackingUpTo } });
+    });
   }
 
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {

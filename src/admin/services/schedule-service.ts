@@ -3,12 +3,14 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { mayUse } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ScheduleResult } from '../../cluster/state/commands.ts';
+import { loadCommandOf } from '../../cluster/state/load-command.ts';
 import { isBehind, type ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
+import { loweredCountWarnings } from '../../load/job/report/snapshot-warnings.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
 import { answerOf, type Answer } from './load-answer.ts';
-import type { JobSpec } from '../../load/job/spec/spec.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import {
@@ -67,9 +69,12 @@ export class ScheduleService {
   ): Promise<Answer & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
     let { spec } = settings;
+    let lowered: readonly string[] = [];
     const { schedule, job } = (await attempt.once(async () => {
       spec = await this.#prepare(settings);
       await this.#options.untilNumbered(spec);
+      if (spec.snapshot) await catchUp(this.#options);
+      lowered = loweredCountWarnings(this.#options.state(), spec);
       return attempt.commit(proposer, {
         kind: 'schedule.set',
         id: newJobId(),
@@ -83,7 +88,9 @@ export class ScheduleService {
       await catchUp(this.#options);
       return this.#options.state().jobs.get(id)?.spec;
     });
-    return { schedule: this.#statusOf(schedule), ...answer };
+    const warnings = [...(answer.warnings ?? []), ...lowered];
+    const status = this.#statusOf(schedule);
+    return { schedule: status, ...answer, ...(warnings.length > 0 && { warnings }) };
   }
 
   /** Works without a quorum, and is stale then. */
@@ -130,7 +137,7 @@ export class ScheduleService {
       sinceMs,
       running: isRunning === true,
       behind: isBehind(schedule, this.#options.clock.wallMs()),
-      ...(schedule.isPaused && { paused: true }),
+      ...(schedule.isPaused && { paused: true, command: commandOf(schedule) }),
       ...(warning !== undefined && { warning }),
       ...(warning !== undefined && rootsOf(spec).every(isInSnapshot) && { frozen: true }),
       ...(jobId !== undefined && { jobId }),
@@ -142,6 +149,13 @@ export class ScheduleService {
       }),
     };
   }
+}
+
+/** It leaves out the defaults. */
+function commandOf({ spec, everyMs }: ScheduleRecord): string {
+  const defaults: Readonly<Record<string, unknown>> = JOB_DEFAULTS;
+  const stated = Object.entries(spec).filter(([name, value]) => value !== defaults[name]);
+  return loadCommandOf({ ...Object.fromEntries(stated), path: spec.path }, everyMs);
 }
 
 function pack(text: string): ReturnType<SchedulerOptions['pack']> {

@@ -111,7 +111,10 @@ export class UsageService {
   #room(results: readonly PeerUsage[], viewer: Principal): Pick<Usage, 'room' | 'unread'> {
     const { state, clock } = this.#options;
     const isShown = (root: string): boolean => mayUse(viewer, root);
-    const unread = unreadSnapshotsOf(state.current, results, { wallMs: clock.wallMs(), isShown });
+    const rules = this.#options.rules();
+    const isPinned = (path: string): boolean => rules.effective(path).pinned === true;
+    const choice = { wallMs: clock.wallMs(), isShown, isPinned };
+    const unread = unreadSnapshotsOf(state.current, results, choice);
     const room = roomOf(results);
     return { ...(room && { room }), unread };
   }
@@ -125,7 +128,7 @@ export class UsageService {
     const [bytesAt, readsAt] = [groupBy(cached, rowOf), groupBy(reads, rowOf)];
     const lookupsAt = groupBy(lookups, rowOf);
     const pinsAt = groupBy(state.current.pins, ({ path }) => [path]);
-    const owners = ownersOfPaths(state.current, principals());
+    const owners = [ownersOfPaths(state.current), soleLoadersOf(principals())];
     const ruled = rules.rules.filter((rule) => rule.pinned ?? rule.quotaBytes ?? rule.keepUntilMs);
     // The time of a read long ago makes no row by itself.
     const counted = reads.filter(({ hits, misses }) => hits + misses > 0).flatMap(rowOf);
@@ -135,7 +138,8 @@ export class UsageService {
       const parts = bytesAt.get(path) ?? [];
       const cachedBytes = sumOfBytes(parts);
       const snapshotBytes = parts.reduce((sum, part) => sum + part.snapshotBytes, 0);
-      const [owner] = [path, ...pathsUpwards(path)].flatMap((above) => owners.get(above) ?? []);
+      const upwards = [path, ...pathsUpwards(path)];
+      const [owner] = owners.flatMap((byPath) => upwards.flatMap((at) => byPath.get(at) ?? []));
       const quota = rules.quotasOf(path).find((each) => each.path === path);
       const storeLookups = lookupsAt.get(path)?.reduce((sum, { count }) => sum + count, 0);
       const pinnedBytes = Math.max(
@@ -209,13 +213,19 @@ function mostPinnedAt(state: ClusterState, path: string): number {
   return others.ids.some((id) => id === provedLoadOf(state, path)?.jobId) ? 0 : Infinity;
 }
 
-/** By path: who has pinned it; else who has its snapshot, its schedule, its newest load, or it alone. */
-function ownersOfPaths(state: ClusterState, principals: readonly Principal[]): Map<string, string> {
+/** By path: who alone may load it. That counts only where nobody has loaded the path, or a directory above it. */
+function soleLoadersOf(principals: readonly Principal[]): Map<string, string> {
   const loaders = principals.filter(({ role }) => role !== 'read');
   const granted = [...groupBy(loaders, ({ paths = [] }) => paths)];
+  return new Map(
+    granted.flatMap(([path, [first, second]]) => (first && !second ? [[path, first.name]] : [])),
+  );
+}
+
+/** By path: who has pinned it; else who has its snapshot, its schedule, or its newest load. */
+function ownersOfPaths(state: ClusterState): Map<string, string> {
   const loads = [...state.jobs.values(), ...state.schedules.values()].map(({ spec }) => spec);
   const weakestFirst: (readonly [path: string, owner: string | undefined])[] = [
-    ...granted.map(([path, [first, second]]) => [path, second ? undefined : first?.name] as const),
     ...(state.loadedPaths ?? [])
       .filter(isProved)
       .flatMap(({ paths, owner }) => paths.map((root) => [root, owner] as const)),

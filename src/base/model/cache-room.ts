@@ -17,7 +17,7 @@ export interface CacheRoomFigures {
 /** All snapshots of one directory. */
 export interface UnreadSnapshots {
   readonly path: string;
-  /** Of all copies. */
+  /** Of all copies, without the parts that are pinned. */
   readonly bytes: number;
   /** Of the current snapshot. */
   readonly loadedAtMs: number;

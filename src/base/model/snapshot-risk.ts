@@ -1,4 +1,4 @@
-/** A snapshot that has lost files, or has only one copy of files that should have several. */
+/** A snapshot that has lost files, or has only one copy of files that should have several, and what replaces it. */
 
 export interface SnapshotRisk {
   readonly root: string;
@@ -18,3 +18,13 @@ export function riskText(risk: SnapshotRisk): string {
   const rest = singleCopyFiles > 0 ? `, and ${String(singleCopyFiles)} more have one copy` : '';
   return `snapshot ${id} of ${root} is lost in part: no reachable peer has ${share(lostFiles)}${rest}`;
 }
+
+/** How a directory gets its next snapshot. It has neither member if the options of the current one are not known. */
+export interface NextSnapshot {
+  readonly command?: string;
+  /** Why no load is advised. */
+  readonly obstacle?: string;
+}
+
+/** In place of a command that is not known. */
+export const REPEAT_ADVICE = 'repeat the load that has made the snapshot';

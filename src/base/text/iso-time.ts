@@ -1,4 +1,4 @@
-/** Parses dates and times without `Date`, which the core must not use. */
+/** Parses and writes dates and times without `Date`, which the core must not use. */
 
 const SHAPE =
   /^(\d{4})-(\d\d)-(\d\d)(?:T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,3}))?)?(?:Z|([+-])(\d\d):(\d\d)))?$/;
@@ -26,6 +26,19 @@ export function parseIsoTimeMs(text: string): number | undefined {
   const ms = Number((match[7] ?? '').padEnd(3, '0'));
   const seconds = 60 * (60 * hour + minute - zoneMinutes) + second;
   return daysBefore(year, month, day) * DAY_MS + seconds * 1000 + ms;
+}
+
+/** In UTC, such as `2026-01-31T12:00:00.000Z`. @param wallMs from 1970 on */
+export function formatIsoTime(wallMs: number): string {
+  const days = Math.floor(wallMs / DAY_MS);
+  let year = 1970 + Math.floor(days / 366);
+  while (daysBefore(year + 1, 1, 1) <= days) year++;
+  const month = 1 + MONTH_DAYS.findLastIndex((_, at) => daysBefore(year, at + 1, 1) <= days);
+  const day = 1 + days - daysBefore(year, month, 1);
+  const two = (value: number): string => String(Math.floor(value)).padStart(2, '0');
+  const seconds = (wallMs % DAY_MS) / 1000;
+  const time = [seconds / 3600, (seconds / 60) % 60, seconds % 60].map(two).join(':');
+  return `${year}-${two(month)}-${two(day)}T${time}.${String(wallMs % 1000).padStart(3, '0')}Z`;
 }
 
 function isLeapYear(year: number): boolean {

@@ -159,6 +159,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     const { parts } = this.#options;
     const { leasedBytes } = parts.table;
     const pinnedBytes = parts.table.spaceAtRank[RANK_PINNED] ?? 0;
+    // What is both pinned and leased counts as pinned, so that the two figures add up.
+    const unleased = pinnedBytes > 0 ? parts.table.unleased() : [];
+    const onlyPinned = unleased.filter(({ rank }) => rank === RANK_PINNED);
+    const bothBytes = onlyPinned.reduce((left, { space }) => left - space, pinnedBytes);
+    const heldBytes = Math.max(0, leasedBytes - bothBytes);
     const capacityBytes = capacityOf(parts);
     const fullDisks = parts.directories.flatMap(({ files, room }) =>
       room.missing ? [{ directory: files.directoryPath, ...room.missing }] : [],
@@ -176,7 +181,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     return new RingloadError(
       'cache_full',
       `no space in the cache for ${lengthBytes} bytes: ${causes.join('')}of ${capacityBytes} ` +
-        `bytes, ${holders} ${leasedBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
+        `bytes, ${holders} ${heldBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
       { details: { lengthBytes, capacityBytes, leasedBytes, pinnedBytes, ...fullDisks[0] } },
     );
   }

@@ -14,6 +14,7 @@ import {
 } from '../../base/limits/process-limits.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { MIB } from '../../base/units.ts';
 import { retried } from '../../client/retried.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';
@@ -181,7 +182,12 @@ async function checkDirectory(
     throw invalidArgument(`${path} is a file: mount the directory above it`);
   }
   if (needsFiles) throw new RingloadError('ufs_not_found', `${path} has no files`);
-  context.terminal.message(printable(`ringload: ${path} has no files yet, so the mount is empty`));
+  // A snapshot never gains files.
+  const place = snapshotPlaceOf(path);
+  if (place && place.livePath !== place.root)
+    throw new RingloadError('not_found', `${place.livePath} is not in snapshot ${place.id}`);
+  const lack = place ? 'has no files' : 'has no files yet';
+  context.terminal.message(printable(`ringload: ${path} ${lack}, so the mount is empty`));
 }
 
 async function checkWritable(context: CliContext, path: string): Promise<void> {

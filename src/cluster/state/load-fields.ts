@@ -167,7 +167,7 @@ const ROWS = {
   },
   keepSnapshots: {
     gap: ({ keepSnapshots: count, owner }, asked) => {
-      if (!asked.snapshot || asked.omitsKeptCount) return undefined;
+      if (!asked.snapshot || asked.omitsKeptCount || count === undefined) return undefined;
       return (
         gapIf(owner !== asked.owner, 'snapshot', 'it keeps the snapshots of another principal') ??
         gapIf(count !== asked.keepSnapshots, 'snapshot', `its number of snapshots is ${count}`)
@@ -263,8 +263,7 @@ export function takenSpec(job: RecordedSpec, asked: RecordedSpec, isAhead: boole
 /** What a snapshot stores of its load. */
 export function settingsOf(spec: RecordedSpec): SnapshotSettings {
   const stored = NAMED_ROWS.filter(
-    ([name, { later }]) =>
-      (later === 'inherited' || later === 'compared') && valueOf(spec, name) !== undefined,
+    ([name, { later }]) => isStored(later) && valueOf(spec, name) !== undefined,
   );
   return Object.fromEntries(stored.map(([name]) => [name, valueOf(spec, name)]));
 }
@@ -276,6 +275,19 @@ export function departedFields(spec: RecordedSpec, settings: SnapshotSettings): 
     const kind = later === 'compared' && gap(spec, { ...published, snapshot: true })?.kind;
     return kind === 'less' || kind === 'snapshot';
   }).map(([name]) => name);
+}
+
+/** In which ways an ended load with these settings has not made the snapshot that was asked for. */
+export function gapsOfSettings(settings: SnapshotSettings, asked: Asked): Gap[] {
+  const { path, owner } = asked;
+  const made: RecordedSpec = { ...settings, path, replicaCount: 1, ...(owner && { owner }) };
+  return NAMED_ROWS.filter(([, { later }]) => isStored(later))
+    .flatMap(([, { gap }]) => gap(made, asked) ?? [])
+    .filter(({ kind }) => kind === 'snapshot');
+}
+
+function isStored(later: Row['later']): boolean {
+  return later === 'inherited' || later === 'compared';
 }
 
 function valueOf(spec: RecordedSpec, name: string): unknown {

@@ -6,7 +6,7 @@
  * so that of many requests at once only the first makes a job.
  */
 import { hasAllFiles } from '../../base/model/load-filters.ts';
-import type { ClusterState } from './cluster-state.ts';
+import { newestJobOf, type ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
 import { loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
@@ -20,7 +20,12 @@ export type Presence =
   | { readonly kind: 'loading'; readonly job: JobRecord }
   /** The schedule has a marker, and has made no snapshot yet. */
   | { readonly kind: 'planned'; readonly schedule: ScheduleRecord }
-  | { readonly kind: 'missing'; readonly whyPlain: string | undefined };
+  | {
+      readonly kind: 'missing';
+      readonly whyPlain: string | undefined;
+      /** A load of the path that has ended without its snapshot, and whose marker the request has to take. */
+      readonly unfinished: JobRecord | undefined;
+    };
 
 /**
  * @param path one of the request's
@@ -52,14 +57,17 @@ export function presenceOf(
     ({ spec }) => rootsOf(spec).includes(path) || (brings(spec, asked) && !spec.when),
   );
   if (job) return { kind: 'loading', job };
-  return { kind: 'missing', whyPlain: asked.snapshot && whyPlain(state, path) };
+  const reason = asked.snapshot && whyPlain(state, path);
+  const last = asked.snapshot && !asked.when && !reason ? newestJobOf(state, { path }) : undefined;
+  const unfinished = last?.spec.when && last.state !== 'SUCCEEDED' ? last : undefined;
+  return { kind: 'missing', whyPlain: reason, unfinished };
 }
 
 /** Whether the load may start just as it is. */
 export function isMissing(state: ClusterState, spec: RecordedSpec, lackingUpTo: number): boolean {
   return rootsOf(spec).every((path) => {
     const found = presenceOf(state, spec, path, lackingUpTo);
-    return found.kind === 'missing' && found.whyPlain === undefined;
+    return found.kind === 'missing' && !found.whyPlain && !found.unfinished;
   });
 }
 

@@ -30,13 +30,21 @@ export function withKeptCount(
   { omitsKeptCount, ...spec }: Asked,
 ): RecordedSpec {
   if (!omitsKeptCount || !knowsDataSets(state)) return spec;
-  const { path, owner = '', keepSnapshots = 1 } = spec;
+  return { ...spec, keepSnapshots: Math.max(spec.keepSnapshots ?? 1, keptCountOf(state, spec)) };
+}
+
+/** Of the newest load of the same principal there. 1 if there is none. */
+export function keptCountOf(
+  state: Pick<ClusterState, 'jobs' | 'snapshots'>,
+  spec: RecordedSpec,
+): number {
+  const { path, owner = '' } = spec;
   const active = lineOf(state.jobs, spec).findLast(
     (job) => job.spec.snapshot && (job.spec.owner ?? '') === owner,
   );
   const made = state.snapshots.get(path)?.snapshots.findLast(({ madeBy }) => madeBy === owner);
   const earlier = active?.spec ?? (made && snapshotSettingsOf(state, made));
-  return { ...spec, keepSnapshots: Math.max(keepSnapshots, earlier?.keepSnapshots ?? 1) };
+  return earlier?.keepSnapshots ?? 1;
 }
 
 /** From the current snapshot. Undefined: there is none, or the load makes no snapshot. */

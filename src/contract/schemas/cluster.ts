@@ -138,6 +138,16 @@ export const cluster = named('Cluster', {
     ),
     'the loaded paths that are pinned, and the snapshots; absent without any, or without a leader',
   ),
+  nextSnapshots: optional(
+    listOf(
+      object({
+        path: text,
+        command: optional(text, 'with the marker and the filters of the current snapshot'),
+        obstacle: optional(text, 'why no load is advised'),
+      }),
+    ),
+    'how each directory with a lost or short snapshot gets its next one; absent without any',
+  ),
   unlistedSnapshots: optional(
     count,
     'beyond 512 snapshot directories: the older snapshots without a known fault, which `keptPaths` leaves out',

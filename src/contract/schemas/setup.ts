@@ -24,6 +24,10 @@ export const schedule = named('Schedule', {
   running: described(flag, 'true while the job of a run is active'),
   behind: described(flag, 'true if two runs should have succeeded since the last success'),
   paused: optional(flag, 'true after the rollback of a snapshot, until the schedule is set again'),
+  command: optional(
+    text,
+    'while it is paused: the command that sets it again with all its options',
+  ),
   warning: optional(text, 'present if readers stay on a snapshot, whatever the runs load'),
   frozen: optional(flag, 'true if that is so for all its paths: readers get nothing of its runs'),
   jobId: optional(jobId, 'the newest job; a run that finds no change needs none'),

@@ -68,7 +68,7 @@ const room = named('CacheRoom', {
 
 const unread = named('UnreadSnapshots', {
   path,
-  bytes: described(count, 'all copies of all its snapshots'),
+  bytes: described(count, 'all copies of all its snapshots, without the parts that are pinned'),
   loadedAtMs: described(count, 'when its current snapshot was made'),
   lastReadAtMs: optional(count, 'by any principal; absent if no read is known'),
 });
@@ -81,7 +81,7 @@ export const usage = named('Usage', {
   ),
   unread: optional(
     listOf(unread),
-    'the largest snapshot directories that nobody has read for 7 days, holds or loads',
+    'the largest snapshot directories that nobody has read for 7 days, holds, loads or pins',
   ),
   paths: listOf(pathUsage, 'the largest first'),
   owners: listOf(ownerUsage, 'the largest first'),

@@ -74,7 +74,7 @@ export function partsOf(principal: Principal, root: string): readonly string[] {
 const PATH = /\b(?:https?:\/\/[^\s/]*\/[^\s,;:'")]+|(?!https?:)[a-z][a-z0-9]*:\/\/[^\s,;:'")]*)/g;
 /** What follows a path in prose, or leads to one below it. */
 const END = /^(?:$|[/\s,;:'")]|\.(?:\s|$))/;
-const CUT = '… [other paths are not shown]';
+const CUT = '[other paths are not shown]';
 
 /** The text up to its first path that is neither the principal's nor a directory above these. */
 export function textFor({ paths }: Principal, text: string): string {
@@ -83,7 +83,10 @@ export function textFor({ paths }: Principal, text: string): string {
     const isShown = (own: string): boolean =>
       isAtOrBelow(named, own) ||
       (text.startsWith(own, index) && END.test(text.slice(index + own.length)));
-    if (!paths.some(isShown)) return text.slice(0, index) + CUT;
+    if (paths.some(isShown)) continue;
+    const shown = text.slice(0, index);
+    const isInBrackets = shown.lastIndexOf('(') > shown.lastIndexOf(')');
+    return `${shown}…${isInBrackets ? ')' : ''} ${CUT}`;
   }
   return text;
 }

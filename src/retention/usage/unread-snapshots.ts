@@ -8,24 +8,31 @@ import {
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { PeerUsage } from './read-book.ts';
 
+interface Choice {
+  readonly wallMs: number;
+  readonly isShown: (root: string) => boolean;
+  /** The bytes of such a path stay protected without their snapshots. */
+  readonly isPinned: (path: string) => boolean;
+}
+
 const NAMED_MAX_COUNT = 5;
 const DAY_MS = 86_400_000;
 
 /**
- * The largest that nobody has lately read, and that nobody holds or loads. One that is new and was never read
- * may wait for its first job, so it comes after the others.
+ * The largest that nobody has lately read, and that nobody holds, loads or pins. One that is new and was never
+ * read may wait for its first job, so it comes after the others.
  * @param peers with the reads of all principals
  */
 export function unreadSnapshotsOf(
   state: SnapshotState,
   peers: readonly PeerUsage[],
-  { wallMs, isShown }: { readonly wallMs: number; readonly isShown: (root: string) => boolean },
+  { wallMs, isShown, isPinned }: Choice,
 ): UnreadSnapshots[] {
   const sinceMs = wallMs - UNREAD_DAYS * DAY_MS;
   const [sizes, readTimes] = [new Map<SnapshotSet, number>(), new Map<SnapshotSet, number>()];
   // A path below a root may have a row of its own.
   for (const { path, snapshotBytes } of peers.flatMap(({ cached }) => cached)) {
-    const set = snapshotBytes > 0 && state.snapshots.at(path);
+    const set = snapshotBytes > 0 && !isPinned(path) && state.snapshots.at(path);
     if (set) sizes.set(set, (sizes.get(set) ?? 0) + snapshotBytes);
   }
   for (const { path, lastReadAtMs } of peers.flatMap(({ reads }) => reads)) {

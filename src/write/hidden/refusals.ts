@@ -1,6 +1,7 @@
 /** The words with which a change of a hidden version is refused. */
 import type { RingloadError } from '../../base/errors.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
+import { REPEAT_ADVICE, type NextSnapshot } from '../../base/model/snapshot-risk.ts';
 import { refusal } from '../objects/refusals.ts';
 import type { Act } from './rule.ts';
 
@@ -28,18 +29,24 @@ const TEXTS: Readonly<Record<Act, readonly [what: string, otherWay: string]>> = 
   'join ranges': [`is not copied: the parts do not make up one whole version, and ${NEWER}`, ''],
 };
 
-/** @param root the snapshot directory of the file */
+/** @param next of the snapshot directory of the file, if it has one */
 export function hiddenRefusal(
   act: Act,
-  { path, root }: { readonly path: string; readonly root?: string | undefined },
+  path: string,
+  next: NextSnapshot | undefined,
   cause?: Cause,
 ): RingloadError {
   const [what, otherWay] = TEXTS[act];
   const why = cause === undefined ? '' : ` ${CAUSES[cause]}`;
-  const load =
-    root === undefined
-      ? `Run \`ringload load ${shellWord(path)}\`, or load its whole directory.`
-      : `Run \`ringload load ${shellWord(root)} --snapshot\`, or ask whoever publishes that directory.`;
+  const load = next
+    ? snapshotAdvice(next)
+    : `Run \`ringload load ${shellWord(path)}\`, or load its whole directory.`;
   const remedy = `${load} Then repeat the whole command.`;
   return refusal('hidden', `${path} ${what}${why} ${remedy}${otherWay}`);
+}
+
+function snapshotAdvice({ command, obstacle = REPEAT_ADVICE }: NextSnapshot): string {
+  return command
+    ? `Run \`${command}\`, or ask whoever publishes that directory.`
+    : `Its directory needs a new snapshot: ${obstacle}.`;
 }

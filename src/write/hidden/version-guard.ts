@@ -5,8 +5,9 @@
  * A change that is admitted gets the version that was looked at as its condition.
  */
 import type { Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { toRingloadError, type RingloadError } from '../../base/errors.ts';
 import type { MountReads, OpenedFile } from '../../base/http/mount-reads.ts';
+import type { NextSnapshot } from '../../base/model/snapshot-risk.ts';
 import type { LookUp, ShownVersion } from '../../read/engine/records/shown-version.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 import { mountOf } from '../../stores/path.ts';
@@ -27,6 +28,7 @@ export interface VersionGuardOptions {
   readonly order: Pick<WriteOrder, 'untilNumberedAt'>;
   readonly stores: UnderStores;
   readonly mounted: { readonly inForce: readonly MountConfig[] };
+  readonly nextSnapshotOf: (root: string) => NextSnapshot;
   readonly clock: Clock;
 }
 
@@ -55,7 +57,7 @@ export class VersionGuard {
       const cause = causeOf(view, out, reads, this.#ageOf(stored));
       const facts = { wasCopied: out.wasCopied === true, mayBeHandedOut: cause !== undefined };
       if (this.#refuses({ act: 'delete', ...facts }, path, withPeers(view, out)))
-        throw hiddenRefusal('delete', { path, root }, cause);
+        throw this.#refusal('delete', path, view, cause);
     }
     return overOf(view);
   }
@@ -67,7 +69,7 @@ export class VersionGuard {
     const wasOpened = !reads.opened || reads.opened.version !== view.stored?.version;
     const asked = await this.#withPeers(path, view);
     if (this.#refuses({ act: 'replace', wasOpened }, path, asked))
-      throw hiddenRefusal('replace', { path, root: view.root });
+      throw this.#refusal('replace', path, view);
     return overOf(view);
   }
 
@@ -79,8 +81,12 @@ export class VersionGuard {
 
   /** @throws a refusal */
   require(change: Change, path: string, view: ShownVersion): void {
-    if (this.#refuses(change, path, view))
-      throw hiddenRefusal(change.act, { path, root: view.root });
+    if (this.#refuses(change, path, view)) throw this.#refusal(change.act, path, view);
+  }
+
+  #refusal(act: Act, path: string, { root }: ShownVersion, cause?: Cause): RingloadError {
+    const next = root === undefined ? undefined : this.#options.nextSnapshotOf(root);
+    return hiddenRefusal(act, path, next, cause);
   }
 
   #refuses(

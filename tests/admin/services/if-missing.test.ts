@@ -58,7 +58,7 @@ test('if missing: twenty starts make one job, and later ones get its snapshot, a
     });
   t.regex(
     await refusal({ path: `${ROOT}/new` }),
-    /^not_found: .*new is not in snapshot .*'ringload load \S+data --snapshot'/,
+    /^not_found: .*new is not in snapshot \S+; a rollback is in force, which a load would undo$/,
   );
   t.like(await start({ replicaCount: 2, keepMs: 1000 }), {
     warnings: [
@@ -83,7 +83,10 @@ test('if missing: nothing is published while the marker of a schedule is absent'
   const awaiting = { ...SNAPSHOT, when: '_SUCCESS', include: ['*.bin'] };
   const { jobId } = await schedule(awaiting);
   t.like(await start(), { outcome: 'already-running', jobId });
-  t.is(await refusal({ ...SNAPSHOT, path: SUB }), `pending: job ${jobId} is loading ${SUB}`);
+  t.is(
+    await refusal({ ...SNAPSHOT, path: SUB }),
+    `pending: job ${jobId} is loading ${SUB}, although its filters leave out other files, and it waits for _SUCCESS`,
+  );
   await fleet.settle('a stop', story.leader.services!.jobs.stop({ id: jobId }));
   t.regex(await refusal(), /^pending: .* first snapshot from the next run of schedule .*stopped/);
   t.is(story.state.jobs.size, 1);
@@ -148,5 +151,5 @@ test('if missing: a part does not count, and a snapshot that is short is not rep
   story.change();
   story.third.powerOff();
   await fleet.pass(120_000);
-  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^snapshot_lost: .* is short.*--snapshot'$/);
+  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^snapshot_lost: .* is short.*--snapshot$/);
 });

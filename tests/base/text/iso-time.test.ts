@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { parseIsoTimeMs } from '../../../src/base/text/iso-time.ts';
+import { formatIsoTime, parseIsoTimeMs } from '../../../src/base/text/iso-time.ts';
 import { SEED } from '../../support/seed.ts';
 
 test('iso time: as the calendar of the platform says, for every day and zone', (t) => {
@@ -33,4 +33,11 @@ test('iso time: what is no date, or has no zone, is none', (t) => {
     t.is(parseIsoTimeMs(text), undefined, text);
   }
   t.is(parseIsoTimeMs('2024-02-29'), Date.UTC(2024, 1, 29));
+});
+
+test('iso time: a time is written as `Date` writes it', (t) => {
+  const edges = ['1970-01-01', '2024-02-29', '2024-12-31T23:59:59.999Z', '2100-03-01'];
+  const spread = Array.from({ length: 500 }, (_, at) => at * 9_876_543_211);
+  for (const ms of [...edges.map((it) => Date.parse(it)), ...spread])
+    t.is(formatIsoTime(ms), new Date(ms).toISOString());
 });

@@ -48,7 +48,7 @@ test.serial(
     t.regex(old?.remedy ?? '', /^read the current snapshot/);
     await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT });
     const [back] = await toldAfter(scene, ['b']);
-    t.regex(back?.sentence ?? '', /a rollback has returned to it/);
+    t.regex(back?.sentence ?? '', /a rollback is in force/);
     t.is(back?.remedy, undefined);
   }),
 );

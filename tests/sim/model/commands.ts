@@ -59,14 +59,33 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
     load: options,
     isDetached: false,
   });
-  const [, loaded, snapshot] = /ringload load (s3:[^\s,;]+)( --snapshot)?/.exec(remedy) ?? [];
+  const loaded = loadIn(remedy);
   const [, root, id] = /ringload snapshot remove (\S+) (\S+)/.exec(remedy) ?? [];
-  if (loaded) return load({ path: loaded, ...(snapshot && { snapshot: true }) });
+  // The others wait for the writer of the store.
+  if (loaded) return (loaded['when'] ?? loaded.every) ? undefined : load(loaded);
   if (root && id) return { ...request, kind: 'remove', path: root, which: id, force: false };
   if (/ringload job unschedule/.test(remedy)) return { ...request, kind: 'unschedule' };
   if (/ringload cluster remove \S+ --force/.test(remedy))
     return { ...request, path: BUCKET, kind: 'forget' };
   return path && /^load (?:it|the path) again/.test(remedy) ? load({ path }) : undefined;
+}
+
+/** The fields of the first load that the text names. */
+function loadIn(text: string): Load | undefined {
+  const flag = / --([a-z-]+)(?: (?:'([^']*)'|([^\s,;-][^\s,;]*)))?/gy;
+  const [, path, rest = ''] = /ringload load (s3:[^\s,;]+)(.*)/.exec(text) ?? [];
+  if (path === undefined) return undefined;
+  const fields: Record<string, unknown> = {};
+  for (const [, words = '', quoted, bare] of rest.matchAll(flag)) {
+    const name = words
+      .replace('regx', 'regex')
+      .replace(/-(.)/g, (_, it: string) => it.toUpperCase());
+    const value = quoted ?? bare ?? true;
+    if (name.endsWith('clude')) fields[name] = [fields[name] ?? [], value].flat();
+    else if (name.startsWith('modified')) fields[name] = Date.parse(String(value));
+    else fields[name] = name.endsWith('Size') ? Number(value) : value;
+  }
+  return { ...fields, path };
 }
 
 function fileOf(content: number): string {

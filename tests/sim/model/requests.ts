@@ -200,7 +200,10 @@ export class Requests {
         ignoreNew: _new,
         ...plain
       } = options;
-      checkOptions(model, spec.snapshot ? options : plain, spec);
+      // It has taken the marker of an unfinished load, which excludes `ignoreNew`.
+      const isMarked = answer.warnings?.some((it) => it.includes('waits for that marker too'));
+      const { ignoreNew: _ignored, ...marked } = options;
+      checkOptions(model, spec.snapshot ? (isMarked ? marked : options) : plain, spec);
       if (load.keep)
         for (const root of spec.paths ?? [spec.path])
           model.rules.change(root, by, { keep: load.keep });

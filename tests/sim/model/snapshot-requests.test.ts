@@ -65,7 +65,9 @@ test.serial(
       warnings.join('\n'),
       /exclude '\*\.log'.* has include 'a'.* lose .*\n.*--when _SUCCESS$/,
     );
-    t.deepEqual([plan.warnings.slice(0, 2), changes[0]?.warnings], [warnings, warnings]);
+    const ofSetup = changes[0]?.warnings ?? [];
+    t.deepEqual([plan.warnings.slice(0, 2), ofSetup.slice(0, 2)], [warnings, warnings]);
+    t.regex(ofSetup.slice(2).join(), /lowers the number of snapshots of \S+ from 5 to 2/);
     t.like(await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' }), {
       state: 'SUCCEEDED',
       warning: warnings.join('; '),

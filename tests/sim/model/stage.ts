@@ -37,15 +37,19 @@ const PASSING = new Set([
 ]);
 const PATIENCE_MS = 90_000;
 
-const ACCESS = new AccessList(
-  Object.entries(PEOPLE).map(([name, { paths, maxKept }]) => ({
+/** The token of a principal with the role `read`. The model draws no step for it. */
+export const READER = 'reader';
+
+const ACCESS = new AccessList([
+  { name: READER, role: 'read', tokenHashes: [hashOf(READER)], keys: new Map() },
+  ...Object.entries(PEOPLE).map(([name, { paths, maxKept }]) => ({
     name,
-    ...(name === 'admin' ? { role: 'admin' } : { role: 'load', paths }),
+    ...(name === 'admin' ? { role: 'admin' as const } : { role: 'load' as const, paths }),
     ...(maxKept && { limits: { maxKept } }),
     tokenHashes: [hashOf(name)],
     keys: new Map(),
   })),
-);
+]);
 
 export interface Caller {
   readonly by: Person;

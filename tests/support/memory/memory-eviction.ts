@@ -147,10 +147,13 @@ export class MemoryEviction {
     if (hasRoom()) return;
     const { leasedBytes, pinnedBytes } = this;
     const { capacityBytes } = this.#contents;
+    const heldBytes = [...this.#contents.segments.values()]
+      .filter((held) => held.leases.size > 0 && this.#rankOf(held) !== RANK_PINNED)
+      .reduce((sum, { lengthBytes }) => sum + paddedBytesOf(lengthBytes), 0);
     throw new RingloadError(
       'cache_full',
       `no space in the cache for ${space} bytes: of ${capacityBytes} bytes, running loads and snapshots hold ` +
-        `${leasedBytes} and rules pin ${pinnedBytes}`,
+        `${heldBytes} and rules pin ${pinnedBytes}`,
       { details: { lengthBytes: space, capacityBytes, leasedBytes, pinnedBytes } },
     );
   }

@@ -57,6 +57,7 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
       ask: async ({ version }) => ({ ...handedOut, wasCopied: copies.includes(version) }),
     },
     changes: { isChanging: () => false, isUnordered: () => false, numberOf: () => 0 },
+    nextSnapshotOf: () => ({}),
     switches: { lastMsOf: () => scene.switchedMs },
     order: { untilNumberedAt: async () => undefined },
     stores,

@@ -20,6 +20,7 @@ import {
   departureWarnings,
   expiryOf,
   expiryWarnings,
+  loweredCountWarnings,
 } from '../../../load/job/report/snapshot-warnings.ts';
 import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
@@ -231,7 +232,10 @@ class SetupPlan {
       const rule = `is more than a cache file holds: at most ${segmentMaxBytes} bytes`;
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);
     }
-    const warnings = departureWarnings(this.#state, spec);
+    const warnings = [
+      ...departureWarnings(this.#state, spec),
+      ...loweredCountWarnings(this.#state, settings.spec),
+    ];
     this.#add(change, { kind: 'schedule.set', id: newId(), settings, atMs }, warnings);
   }
 

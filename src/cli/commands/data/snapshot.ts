@@ -1,7 +1,9 @@
 /** `snapshot list`, `rollback` and `remove`, and what other commands say of lost snapshots. */
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
+import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
 import type { CliContext } from '../../context.ts';
+import { withPeer } from '../../findings.ts';
 import {
   formatCount,
   formatSize,
@@ -49,12 +51,12 @@ export async function runSnapshotRollback(
   const id = input.args[1];
   const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });
   const schedules = await client.schedules.list();
-  const isPaused = schedules.some(({ spec, paused }) => paused && spec.path === snapshot.root);
+  const paused = schedules.filter((it) => it.paused && it.spec.path === snapshot.root);
   await context.print(snapshot, () => [
     `${printable(snapshot.root)} shows snapshot ${snapshot.id}, and what was written through peers since`,
-    ...(isPaused
-      ? ["its schedule is paused: 'ringload load --snapshot --every' sets it again"]
-      : []),
+    ...paused.map((it) =>
+      printable(withPeer(`its schedule is paused; ${resumeAdviceOf(it)}`, context.peerFlag)),
+    ),
   ]);
   if (snapshot.warning) context.terminal.error(`ringload: warning: ${printable(snapshot.warning)}`);
   return 0;

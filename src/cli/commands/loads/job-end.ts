@@ -22,12 +22,22 @@ export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = 
   present: 'the cluster has',
 };
 
-interface ReportOptions {
+interface FollowOptions {
   readonly waitMaxMs?: number | undefined;
-  /** Whether a job that succeeds ends with a few lines on a terminal. */
-  readonly mayBeShort?: boolean;
+  /** The command has met the job, which may be another's, so it does not advise to stop it. */
+  readonly isJoined?: boolean;
   /** Warnings that were printed already. */
   readonly said?: readonly string[] | undefined;
+}
+
+interface ReportOptions extends FollowOptions {
+  /** Whether a job that succeeds ends with a few lines on a terminal. */
+  readonly mayBeShort?: boolean;
+}
+
+/** Whether the job that serves a request was there before it. */
+export function hasJoined({ outcome, followUpJobId }: SubmitAnswer): boolean {
+  return outcome === 'already-running' && followUpJobId === undefined;
 }
 
 /**
@@ -38,9 +48,9 @@ export async function waitAndReport(
   context: CliContext,
   client: RingloadClient,
   jobId: string,
-  { waitMaxMs, mayBeShort = false, said }: ReportOptions = {},
+  { mayBeShort = false, ...options }: ReportOptions = {},
 ): Promise<number> {
-  const status = await follow(context, client, jobId, waitMaxMs, said);
+  const status = await follow(context, client, jobId, options);
   const exitCode = jobExitCode(status);
   const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
   const lines = isShort
@@ -59,8 +69,7 @@ export async function follow(
   context: CliContext,
   client: RingloadClient,
   jobId: string,
-  waitMaxMs: number | undefined,
-  said?: readonly string[],
+  { waitMaxMs, said, isJoined = false }: FollowOptions,
 ): Promise<JobStatus> {
   const reporter = new ProgressReporter(context.terminal, said);
   try {
@@ -71,7 +80,8 @@ export async function follow(
       signal: context.interrupt(),
     });
   } catch (thrown) {
-    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
+    const stop = isJoined ? '' : `, stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
+    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}'${stop}`;
     throw new WaitEnded(toRingloadError(thrown), hint);
   } finally {
     reporter.clear();

@@ -10,7 +10,7 @@ import type { CliContext } from '../../context.ts';
 import { printable } from '../../text/format.ts';
 import { printWarnings } from '../../text/warn.ts';
 import { Outage } from '../../wait.ts';
-import { failureLine, follow, jobExitCode, OUTCOME_WORDS } from './job-end.ts';
+import { failureLine, follow, hasJoined, jobExitCode, OUTCOME_WORDS } from './job-end.ts';
 import type { LoadRequest } from './load-request.ts';
 
 const PENDING_PAUSE_MS = 1000;
@@ -37,7 +37,11 @@ export async function loadIfMissing(
     const source = outcome === 'present' ? snapshot && `snapshot ${snapshot}` : `job ${jobId}`;
     terminal.message(`${OUTCOME_WORDS[outcome]} ${printable(path)}${source ? `, ${source}` : ''}`);
     if (wait && outcome !== 'present') {
-      const status = await follow(context, client, jobId, untilMs - performance.now(), said);
+      const status = await follow(context, client, jobId, {
+        waitMaxMs: untilMs - performance.now(),
+        said,
+        isJoined: hasJoined(answer),
+      });
       if (status.state !== 'SUCCEEDED') {
         await context.print(status, () => []);
         terminal.error(`ringload: ${failureLine(status)}`);

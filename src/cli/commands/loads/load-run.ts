@@ -19,7 +19,7 @@ import type { CliContext } from '../../context.ts';
 import { printable } from '../../text/format.ts';
 import { planReportLines } from '../../text/plan-report.ts';
 import { printWarnings } from '../../text/warn.ts';
-import { follow, OUTCOME_WORDS, waitAndReport, WaitEnded } from './job-end.ts';
+import { follow, hasJoined, OUTCOME_WORDS, waitAndReport, WaitEnded } from './job-end.ts';
 import { loadIfMissing, submitIfMissing } from './load-missing.ts';
 import type { LoadOperation, LoadRequest } from './load-request.ts';
 import type { ScheduleStatus } from '../../../contract/values.ts';
@@ -81,6 +81,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   return waitAndReport(context, client, jobId, {
     waitMaxMs,
     mayBeShort: !hasDetails,
+    isJoined: hasJoined(response),
     said: response.warnings,
   });
 }
@@ -109,7 +110,7 @@ async function submitWhole<Response extends SubmitAnswer>(
       throw new RingloadError('conflict', `${text}; wait until that job has ended, or stop it`);
     }
     context.terminal.message(`${text}: this load follows it`);
-    if (wait) await follow(context, client, jobId, leftMs);
+    if (wait) await follow(context, client, jobId, { waitMaxMs: leftMs, isJoined: true });
     if (followUpJobId) return { response, waitMaxMs: untilMs - performance.now() };
   }
 }
@@ -180,6 +181,7 @@ async function submit(
   if (!waits) return 0;
   const exitCode = await waitAndReport(context, client, response.followUpJobId ?? response.jobId, {
     waitMaxMs,
+    isJoined: hasJoined(response),
     said: response.warnings,
   });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;

@@ -1,6 +1,7 @@
 /** Commands about snapshots, and what the commands about jobs, frees and mounts mean for them. */
 import { copiesOf } from '../../../base/model/copies.ts';
 import { snapshotIdOf } from '../../../base/model/snapshot-path.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { withChanges } from './apply-change.ts';
 import { laterWritesOf } from './later-writes.ts';
@@ -77,7 +78,9 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
     (root) => root !== path && (isAtOrBelow(root, path) || isAtOrBelow(path, root)),
   );
   if (nested !== undefined) {
-    return `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
+    const text = `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
+    const remedy = `their maker or an admin removes them with: ringload snapshot remove ${shellWord(nested)} --all`;
+    return knowsDataSets(state) ? `${text}; ${remedy}` : text;
   }
   const limit = snapshotLimitText(state, spec);
   return limit && `snapshot of ${path}: ${limit}`;

@@ -11,7 +11,9 @@ import type { Command } from '../commands.ts';
 import { countedJobs } from '../records/job-record.ts';
 import { keptItems, sumOfBytes } from '../kept-bytes.ts';
 import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshot-limits.ts';
-import { DATA_SETS_FORMAT } from '../cluster-format.ts';
+import { DATA_SETS_FORMAT, knowsDataSets } from '../cluster-format.ts';
+import { currentOf } from '../records/snapshot-record.ts';
+import { resolveSnapshot } from '../snapshot-ids.ts';
 
 /** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
 const PIN_MAX_COUNT = 250;
@@ -94,7 +96,7 @@ export function withinLimits(before: ClusterState, command: Command, applied: Ap
     const message = `${owner} may have ${String(most)} ${things} (${name})${has}${remedy}`;
     return refuse(before, code, message);
   }
-  if (maxKept === Infinity) return applied;
+  if (maxKept === Infinity || holdsReplaced(before, command)) return applied;
   const items = keptItems(applied.state, owner).filter(({ bytes }) => bytes > 0);
   const keptBytes = sumOfBytes(items);
   // A load that keeps what is cached already adds nothing, but must not promise what does not hold.
@@ -106,6 +108,17 @@ export function withinLimits(before: ClusterState, command: Command, applied: Ap
     .map(({ kind, path, bytes }) => `${formatSize(bytes)} for the ${kind} of ${path}`);
   const message = `${owner} may keep ${formatSize(maxKept)} from eviction (maxKept), and needs at least ${formatSize(keptBytes)} with all copies: ${listText(texts)}`;
   return refuse(before, 'limit_exceeded', message);
+}
+
+/**
+ * A publication can land between the start of a job and its hold. So a hold on the snapshot that the current one
+ * has replaced is granted, as it was a moment earlier. It counts toward the limit like every such hold.
+ */
+function holdsReplaced(state: ClusterState, command: Command): boolean {
+  if (command.kind !== 'snapshot.hold' || !knowsDataSets(state)) return false;
+  const set = state.snapshots.get(command.root);
+  const replaced = set?.snapshots.find(({ id }) => id === currentOf(set).predecessor);
+  return !!replaced && resolveSnapshot(set, command.id)?.snapshot.digest === replaced.digest;
 }
 
 function listText(texts: readonly string[]): string {

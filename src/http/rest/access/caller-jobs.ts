@@ -42,7 +42,9 @@ export class CallerJobs {
   async submit(spec: JobSpec): ReturnType<Jobs['submit']> {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
-    const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt);
+    const { caller, attempt } = this.#use;
+    const may = caller.role === 'read' ? refusalOfReader(caller.name) : mayLoad(this.#use);
+    const response = await this.#jobs.submit(own, may, attempt);
     const { outcome, followUpJobId } = response;
     if (outcome === 'created' || outcome === 'resumed' || followUpJobId) {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
@@ -209,6 +211,14 @@ export function mayLoad(use: Use): ((path: string) => void) | undefined {
   if (use.caller.paths === undefined) return undefined;
   return (path) => {
     requireUse(use.caller, path);
+  };
+}
+
+/** The role read may ask with `ifMissing`, and is refused only if that would start a load. */
+function refusalOfReader(name: string): (path: string) => never {
+  return (path) => {
+    const message = `${name} has the role read: the cluster lacks ${path}, and its load needs the role load`;
+    throw new RingloadError('forbidden', message);
   };
 }
 

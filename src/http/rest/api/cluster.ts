@@ -48,6 +48,9 @@ export const CLUSTER_ROUTES = [
         ...(view.keptPaths && {
           keptPaths: view.keptPaths.filter(({ path }) => mayUse(caller, path)),
         }),
+        ...(view.nextSnapshots && {
+          nextSnapshots: view.nextSnapshots.filter(({ path }) => mayUse(caller, path)),
+        }),
         ...(view.failedLoads && { failedLoads: checksFor(caller, view.failedLoads) }),
         ...(view.losses && { losses: view.losses.filter(({ path }) => mayUse(caller, path)) }),
       };

@@ -17,6 +17,7 @@ import { boolean, json, lines, route, type Route, type Call } from '../route.ts'
 import * as schemas from '../../../contract/schemas/jobs.ts';
 import type { JsonObject } from '../../../contract/strict-json.ts';
 import { mayUse, textFor } from '../../../read/rights/principal.ts';
+import { requireRole } from '../access/guard.ts';
 import type { Use } from '../access/use.ts';
 import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { jobRequest } from '../../../load/job/spec/spec-fields.ts';
@@ -38,10 +39,10 @@ const accepted = { 202: json(schemas.jobAccepted, 'committed; Location names the
 
 export const JOB_ROUTES = [
   route('POST /v1/jobs', {
-    right: { role: 'load', paths: 'own' },
+    right: { role: 'read', paths: 'own' },
     change: 'keyed',
     summary:
-      'Load paths, or the files that an index file lists. If an active job loads the same, return it',
+      'Load paths, or the files that an index file lists. If an active job loads the same, return it. It needs the role load, unless `ifMissing` finds nothing to load',
     body: {
       ...spec,
       parse: (body: JsonObject, deps: HttpDeps) => ({
@@ -51,6 +52,7 @@ export const JOB_ROUTES = [
     },
     output: accepted,
     run: async ({ body: { asked, ofUnits } }, { services, ctx }) => {
+      if (!asked.ifMissing) requireRole(ctx, 'load');
       const answer = await services.jobs.submit(asked);
       const warnings = [...ofUnits, ...(answer.warnings ?? [])];
       return located(ctx, { ...answer, ...(warnings.length > 0 && { warnings }) });

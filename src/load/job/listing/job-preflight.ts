@@ -45,9 +45,10 @@ export class JobPreflight {
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
       stores.storeOf(path);
-      if (snapshotPlaceOf(path))
+      const place = snapshotPlaceOf(path);
+      if (place)
         throw invalidArgument(
-          `load ${path}: it is the path of a snapshot, which is cached already`,
+          `load ${path}: it is the path of a snapshot, which no load can bring or change; name ${place.livePath} in its place`,
         );
       if (!this.#options.isSkipped(path)) continue;
       const message = `load ${path}: its freshness is skip, so it is never cached`;

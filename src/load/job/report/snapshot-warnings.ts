@@ -6,8 +6,12 @@ import type {
   JobRecord,
   RecordedSpec,
 } from '../../../cluster/state/records/job-record.ts';
-import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
-import { departureOf, departureOfJob } from '../../../cluster/state/snapshot-settings.ts';
+import { inOrderOfKeeping, setsAround } from '../../../cluster/state/records/snapshot-record.ts';
+import {
+  departureOf,
+  departureOfJob,
+  keptCountOf,
+} from '../../../cluster/state/snapshot-settings.ts';
 import { JOB_DEFAULTS } from '../spec/spec.ts';
 import { filtersText } from './warnings.ts';
 
@@ -44,6 +48,22 @@ function wordsOf(spec: RecordedSpec, departure: Departure | undefined): string[]
 
 function filtersOrNone(filters: LoadFilters): string {
   return filtersText(filters) || 'no filter';
+}
+
+/** A schedule inherits no number of snapshots, so its author may lower it unawares. Ask before it is set. */
+export function loweredCountWarnings(state: State, spec: RecordedSpec): string[] {
+  const { path, snapshot, owner = '', keepSnapshots = 1 } = spec;
+  const earlier = snapshot ? keptCountOf(state, spec) : 0;
+  if (earlier <= keepSnapshots) return [];
+  const set = state.snapshots.get(path);
+  const ended = (set ? inOrderOfKeeping(set) : [])
+    .filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus)
+    .slice(keepSnapshots - 1)
+    .map(({ id }) => id);
+  const effect = ended.length > 0 ? `, so its next version ends ${ended.join(', ')}` : '';
+  return [
+    `the schedule lowers the number of snapshots of ${path} from ${earlier} to ${keepSnapshots}${effect}: to keep the number, set it with --keep-snapshots ${earlier}`,
+  ];
 }
 
 /** The number may be inherited, so the author of the load may not know it. */

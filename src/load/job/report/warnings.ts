@@ -10,11 +10,9 @@ import { kindOf } from '../../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
 import { hasSeveralCopies } from '../../../base/model/copies.ts';
-import {
-  currentOf,
-  setsAround,
-  type SnapshotState,
-} from '../../../cluster/state/records/snapshot-record.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { nextSnapshotText } from '../../../cluster/state/next-snapshot.ts';
+import { currentOf, setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 
@@ -125,14 +123,14 @@ export function unversionedWarning(path: string): string {
 /** For a load that makes no snapshot of a path that has one. */
 export function hiddenWarnings(
   { snapshot, path, paths = [path], index }: JobSpec,
-  state: SnapshotState,
+  state: ClusterState,
 ): string[] {
   const sets = new Set((snapshot ?? index) ? [] : paths.flatMap((each) => setsAround(state, each)));
   return [...sets]
     .slice(0, 1)
     .map(
       (set) =>
-        `readers of ${set.root} stay on snapshot ${currentOf(set).id}: 'ringload load --snapshot' makes the next one`,
+        `readers of ${set.root} stay on snapshot ${currentOf(set).id}; ${nextSnapshotText(state, set)}`,
     );
 }
 

@@ -209,6 +209,22 @@ test('limits: a hold on the current snapshot of another is free, and is renewed 
   t.regex(w.refusal(hold(old)), /^limit_exceeded/);
 });
 
+test('limits: a hold is granted although a publication has just replaced its snapshot', (t) => {
+  const w = new Team({ maxKept: 10 });
+  w.state = { ...w.state, format: 10 };
+  const path = 's3://b/s';
+  const [old, replaced] = ['a', 'b', 'c'].map((digest) => {
+    w.value(w.load(digest, undefined, { path, owner: 'bob', snapshot: true, keepSnapshots: 5 }));
+    w.end(digest, { listed: { fileCount: 1, bytes: 50, digest } });
+    const holder = { name: 'host', by: 'ann', leaseMs: 1, renewedAtMs: 0 };
+    const id = w.state.snapshots.get(path)!.current;
+    return { kind: 'snapshot.hold', root: path, id, holder, limits: w.limits } as const;
+  });
+  t.regex(w.refusal(old!), /^limit_exceeded/);
+  w.value(replaced!);
+  t.is(w.keptBytes, 50);
+});
+
 test('limits: a load counts beside the snapshots that it will keep, also after a repeat', (t) => {
   const w = new Team({ maxKept: 100 });
   w.state = { ...w.state, format: 9 };

@@ -79,6 +79,8 @@ test('roles: only probes are open, and readers may change nothing but their own 
   t.deepEqual(
     namesOf('read').filter((name) => !name.startsWith('GET ')),
     [
+      // It refuses them every load: see `tests/sim/model/starts.test.ts`.
+      'POST /v1/jobs',
       'POST /v1/jobs/lookup',
       'POST /v1/snapshots/hold',
       'POST /v1/snapshots/release',

@@ -1,0 +1,74 @@
+/** The command line of a load, for a remedy that somebody pastes into a shell. */
+import { EVERY_PEER } from '../../base/model/copies.ts';
+import { formatIsoTime } from '../../base/text/iso-time.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { formatExactDuration, formatExactSize } from '../../base/units.ts';
+import type { RecordedSpec } from './records/job-record.ts';
+
+/** A field that is absent gets no flag. */
+type Stated = Partial<RecordedSpec> & { readonly path: string };
+
+/** The words of one field. */
+type Flag = (spec: Stated) => readonly string[];
+
+/** A flag for each value. */
+function valued(flag: string, values: string | number | readonly string[] | undefined): string[] {
+  return [values ?? []].flat().map((it) => `${flag} ${shellWord(String(it))}`);
+}
+
+const given = (flag: string, isOn: unknown): string[] => (isOn ? [flag] : []);
+const timeOf = (ms?: number) => (ms === undefined ? ms : formatIsoTime(ms));
+const sizeOf = (bytes?: number) => (bytes === undefined ? bytes : formatExactSize(bytes));
+const noFlag: Flag = () => [];
+
+/** In the order of the command. A field without a row does not compile. */
+const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
+  path: ({ path, paths = [path] }) => paths.map(shellWord),
+  paths: noFlag,
+  fileFilterRegex: (it) => valued('--file-filter-regx', it.fileFilterRegex),
+  include: (it) => valued('--include', it.include),
+  exclude: (it) => valued('--exclude', it.exclude),
+  minSizeBytes: (it) => valued('--min-size', it.minSizeBytes),
+  maxSizeBytes: (it) => valued('--max-size', it.maxSizeBytes),
+  modifiedAfterMs: (it) => valued('--modified-after', timeOf(it.modifiedAfterMs)),
+  modifiedBeforeMs: (it) => valued('--modified-before', timeOf(it.modifiedBeforeMs)),
+  snapshot: (it) => given('--snapshot', it.snapshot),
+  replicaCount: ({ replicaCount = 1, hasOneCopy, on }) => {
+    if (on?.includes(EVERY_PEER)) return ['--replicas all'];
+    return replicaCount > 1 || hasOneCopy ? valued('--replicas', replicaCount) : [];
+  },
+  hasOneCopy: noFlag,
+  on: ({ on = [] }) =>
+    valued(
+      '--on',
+      on.filter((it) => it !== EVERY_PEER),
+    ),
+  when: (it) => valued('--when', it.when),
+  ignoreNew: (it) => given('--ignore-new', it.ignoreNew),
+  keepSnapshots: (it) => valued('--keep-snapshots', it.keepSnapshots),
+  fit: ({ fit }) => (typeof fit === 'number' ? [`--fit=${fit}`] : given('--fit', fit)),
+  metadataOnly: (it) => given('--metadata-only', it.metadataOnly),
+  reload: (it) => given('--reload', it.reload),
+  verify: (it) => given('--verify', it.verify),
+  partialListing: (it) => given('--partial-listing', it.partialListing),
+  keepDeleted: (it) => given('--keep-deleted', it.keepDeleted),
+  evenPinned: (it) => given('--even-pinned', it.evenPinned),
+  priority: (it) => valued('--priority', it.priority),
+  alias: (it) => valued('--alias', it.alias),
+  bandwidthBps: (it) => valued('--bandwidth', sizeOf(it.bandwidthBps)),
+  batchSize: (it) => valued('--batch-size', it.batchSize),
+  segmentSizeBytes: (it) => valued('--segment-size', sizeOf(it.segmentSizeBytes)),
+  segmented: (it) => given('--no-segmented', it.segmented === false),
+  // No remedy loads by an index file, and the others follow from the token.
+  index: noFlag,
+  indexWithin: noFlag,
+  linksWithin: noFlag,
+  owner: noFlag,
+};
+
+/** @param everyMs of a schedule */
+export function loadCommandOf(spec: Stated, everyMs?: number): string {
+  const every = everyMs === undefined ? [] : [`--every ${formatExactDuration(everyMs)}`];
+  const words = Object.values(FLAGS).flatMap((flag) => flag(spec));
+  return ['ringload load', ...words, ...every].join(' ');
+}
