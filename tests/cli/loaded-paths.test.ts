@@ -1,7 +1,6 @@
 /** Clients that ask what is loaded. */
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
-import { snapshotIdOf, snapshotPathOf } from '../../src/base/model/snapshot-path.ts';
 import { RingloadClient } from '../../src/client/client.ts';
 import { Loads } from '../../src/csi/loads.ts';
 import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
@@ -233,15 +232,4 @@ test('loaded paths: load --if-missing waits, and prints nothing but the id of th
   world.update(world.jobs[0]!.id, { state: 'FAILED' });
   t.like(await failing, { exitCode: 1, stdout: '' });
   t.regex((await run('--max-wait', '1ms')).stderr, /the job continues.*stop it with/);
-});
-
-test('loaded paths: a subdirectory that a snapshot lacks is not mounted', async (t) => {
-  await using peer = await TestPeer.start(new World());
-  await using folder = await tempFolder('mount');
-  const id = snapshotIdOf(PATH, 1, LOAD.jobId);
-  const words = ['fuse', 'mount', `${snapshotPathOf(PATH, id)}/nope`, `${folder.path}/data`];
-  t.like(await runInside([...words, '--cover', '--peer', peer.address]), {
-    exitCode: 3,
-    stderr: `ringload: ${PATH}/nope is not in snapshot ${id}\n`,
-  });
 });

@@ -184,10 +184,10 @@ async function checkDirectory(
   if (needsFiles) throw new RingloadError('ufs_not_found', `${path} has no files`);
   // A snapshot never gains files.
   const place = snapshotPlaceOf(path);
-  if (place && place.livePath !== place.root)
-    throw new RingloadError('not_found', `${place.livePath} is not in snapshot ${place.id}`);
-  const lack = place ? 'has no files' : 'has no files yet';
-  context.terminal.message(printable(`ringload: ${path} ${lack}, so the mount is empty`));
+  const lack = place
+    ? `snapshot ${place.id} has no files in ${place.livePath}`
+    : `${path} has no files yet`;
+  context.terminal.message(printable(`ringload: ${lack}, so the mount is empty`));
 }
 
 async function checkWritable(context: CliContext, path: string): Promise<void> {
