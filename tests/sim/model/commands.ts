@@ -12,13 +12,15 @@ const FLAGS: Readonly<Record<string, { readonly flags: string }>> = {
   index: { flags: '--index-file' },
 };
 
-export function commandsOf({ hostCount, isVersioned, steps }: Run): string[] {
-  const ground = `# ${hostCount} peers, and ${BUCKET} ${isVersioned ? 'with' : 'without'} versioning`;
-  return [ground, ...steps.map(commandOf)];
+export function groundOf({ hostCount, isVersioned }: Run): string {
+  const peers = hostCount === 1 ? 'peer 0' : `peers 0 to ${hostCount - 1}`;
+  return `# ${peers}, and ${BUCKET} ${isVersioned ? 'with' : 'without'} versioning`;
 }
 
-export function commandOf(step: Step): string {
-  if ('by' in step) return `${requestOf(step)}   # as ${step.by}, at peer ${step.at}`;
+/** @param peers the numbers of those that respond */
+export function commandOf(step: Step, peers: readonly number[]): string {
+  const peerAt = (at: number): number | string => peers[at % peers.length] ?? '?';
+  if ('by' in step) return `${requestOf(step)}   # as ${step.by}, at peer ${peerAt(step.at)}`;
   switch (step.kind) {
     case 'change':
       return Object.entries(step.contents)
@@ -30,15 +32,15 @@ export function commandOf(step: Step): string {
     case 'outage':
       return `# the store goes away for ${step.seconds} s`;
     case 'stall':
-      return `kill -STOP "$PEER${step.at}"   # for ${step.seconds} s`;
+      return `kill -STOP "$PEER${peerAt(step.at)}"   # for ${step.seconds} s`;
     case 'restart':
     case 'crash':
     case 'wipe': {
       const disk = step.kind === 'wipe' ? ' with an empty cache' : '';
-      return `kill -${step.kind === 'restart' ? 'TERM' : 'KILL'} "$PEER${step.at}"   # it starts after ${step.seconds} s${disk}`;
+      return `kill -${step.kind === 'restart' ? 'TERM' : 'KILL'} "$PEER${peerAt(step.at)}"   # it starts after ${step.seconds} s${disk}`;
     }
     case 'die':
-      return `kill -KILL "$PEER${step.at}"${step.count > 1 ? ` "$PEER${step.at + 1}"` : ''}   # for good`;
+      return `kill -KILL "$PEER${peerAt(step.at)}"${step.count > 1 ? ` "$PEER${peerAt(step.at + 1)}"` : ''}   # for good`;
     case 'join':
       return 'ringload serve --join "$RINGLOAD_PEER" &';
     case 'fill':

@@ -1,17 +1,22 @@
 /**
- * Every operation that changes something, and every field of a load or a rule. The keys are types of the product's
+ * Every operation that changes something, with its parameters and fields. The keys are types of the product's
  * declarations, so a new one does not compile until it is drawn, or excused with a reason.
  */
+import type { Routes } from '../../../src/client/route-calls.ts';
 import type { ruleChange } from '../../../src/contract/requests.ts';
 import type { API_ROUTES } from '../../../src/http/rest/api/openapi.ts';
 import type { ParsedBy } from '../../../src/load/job/spec/fields.ts';
 import type { SpecField } from '../../../src/load/job/spec/spec-fields.ts';
-import { INDEXES, LABEL, MARKER, type Step } from './manual/steps.ts';
+import { INDEXES, LABEL, MARKER, type LoadOption, type Step } from './manual/steps.ts';
 
 type Changing = Exclude<(typeof API_ROUTES)[number]['name'], `GET ${string}`>;
 
-/** The step that calls each route. A test checks that the drawn runs have a success of each. */
-export const OPERATIONS: Record<Changing, Step['kind'] | { readonly excuse: string }> = {
+interface Excuse {
+  readonly excuse: string;
+}
+
+/** The step that calls each route. A test checks that it does, and that the seeds draw it. */
+export const OPERATIONS = {
   'POST /v1/jobs': 'load',
   'POST /v1/jobs/lookup': 'stop',
   'POST /v1/jobs/:id/stop': 'stop',
@@ -46,51 +51,150 @@ export const OPERATIONS: Record<Changing, Step['kind'] | { readonly excuse: stri
   'POST /v1/files/batch': { excuse: 'it only reads' },
   'POST /v1/readers/explain': { excuse: 'it changes nothing' },
   'POST /v1/readers/report': { excuse: 'it changes only the figures of a FUSE mount' },
+} as const satisfies Record<Changing, Step['kind'] | Excuse>;
+
+type Drawn = {
+  [Name in Changing]: (typeof OPERATIONS)[Name] extends string ? Name : never;
+}[Changing];
+type NamesOf<Part> = keyof { [Key in keyof Part as string extends Key ? never : Key]: true };
+/** These have their own tables below. */
+type Tabled<Name> = Name extends 'POST /v1/jobs' | 'POST /v1/schedules'
+  ? OptionName
+  : Name extends 'POST /v1/cache/rules'
+    ? keyof typeof RULE_VALUES
+    : never;
+type FieldOf<Name extends Drawn> = Exclude<
+  | NamesOf<Routes[Name]['input']>
+  | ([Routes[Name]['body']] extends [never] ? never : NamesOf<Routes[Name]['body']>),
+  'path' | Tabled<Name>
+>;
+
+const SENT = 'sent';
+const IN_PARTS = { excuse: 'the model copies only whole files' };
+const DRY = { excuse: 'it changes nothing' };
+const BY_PATH = { excuse: 'the model finds a job by its first path' };
+const SIMULATED = { excuse: 'no client reaches the simulated store' };
+const REACH = {
+  bucket: SIMULATED,
+  credentials: SIMULATED,
+  endpoint: SIMULATED,
+  responseChecksums: SIMULATED,
+};
+
+/** The parameters and body fields of the drawn routes, apart from `path`. A test checks that their steps send them. */
+export const FIELDS: {
+  readonly [Name in Drawn as [FieldOf<Name>] extends [never] ? never : Name]: Record<
+    FieldOf<Name>,
+    typeof SENT | Excuse
+  >;
+} = {
+  'POST /v1/jobs': { paths: SENT },
+  'POST /v1/jobs/lookup': { paths: BY_PATH, index: BY_PATH },
+  'POST /v1/jobs/:id/stop': { id: SENT },
+  'POST /v1/jobs/:id/retry': { id: SENT },
+  'POST /v1/jobs/:id/verify': { id: SENT, repair: SENT },
+  'POST /v1/schedules': { paths: SENT },
+  'DELETE /v1/schedules/:id': { id: SENT },
+  'POST /v1/cluster/setup': {
+    mounts: SENT,
+    rules: SENT,
+    schedules: SENT,
+    prune: SENT,
+    dryRun: DRY,
+  },
+  'POST /v1/snapshots/rollback': { id: SENT },
+  'POST /v1/snapshots/remove': { id: SENT, all: SENT, force: SENT },
+  'POST /v1/snapshots/hold': { id: SENT, holder: SENT, lease: SENT },
+  'POST /v1/snapshots/release': { id: SENT, holder: SENT },
+  'PUT /v1/writes': { upload: SENT, part: SENT, crc32c: { excuse: 'no link damages bytes' } },
+  'POST /v1/writes/complete': { upload: SENT, etags: SENT },
+  'POST /v1/writes/copy': {
+    source: SENT,
+    upload: IN_PARTS,
+    part: IN_PARTS,
+    range: IN_PARTS,
+    match: { excuse: 'the model has no conditional copies' },
+    exclusive: { excuse: 'the model has no conditional copies' },
+  },
+  'POST /v1/writes/rename': { source: SENT, version: SENT, id: SENT },
+  'DELETE /v1/writes': { upload: { excuse: 'it aborts an upload, which no reader has seen' } },
+  'POST /v1/cache/free': { evenPinned: SENT },
+  'POST /v1/cluster/transfer': { to: SENT },
+  'DELETE /v1/cluster/members/:id': { id: SENT, force: SENT },
+  'POST /v1/cluster/placement': { placement: SENT, dryRun: DRY },
+  'POST /v1/mounts': { ...REACH, writes: SENT, freshness: { excuse: 'a PATCH sets it' } },
+  'PATCH /v1/mounts': {
+    ...REACH,
+    freshness: SENT,
+    writes: { excuse: 'the bucket always takes writes' },
+  },
+};
+
+const sameAs = (name: Drawn): Excuse => ({ excuse: `it calls the service of ${name}` });
+const REFUSED = { excuse: 'it is always refused' };
+
+/** The other routes of the ports that may change something. Types do not know all their names, so a test asks. */
+export const FOREIGN_OPERATIONS: Readonly<Record<string, Excuse>> = {
+  'POST /v1/load': sameAs('POST /v1/jobs'),
+  'POST /api/v1/load': sameAs('POST /v1/jobs'),
+  'DELETE /api/v1/load': sameAs('POST /v1/jobs/:id/stop'),
+  'POST /api/v1/master/submit_job/load': sameAs('POST /v1/jobs'),
+  'POST /api/v1/master/stop_job/load': sameAs('POST /v1/jobs/:id/stop'),
+  'POST /api/v1/master/submit_job/free': sameAs('POST /v1/cache/free'),
+  'POST /api/v1/master/stop_job/free': { excuse: 'the model waits for the end of each free' },
+  'POST /v1/rm/:id': sameAs('POST /v1/cache/free'),
+  'POST /v1/mkdir/:id': REFUSED,
+  'POST /v1/touch/:id': REFUSED,
+  'POST /v1/mv/:id': REFUSED,
+  'POST /v1/copy/:id': REFUSED,
+  'POST /v1/chunk/:id': REFUSED,
+  'POST /v1/file/:id/page/:index': REFUSED,
+  'POST /hf/api/:kind/:org/:name/paths-info/:revision': { excuse: 'it only reads' },
+  'POST /hf/api/:kind/:name/paths-info/:revision': { excuse: 'it only reads' },
 };
 
 /** The files of the first bucket are of 2020 or 2022. */
 export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 
-/** The values that are drawn for each field. Of the three sources, a load has one. */
-export const LOAD_VALUES: Record<SpecField | 'every', readonly unknown[]> = {
-  path: [],
-  paths: [],
-  index: Object.keys(INDEXES),
-  every: ['10s'],
-  keep: ['86400s', '86400s', '86400s', '20s'],
-  replicas: [1, 2, 2, 2, 3, 'all'],
-  on: [LABEL],
-  alias: ['nightly'],
-  segmentSize: [64 * 1024],
-  segmented: [false],
-  skipIfExists: [true, false],
-  reload: [true],
-  metadataOnly: [true],
-  verify: [true],
-  partialListing: [true],
-  fileFilterRegex: ['[0-2]\\.bin'],
-  include: [['*.bin']],
-  exclude: [['*.tmp']],
-  minSize: [1000],
-  maxSize: [2000],
-  modifiedAfter: [BETWEEN_FILES_MS],
-  modifiedBefore: [BETWEEN_FILES_MS],
-  priority: ['high', 'high', 'low'],
-  keepDeleted: [true],
-  evenPinned: [true],
-  fit: [true, 8000],
-  snapshot: [true],
-  keepSnapshots: [1, 3],
-  when: [MARKER],
-  ifMissing: [true],
-  ignoreNew: [true],
-  bandwidth: [800],
-  batchSize: [1],
+type OptionName = Exclude<SpecField, 'path' | 'paths'> | 'every';
+
+export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
+  index: { values: Object.keys(INDEXES) as [string, ...string[]], warning: null },
+  every: { values: ['10s'], warning: null },
+  keep: { values: ['86400s', '86400s', '86400s', '20s'], warning: null },
+  replicas: { values: [1, 2, 2, 2, 3, 'all'], warning: null },
+  on: { values: [LABEL], warning: null },
+  alias: { values: ['nightly'], warning: 'alias' },
+  segmentSize: { values: [64 * 1024], warning: 'segments have', inSpec: 'segmentSizeBytes' },
+  segmented: { values: [false], warning: 'places' },
+  skipIfExists: { values: [true, false], warning: null },
+  reload: { values: [true], warning: null },
+  metadataOnly: { values: [true], warning: 'bytes' },
+  verify: { values: [true], warning: null },
+  partialListing: { values: [true], warning: 'listing' },
+  fileFilterRegex: { values: ['[0-2]\\.bin'], warning: 'filters' },
+  include: { values: [['*.bin']], warning: 'filters' },
+  exclude: { values: [['*.tmp']], warning: 'filters' },
+  minSize: { values: [1000], warning: 'filters', inSpec: 'minSizeBytes' },
+  maxSize: { values: [2000], warning: 'filters', inSpec: 'maxSizeBytes' },
+  modifiedAfter: { values: [BETWEEN_FILES_MS], warning: 'filters', inSpec: 'modifiedAfterMs' },
+  modifiedBefore: { values: [BETWEEN_FILES_MS], warning: 'filters', inSpec: 'modifiedBeforeMs' },
+  priority: { values: ['high', 'high', 'low'], warning: null },
+  keepDeleted: { values: [true], warning: null },
+  evenPinned: { values: [true], warning: null },
+  fit: { values: [true, 8000], warning: null },
+  snapshot: { values: [true], warning: null },
+  keepSnapshots: { values: [1, 3, 3], warning: 'snapshots' },
+  when: { values: [MARKER], warning: 'wait' },
+  ifMissing: { values: [true], warning: null },
+  ignoreNew: { values: [true], warning: 'new files' },
+  bandwidth: { values: [800], warning: 'bandwidth', inSpec: 'bandwidthBps' },
+  batchSize: { values: [1], warning: 'batch size' },
 };
 
 export const RULE_VALUES: Record<
   Exclude<keyof ParsedBy<typeof ruleChange>, 'path'>,
-  readonly unknown[]
+  LoadOption['values']
 > = {
   pinned: [true, true, true, null],
   keep: ['86400s', '20s'],

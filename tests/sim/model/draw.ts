@@ -1,57 +1,46 @@
 /**
- * Draws a run from its seed. Each run first draws the few kinds of steps and options that it favours, and a path
- * around which most steps stay, so that they meet each other often. A round of it has a load, perhaps steps that
- * relate to it and steps of any kind, often a fault of hosts, and mostly a rest. In some runs, kept
- * bulk takes the room of the caches or of a team, until an admin frees it.
+ * Draws a run from its seed. A round of it has a load, steps that relate to it, steps of any kind, often a fault of
+ * hosts, and mostly a rest. In some runs, kept bulk takes the room of the caches or of a team, until an admin frees it.
+ *
+ * Three rules relate the steps, whatever their kind:
+ * - Somebody else often repeats a load with slightly other options, and often while the first one waits in the queue.
+ * - An operation mostly follows the steps without which it would only be refused.
+ * - After an operation, people often look at its path in each way.
  */
-import { REGION_BYTES } from '../cluster/sim-config.ts';
 import { Chance } from '../raft/chance.ts';
-import { LOAD_VALUES, RULE_VALUES } from './declared.ts';
-import {
-  ABSENT,
-  BUCKET,
-  BULK,
-  PARTS,
-  DIRECTORIES,
-  filesIn,
-  isWithin,
-  MARKER,
-  NAMES,
-  overlaps,
-  PEOPLE,
-  rootsOf,
-} from './manual/steps.ts';
-import type { Load, Person, RuleChange, Run, Step, StepOf } from './manual/steps.ts';
+import { StepDrawer } from './draw-steps.ts';
+import { BUCKET, BULK, DIRECTORIES, isWithin, slotCountOf } from './manual/steps.ts';
+import type { Request, Run, Step, StepOf } from './manual/steps.ts';
 
-const ROUND_COUNT = 3;
+const ROUND_MAX_COUNT = 3;
+/** A step costs more with each host. No round begins beyond this product of steps and hosts. */
+const BUDGET = 48;
 const FAULTS = new Set<Step['kind']>(['stall', 'restart', 'crash', 'wipe', 'die', 'join', 'drain']);
 /** What people often do next to a load that has the option. */
 const RELATED: Readonly<Record<string, readonly Step['kind'][]>> = {
-  any: ['change', 'put', 'load', 'rule'],
+  any: ['change', 'put', 'rule'],
   keep: ['change'],
-  snapshot: ['remove', 'rollback', 'hold'],
+  snapshot: ['remove', 'rollback', 'rollback', 'hold'],
   when: ['put', 'put', 'put'],
-  isDetached: ['load', 'stop'],
+  isDetached: ['stop'],
   every: ['unschedule'],
 };
-/** Of the kinds of steps, the share that a run favours. */
-const FAVOURED_SHARE = 0.3;
-const EXCLUSIVE = [
-  ['skipIfExists', 'reload'],
-  ['keepDeleted', 'evenPinned'],
-  ['fit', 'metadataOnly'],
-  ['modifiedAfter', 'modifiedBefore'],
-  ['every', 'keep'],
-  ['when', 'ignoreNew'],
-  ['index', 'keep'],
-  ...['every', 'index', 'reload', 'skipIfExists'].map((it) => ['ifMissing', it] as const),
-  ...['fit', 'metadataOnly', 'keepDeleted', 'index', 'paths'].map(
-    (it) => ['snapshot', it] as const,
-  ),
-] as const;
-
-/** A load that repeats the last one often differs in one of these. */
-const VARIED = ['snapshot', 'snapshot', 'keep', 'replicas', 'exclude', 'priority'] as const;
+/** How many different snapshots an operation needs. */
+const NEEDED_SNAPSHOTS: Partial<Record<Step['kind'], number>> = {
+  rollback: 2,
+  remove: 1,
+  hold: 1,
+  release: 1,
+};
+/** The share of the operations of a kind that each way of looking follows. */
+const OBSERVED: Partial<Record<Step['kind'], number>> = {
+  rollback: 0.8,
+  remove: 0.5,
+  free: 0.5,
+  stop: 0.5,
+};
+const OTHER_OBSERVED_SHARE = 0.1;
+const PREPARED_SHARE = 0.85;
 const CROWDED_SHARE = 0.15;
 
 const RELIEF: readonly Step[] = [
@@ -63,330 +52,138 @@ const ENDING: readonly Step[] = [
   { kind: 'read', path: BUCKET, by: 'admin', at: 0 },
 ];
 
-type Draws = {
-  readonly [Kind in Step['kind']]: readonly [
-    weight: number,
-    draw: () => Omit<StepOf<Kind>, 'kind'>,
-  ];
-};
-
 export function drawRun(seed: number): Run {
   const chance = new Chance(seed, 30);
   const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
-  const drawer = new Drawer(chance, hostCount);
-  const rounds = Array.from({ length: ROUND_COUNT }, (_, at) => drawer.round(at + 1 < ROUND_COUNT));
-  const steps = chance.hit(CROWDED_SHARE)
-    ? [...rounds.toSpliced(chance.whole(0, ROUND_COUNT - 1), 0, drawer.crowd()).flat(), ...RELIEF]
-    : rounds.flat();
-  return {
-    seed,
-    hostCount,
-    isVersioned: chance.hit(0.7),
-    steps: [...steps, ...ENDING],
-  };
+  const steps = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
+  return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }
 
-class Drawer {
+/** A guess: it does not know which requests fail. */
+function snapshotCountOf(steps: readonly Step[], path: string): number {
+  let [count, isChanged] = [0, true];
+  for (const step of steps) {
+    if (step.kind === 'change')
+      isChanged ||= Object.keys(step.contents).some((it) => isWithin(path, it));
+    else if (step.kind === 'remove' && step.path === path) [count, isChanged] = [0, true];
+    else if (step.kind === 'load' && step.path === path && step.load['snapshot']) {
+      const { when, every, ifMissing, keepSnapshots = 2 } = step.load;
+      if (step.isDetached || when || every || (ifMissing && count > 0) || !isChanged) continue;
+      [count, isChanged] = [Math.min(count + 1, keepSnapshots as number), false];
+    }
+  }
+  return count;
+}
+
+class RunDrawer {
   readonly #chance: Chance;
+  readonly #drawer: StepDrawer;
   readonly #hostCount: number;
-  readonly #focus: string;
+  readonly #slotCount: number;
   /** It has only related steps on one path, so that no other step hides what they do together. */
   readonly #isNarrow: boolean;
   readonly #shares = new Map<string, number>();
-  readonly #kinds: readonly Step['kind'][];
-  #lastContent = 100;
-  readonly #loads: StepOf<'load'>[] = [];
+  readonly #steps: Step[] = [];
 
-  constructor(chance: Chance, hostCount: number) {
+  constructor(chance: Chance, hostCount: number, slotCount: number) {
     this.#chance = chance;
     this.#hostCount = hostCount;
-    this.#focus = this.#pick([...DIRECTORIES, ...DIRECTORIES.slice(0, 2)]);
+    this.#slotCount = slotCount;
     this.#isNarrow = chance.hit(0.45);
+    this.#drawer = new StepDrawer(chance, hostCount, this.#isNarrow ? 0.95 : 0.65);
     for (const kind of new Set(Object.values(RELATED).flat()))
-      this.#shares.set(kind, this.#pick(kind === 'change' ? [0.3, 0.8] : [0, 0.3, 0.8]));
-    this.#shares.set('fault', this.#pick([0.2, 0.6, 1]));
-    for (const field of Object.keys(LOAD_VALUES))
-      this.#shares.set(field, chance.hit(0.08) ? 0.4 : 0.01);
-    for (const field of ['snapshot', 'replicas', 'exclude', 'isDetached'])
-      this.#shares.set(field, this.#pick([0.02, 0.3, 0.7]));
-    this.#shares.set('keep', this.#pick([0.1, 0.7, 0.9]));
-    for (const field of ['when', 'ignoreNew', 'keepSnapshots', 'priority'])
-      this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
-    this.#kinds = Object.entries(this.#draws()).flatMap(([kind, [weight]]) => {
-      const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
-      return Array.from({ length: weight * (isFavoured ? 5 : 1) }, () => kind as Step['kind']);
-    });
+      this.#shares.set(kind, chance.pick(kind === 'change' ? [0.3, 0.8] : [0, 0.3, 0.8])!);
+    this.#shares.set('fault', chance.pick([0.2, 0.6, 1])!);
   }
 
-  round(mayRest: boolean): Step[] {
-    const chance = this.#chance;
-    const some = (most: number, kinds = this.#kinds) =>
-      Array.from({ length: chance.whole(0, most) }, () => this.#step(this.#pick(kinds)));
-    const sometimes = (share: number, kind: Step['kind']) =>
-      chance.hit(share) ? [this.#step(kind)] : [];
-    const noise = (...counts: number[]) => some(this.#isNarrow ? 0 : this.#pick(counts));
-    const before = [...sometimes(0.04, 'fill'), ...sometimes(0.1, 'rule')];
-    const first = this.#step('load') as StepOf<'load'>;
-    const queue = chance.hit(first.isDetached ? 0.5 : 0.05) ? this.#slowLoads() : [];
-    const related = Object.entries(RELATED).flatMap(([option, kinds]) =>
-      ({ ...first.load, isDetached: first.isDetached, any: true })[option] ? kinds : [],
-    );
-    const fault = this.#pick(this.#kinds.filter((it) => FAULTS.has(it)));
-    return [
-      ...[...before, ...queue, first],
-      ...chance.shuffled(related).flatMap((kind) => sometimes(this.#shares.get(kind)!, kind)),
-      ...noise(2, 4, 12),
-      ...sometimes(this.#shares.get('fault')!, fault),
-      ...noise(0, 0, 5),
-      ...(mayRest ? [...sometimes(0.8, 'rest'), ...sometimes(0.6, 'change')] : []),
-      ...sometimes(0.5, 'read'),
-    ];
-  }
-
-  /** Loads of the bulk, and perhaps a team's pin of what others have loaded. */
-  crowd(): Step[] {
-    const chance = this.#chance;
-    const keep = '86400s';
-    const loadOf = (path: string, by: Person, options: Load): Step => {
-      const load = { path, segmentSize: REGION_BYTES, ...options };
-      return { kind: 'load', path, by, at: chance.whole(0, 4), load, isDetached: chance.hit(0.2) };
-    };
-    const parts = PARTS.map((path) =>
-      loadOf(
-        path,
-        this.#pick(['speech', 'speech', 'speech', 'admin']),
-        this.#pick<Load>([{ keep }, { keep }, { snapshot: true }, { keep, replicas: 2 }, {}]),
-      ),
-    );
-    const pin: Step = { kind: 'rule', path: `${BULK}/team`, by: 'speech', at: 0, change: { keep } };
-    const all = loadOf(`${BULK}/all`, 'admin', { keep, fit: 2 ** 30 });
-    return this.#pick([parts, [...parts, pin], [...parts, all], [all]]);
-  }
-
-  /** They take the slots of the queue for some seconds. */
-  #slowLoads(): Step[] {
-    const paths = this.#chance.shuffled(DIRECTORIES.slice(2).filter((it) => it !== this.#focus));
-    return paths.slice(0, this.#pick([1, 2, 2])).map((path) => {
-      const load = { path, bandwidth: this.#pick(LOAD_VALUES.bandwidth) };
-      return { kind: 'load', path, by: this.#person(path), at: 0, load, isDetached: true };
-    });
-  }
-
-  #step(kind: Step['kind']): Step {
-    const step = { kind, ...this.#draws()[kind][1]() } as Step;
-    if (step.kind === 'load') this.#loads.push(step);
-    return step;
-  }
-
-  #draws(): Draws {
-    const chance = this.#chance;
-    const request = (path = this.#directory()) => ({
-      path,
-      by: this.#person(path),
-      at: chance.whole(0, 4),
-    });
-    const ofAdmin = (path = BUCKET) => ({ ...request(path), by: 'admin' as const });
-    /** Mostly by the person and for the path of an earlier load. */
-    const after = (earlier: StepOf<'load'> | undefined) =>
-      earlier && chance.hit(0.8)
-        ? { ...request(earlier.path), ...(chance.hit(0.7) && { by: earlier.by }) }
-        : request();
-    const ofJob = () => after(this.#loads.at(-1));
-    const ofSnapshot = () => after(this.#loads.findLast(({ load }) => load['snapshot']));
-    const ofFile = () => request(this.#file());
-    const ofPair = () => ({ ...ofFile(), source: this.#file() });
-    const which = () => this.#pick(['oldest', 'newest'] as const);
-    const away = () => ({ at: chance.whole(0, 4), seconds: this.#pick([1, 4, 12]) });
-    return {
-      load: [
-        10,
-        () => {
-          const load = this.#load();
-          const [path] = rootsOf(load);
-          return {
-            ...(load['evenPinned'] ? ofAdmin(path) : request(path)),
-            load,
-            isDetached: this.#has('isDetached'),
-          };
-        },
-      ],
-      change: [10, () => ({ contents: this.#changes() })],
-      read: [4, request],
-      rest: [1, () => ({ followsRemedies: chance.hit(0.7) })],
-      rule: [
-        4,
-        () => {
-          const change = this.#rule();
-          return {
-            ...(change.keep || change.pinned === null ? request() : ofAdmin(this.#directory())),
-            change,
-          };
-        },
-      ],
-      stop: [3, ofJob],
-      retry: [1, ofJob],
-      verify: [1, ofJob],
-      unschedule: [1, () => after(this.#loads.findLast(({ load }) => load.every))],
-      rollback: [3, () => ({ ...ofSnapshot(), which: chance.hit(0.5) ? which() : undefined })],
-      remove: [
-        6,
-        () => ({
-          ...ofSnapshot(),
-          which: chance.hit(0.6) ? 'all' : which(),
-          force: chance.hit(0.3),
-        }),
-      ],
-      hold: [2, () => ({ ...ofSnapshot(), which: which() })],
-      release: [1, () => ({ ...ofSnapshot(), which: which() })],
-      free: [
-        4,
-        () => ({ ...(chance.hit(0.3) ? ofFile() : request()), evenPinned: chance.hit(0.3) }),
-      ],
-      apply: [
-        1,
-        () => {
-          const {
-            keep: _keep,
-            paths: _paths,
-            index: _index,
-            ifMissing: _if,
-            ...options
-          } = this.#load();
-          const path = this.#directory();
-          const rule = this.#pick<RuleChange>([
-            { pinned: true },
-            { priority: 'high' },
-            { freshness: 'immutable' },
-          ]);
-          return {
-            ...ofAdmin(path),
-            rule,
-            load: { ...options, path, every: '10s' },
-            prune: chance.hit(0.5),
-          };
-        },
-      ],
-      put: [5, () => ({ ...ofFile(), content: this.#content(), inParts: chance.hit(0.2) })],
-      delete: [3, () => ({ ...ofFile(), ifMatch: chance.hit(0.3) })],
-      copy: [
-        2,
-        () => {
-          const pair = ofPair();
-          return chance.hit(0.5) ? { ...pair, source: pair.path } : pair;
-        },
-      ],
-      move: [2, ofPair],
-      download: [2, ofFile],
-      rename: [
-        2,
-        () =>
-          chance.hit(0.7)
-            ? ofPair()
-            : {
-                ...ofAdmin(this.#pick(DIRECTORIES.slice(2))),
-                source: this.#pick(DIRECTORIES.slice(2)),
-              },
-      ],
-      transfer: [3, ofAdmin],
-      drain: [1, ofAdmin],
-      forget: [1, ofAdmin],
-      placement: [1, () => ({ ...ofAdmin(), placement: this.#pick(['zones', 'ring'] as const) })],
-      mount: [1, () => ({ ...ofAdmin(), freshness: this.#pick(['immutable', '3s', null]) })],
-      remount: [1, ofAdmin],
-      outage: [2, () => ({ seconds: this.#pick([2, 20]) })],
-      stall: [1, away],
-      restart: [1, away],
-      crash: [1, away],
-      wipe: [3, away],
-      die: [6, () => ({ at: chance.whole(0, 4), count: this.#pick([1, 2, 2]) })],
-      join: [2, () => ({})],
-      fill: [2, () => ({ isDetached: chance.hit(0.7) })],
-      wait: [2, () => ({ seconds: this.#pick([2, 2, 10, 30]) })],
-    };
-  }
-
-  #pick<Item>(items: readonly Item[]): Item {
-    return this.#chance.pick(items)!;
-  }
-
-  #has(field: string): boolean {
-    return this.#chance.hit(this.#shares.get(field)!);
-  }
-
-  #content(): number {
-    return (this.#lastContent += this.#chance.whole(1, 4));
-  }
-
-  #directory(): string {
-    if (this.#chance.hit(this.#isNarrow ? 0.95 : 0.65)) return this.#focus;
-    return this.#pick(
-      DIRECTORIES.filter((it) => overlaps(it, this.#focus) || this.#chance.hit(0.3)),
-    );
-  }
-
-  #file(): string {
-    return `${this.#directory()}/${this.#pick(NAMES)}`;
-  }
-
-  /** Seldom somebody who may not use the path. */
-  #person(path: string): Person {
-    const all = Object.keys(PEOPLE) as Person[];
-    const allowed = all.filter((it) => PEOPLE[it].paths.some((root) => isWithin(root, path)));
-    return this.#pick(this.#chance.hit(0.03) ? all : allowed);
-  }
-
-  /** Some loads are the command with which a job starts, and some repeat the last one with one option more or less. */
-  #load(): Load {
-    const last = this.#loads.at(-1);
-    if (last && this.#chance.hit(0.15))
-      return { path: this.#directory(), snapshot: true, ifMissing: true };
-    const isRepeated =
-      last && !last.load['ifMissing'] && this.#chance.hit(last.isDetached ? 0.6 : 0.3);
-    const varied = last?.isDetached && this.#chance.hit(0.6) ? 'priority' : this.#pick(VARIED);
-    const load: Record<string, unknown> = Object.fromEntries(
-      Object.entries(isRepeated ? last.load : {}).filter(([field]) => field !== varied),
-    );
-    const fields = Object.keys(LOAD_VALUES) as (keyof typeof LOAD_VALUES)[];
-    const added = isRepeated
-      ? [varied].filter((it) => it === 'priority' || !last.load[it])
-      : fields.filter((it) => it !== 'path' && this.#has(it));
-    for (const field of this.#chance.shuffled(added)) {
-      const isExcluded = EXCLUSIVE.some(
-        (pair: readonly string[]) => pair.includes(field) && pair.some((it) => it in load),
-      );
-      if (isExcluded) continue;
-      load[field] =
-        field === 'paths'
-          ? [this.#directory(), this.#pick(DIRECTORIES)]
-          : this.#pick(LOAD_VALUES[field]);
+  draw(): Step[] {
+    const [chance, steps] = [this.#chance, this.#steps];
+    const crowdedAt = chance.hit(CROWDED_SHARE) ? chance.whole(0, 1) : undefined;
+    for (let at = 0, isLast = false; !isLast; at++) {
+      if (at === crowdedAt) steps.push(...this.#drawer.crowd());
+      this.#round(at);
+      const isSpent = steps.length * this.#hostCount > BUDGET && at >= (crowdedAt ?? 0);
+      isLast = isSpent || at + 1 === ROUND_MAX_COUNT;
+      if (isLast) {
+        this.#sometimes(0.3, 'read');
+        continue;
+      }
+      this.#sometimes(0.8, 'rest');
+      this.#sometimes(0.6, 'change');
+      this.#sometimes(0.4, 'read');
     }
-    if (Number(load['replicas']) > this.#hostCount) load['replicas'] = this.#hostCount;
-    const { when: _when, keepSnapshots: _count, ignoreNew: _new, ...plain } = load;
-    const { paths, index, ...options } = load['snapshot'] ? load : plain;
-    const source = index
-      ? { index }
-      : paths
-        ? { paths }
-        : { path: load['bandwidth'] ? this.#pick(DIRECTORIES) : this.#directory() };
-    return { ...source, ...options } as Load;
+    return [...steps, ...(crowdedAt === undefined ? [] : RELIEF), ...ENDING];
   }
 
-  #rule(): RuleChange {
-    const field = this.#chance.hit(0.55)
-      ? 'pinned'
-      : this.#pick(Object.keys(RULE_VALUES) as (keyof typeof RULE_VALUES)[]);
-    return { [field]: this.#pick(RULE_VALUES[field]) };
+  #sometimes(share: number, kind: Step['kind']): void {
+    if (this.#chance.hit(share)) this.#add(kind);
   }
 
-  #changes(): Record<string, number> {
-    const directory = this.#directory();
-    if (this.#chance.hit(0.15))
-      return { [`${directory}/${MARKER}`]: this.#chance.hit(0.7) ? this.#content() : ABSENT };
-    const [share, deleted] = [this.#pick([0.2, 0.5, 1]), this.#pick([0, 0.3, 0.6])];
-    const all = this.#chance.shuffled(filesIn(directory).filter((it) => !it.endsWith(MARKER)));
-    const paths = all.slice(0, Math.ceil(share * all.length)).sort();
-    return Object.fromEntries(
-      paths.map((it) => [it, this.#chance.hit(deleted) ? ABSENT : this.#content()]),
+  #round(at: number): void {
+    const [chance, { kinds }] = [this.#chance, this.#drawer];
+    const noise = (...counts: number[]): void => {
+      for (let left = this.#isNarrow ? 0 : chance.whole(0, chance.pick(counts)!); left > 0; left--)
+        this.#add(chance.pick(kinds)!);
+    };
+    this.#sometimes(0.04, 'fill');
+    this.#sometimes(0.1, 'rule');
+    // In the first round, no earlier pin or snapshot hides what the loads do to each other.
+    const { load, isDetached } = this.#addLoads(at === 0 ? 0.5 : 0.1);
+    const related = Object.entries(RELATED).flatMap(([option, next]) =>
+      ({ ...load, isDetached, any: true })[option] ? next : [],
     );
+    for (const kind of chance.shuffled(related)) this.#sometimes(this.#shares.get(kind)!, kind);
+    noise(2, 4, 10);
+    this.#sometimes(this.#shares.get('fault')!, chance.pick(kinds.filter((it) => FAULTS.has(it)))!);
+    noise(0, 0, 4);
+  }
+
+  /** Adds a load and its repeats, and returns the last one. */
+  #addLoads(queuedShare: number): StepOf<'load'> {
+    const [chance, drawer, steps] = [this.#chance, this.#drawer, this.#steps];
+    let last = drawer.step('load', steps);
+    const isQueued = chance.hit(queuedShare);
+    if (isQueued) steps.push(...drawer.slowLoads(this.#slotCount, last.path));
+    for (let left = chance.pick(isQueued ? [1, 1, 2] : [0, 0, 1])!; left > 0; left--) {
+      steps.push({ ...last, isDetached: isQueued || last.isDetached });
+      last = drawer.repeated(last);
+    }
+    steps.push(last);
+    return last;
+  }
+
+  #add(kind: Step['kind']): void {
+    if (kind === 'load') return void this.#addLoads(0.1);
+    const step = this.#drawer.step(kind, this.#steps);
+    if ('by' in step && this.#chance.hit(PREPARED_SHARE)) this.#prepare(step);
+    this.#steps.push(step);
+    if ('by' in step && kind !== 'read') this.#observe(step);
+  }
+
+  #prepare(step: Request): void {
+    const [drawer, steps, { kind, path }] = [this.#drawer, this.#steps, step];
+    const hasLoad = (isMeant: (load: StepOf<'load'>) => unknown, among = steps): boolean =>
+      among.some((it) => it.kind === 'load' && it.path === path && isMeant(it));
+    const neededCount = NEEDED_SNAPSHOTS[kind] ?? 0;
+    for (let count = snapshotCountOf(steps, path); count < neededCount; count++) {
+      if (count > 0) steps.push(drawer.rewrite(path));
+      const made = drawer.loadWith(path, { snapshot: true });
+      const { keepSnapshots = neededCount, ...load } = made.load;
+      steps.push(Number(keepSnapshots) < neededCount ? { ...made, load } : made);
+    }
+    if (kind === 'release') steps.push({ ...step, kind: 'hold' } as Step);
+    if (kind === 'unschedule' && !hasLoad(({ load }) => load.every))
+      steps.push(drawer.loadWith(path, { every: '10s' }));
+    if (kind === 'stop' && !hasLoad(({ isDetached }) => isDetached, steps.slice(-2)))
+      steps.push({ ...drawer.loadWith(path, { reload: true, bandwidth: 800 }), isDetached: true });
+  }
+
+  #observe({ kind, path }: Request): void {
+    const [chance, drawer] = [this.#chance, this.#drawer];
+    const directory = DIRECTORIES.findLast((it) => isWithin(it, path));
+    if (!directory) return;
+    const read = { ...drawer.step('read', []), path: directory, by: 'admin' } as const;
+    for (const look of chance.shuffled<Step>([drawer.start(directory), read]))
+      if (chance.hit(OBSERVED[kind] ?? OTHER_OBSERVED_SHARE)) this.#steps.push(look);
   }
 }

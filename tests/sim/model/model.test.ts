@@ -1,10 +1,11 @@
 /** Drawn runs of a shared cluster keep every promise. `npm run sim:model` runs any number of seeds. */
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
+import { tableOf } from '../../http/rest/route-table.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
-import { commandsOf } from './commands.ts';
-import { LOAD_VALUES, OPERATIONS, RULE_VALUES } from './declared.ts';
+import { commandOf, groundOf } from './commands.ts';
+import { FIELDS, FOREIGN_OPERATIONS, LOAD_OPTIONS, OPERATIONS, RULE_VALUES } from './declared.ts';
 import { drawRun } from './draw.ts';
 import { reportOf } from './failures.ts';
 import { BUCKET, type Run, type Step } from './manual/steps.ts';
@@ -43,6 +44,8 @@ test.serial('model: each operation is called by its step, and a seed is one run'
     { ...admin, kind: 'hold', which: 'newest' },
     { ...admin, kind: 'release', which: 'newest' },
     { ...admin, kind: 'rollback', which: 'oldest' },
+    { ...admin, kind: 'remove', which: 'oldest', force: false },
+    { ...admin, kind: 'load', load: { path, snapshot: true }, isDetached: false },
     { ...admin, kind: 'remove', which: 'all', force: false },
     { ...admin, kind: 'put', path: file, content: 101, inParts: true },
     { ...admin, kind: 'copy', path: other, source: file },
@@ -59,8 +62,17 @@ test.serial('model: each operation is called by its step, and a seed is one run'
     },
     { ...admin, kind: 'load', load: { path, every: '10s' }, isDetached: false },
     { ...admin, kind: 'unschedule' },
+    {
+      ...admin,
+      kind: 'load',
+      load: { paths: [other, `${BUCKET}/d2`], every: '10s' },
+      isDetached: false,
+    },
     { ...admin, kind: 'transfer' },
     { ...admin, kind: 'placement', placement: 'ring' },
+    { kind: 'die', at: 2, count: 1 },
+    { kind: 'wait', seconds: 10 },
+    { ...admin, kind: 'forget' },
     { ...admin, kind: 'drain' },
     { kind: 'rest', followsRemedies: false },
   ];
@@ -70,11 +82,26 @@ test.serial('model: each operation is called by its step, and a seed is one run'
   const drawn = Object.entries(OPERATIONS).filter(([, kind]) => typeof kind === 'string');
   t.is(broken, undefined);
   t.deepEqual(
-    [...called].filter((name) => !name.startsWith('GET')).sort(),
+    [...called.keys()].filter((name) => !name.startsWith('GET')).sort(),
     drawn.map(([name]) => name).sort(),
   );
+  const unsent = Object.entries(FIELDS).flatMap(([name, fields]) =>
+    Object.entries(fields)
+      .filter(([field, use]) => use === 'sent' && !called.get(name)?.includes(field))
+      .map(([field]) => `${name} ${field}`),
+  );
+  t.deepEqual(unsent, []);
   await play(run, { log: (line) => second.push(line) });
   t.deepEqual(second, first);
+});
+
+test('model: declared.ts has a row for each route of a port that may change something', (t) => {
+  const routes = [...tableOf(), ...tableOf({ port: 'worker', worker: {} as never })];
+  const names = routes.map(({ name }) => name).filter((name) => !name.startsWith('GET '));
+  t.deepEqual(
+    [...new Set(names)].sort(),
+    Object.keys({ ...OPERATIONS, ...FOREIGN_OPERATIONS }).sort(),
+  );
 });
 
 test('model: the seeds draw each operation, and each field of a load and of a rule', (t) => {
@@ -88,7 +115,7 @@ test('model: the seeds draw each operation, and each field of a load and of a ru
   );
   const declared = [
     ...Object.values(OPERATIONS).filter((kind) => typeof kind === 'string'),
-    ...Object.keys(LOAD_VALUES).map((field) => `load ${field}`),
+    ...['path', 'paths', ...Object.keys(LOAD_OPTIONS)].map((field) => `load ${field}`),
     ...Object.keys(RULE_VALUES).map((field) => `rule ${field}`),
   ];
   t.deepEqual(
@@ -108,18 +135,19 @@ test('model: a run shrinks to the commands that its failure needs', async (t) =>
       isDetached: true,
     },
     ...noise,
-    { ...admin, kind: 'free', evenPinned: true },
+    { ...admin, kind: 'free', at: 3, evenPinned: true },
   ];
   const fails = async (run: Run): Promise<boolean> =>
     run.hostCount > 1 &&
     run.steps.some((it) => it.kind === 'load' && it.load['exclude']) &&
     run.steps.some((it) => it.kind === 'free');
+  const small = await shrink({ seed: 1, hostCount: 5, isVersioned: true, steps }, fails);
   t.deepEqual(
-    commandsOf(await shrink({ seed: 1, hostCount: 5, isVersioned: true, steps }, fails)),
+    [groundOf(small), ...small.steps.map((it) => commandOf(it, [0, 1]))],
     [
-      '# 2 peers, and s3://b with versioning',
+      '# peers 0 to 1, and s3://b with versioning',
       "ringload load s3://b/d --exclude '*.tmp' --max-wait 8s   # as admin, at peer 0",
-      'ringload cache free s3://b/d --even-pinned   # as admin, at peer 0',
+      'ringload cache free s3://b/d --even-pinned   # as admin, at peer 1',
     ],
   );
 });

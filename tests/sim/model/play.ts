@@ -1,6 +1,7 @@
 /** Plays a run on a simulated cluster and in the model. It ends at the first broken promise. */
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { commandOf } from './commands.ts';
+import { LOAD_OPTIONS } from './declared.ts';
 import { FileRequests } from './file-requests.ts';
 import { Happenings } from './happenings.ts';
 import { inspect } from './inspection.ts';
@@ -14,9 +15,9 @@ import { ADMIN, Stage } from './stage.ts';
 
 export interface Outcome {
   readonly broken: Broken | undefined;
-  readonly stepCount: number;
-  /** The routes that have succeeded. */
-  readonly called: ReadonlySet<string>;
+  /** Of the steps that have begun, with the peers that they went to. */
+  readonly commands: readonly string[];
+  readonly called: Stage['called'];
 }
 
 export interface Options {
@@ -26,10 +27,11 @@ export interface Options {
 export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
   const stage = new Stage(run, log);
   const { world } = stage;
-  const model = new Model(() => stage.nowMs(), run.isVersioned);
-  let [stepCount, isOver] = [0, false];
+  const model = new Model(() => stage.nowMs(), run.isVersioned, LOAD_OPTIONS);
+  const commands: string[] = [];
+  let isOver = false;
   await stage.formed();
-  void playSteps(stage, model, run, () => stepCount++)
+  void playSteps(stage, model, run, commands)
     .catch((thrown: unknown) =>
       model.require(false, '4 the run goes on', '', String((thrown as Error).stack)),
     )
@@ -45,7 +47,7 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
   for (const each of model.broken) world.say(`BROKEN ${JSON.stringify(each)}`);
   // Steps that are still under way find no host, and wait for a time that never comes.
   for (const peer of stage.peers) peer.crash(false);
-  return { broken: model.broken[0], called: stage.called, stepCount };
+  return { broken: model.broken[0], called: stage.called, commands };
 }
 
 /** The lists of jobs and snapshots, as soon as any peer could show them. */
@@ -71,7 +73,7 @@ function tell(model: Model, { jobs, snapshots }: Stage['world']['history']['stat
   }
 }
 
-async function playSteps(stage: Stage, model: Model, run: Run, onStep: () => void): Promise<void> {
+async function playSteps(stage: Stage, model: Model, run: Run, commands: string[]): Promise<void> {
   const happenings = new Happenings(stage, model);
   const files = new FileRequests(stage, model, happenings);
   const requests = new Requests(stage, model, happenings, files);
@@ -80,8 +82,9 @@ async function playSteps(stage: Stage, model: Model, run: Run, onStep: () => voi
   const voterCount = () => stage.leader()?.services?.cluster.consensus.status().voters.length ?? 0;
   await stage.waitFor(() => voterCount() >= run.hostCount, 10_000);
   for (const step of run.steps) {
-    stage.world.say(`STEP ${commandOf(step)}`);
-    onStep();
+    const peers = stage.responding.map((it) => stage.peers.indexOf(it));
+    commands.push(commandOf(step, peers));
+    stage.world.say(`STEP ${commands.at(-1)}`);
     if (step.kind === 'rest')
       await inspect({ stage, model, happenings, requests }, step.followsRemedies);
     else if (!('by' in step)) await happenings.play(step);

@@ -19,6 +19,7 @@ import {
   LABEL,
   PEOPLE,
   sizeOf,
+  slotCountOf,
   type Content,
   type Person,
   type Run,
@@ -70,8 +71,8 @@ export class Refusal extends Error {
 
 export class Stage extends SimCluster {
   readonly bucket: SharedBucket;
-  /** The routes that have succeeded. */
-  readonly called = new Set<string>();
+  /** The routes that have succeeded, with the parameters and fields that they were sent. */
+  readonly called = new Map<string, readonly string[]>();
   /** Stalled, stopping or starting. */
   readonly away = new Set<SimPeer>();
   #requestCount = 0;
@@ -91,7 +92,7 @@ export class Stage extends SimCluster {
           ufs: { ...config.ufs, mounts: [] },
           raft: { ...config.raft, tickMs: 250 },
           liveness: { ...config.liveness, pingIntervalMs: 1000 },
-          load: { ...config.load, maxRunningJobs: 1 + (seed % 2), maxActiveJobs: 64 },
+          load: { ...config.load, maxRunningJobs: slotCountOf(seed), maxActiveJobs: 64 },
         }),
       },
       log ? { log } : {},
@@ -160,7 +161,12 @@ export class Stage extends SimCluster {
         error?: unknown;
       };
       if (!error) {
-        this.called.add(name);
+        const fields = Object.entries({
+          ...input,
+          ...(!(body instanceof Uint8Array) && (body as object)),
+        });
+        const names = fields.flatMap(([field, value]) => (value === undefined ? [] : field));
+        this.called.set(name, [...new Set([...(this.called.get(name) ?? []), ...names])]);
         return { ...(reply.value as object), isCutOff: reply.isCutOff } as never;
       }
       const { code, detail } = error as { code: string; detail: string };

@@ -6,31 +6,6 @@ import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
 
-/** The words with which a warning says that a joined job lacks the option. */
-const WARNED: readonly (readonly [option: RegExp, words: string])[] = [
-  [/^(?:fileFilterRegex|include|exclude|m..Size|modified.*)$/, 'filters'],
-  [/^alias$/, 'alias'],
-  [/^bandwidth$/, 'bandwidth'],
-  [/^batchSize$/, 'batch size'],
-  [/^partialListing$/, 'listing'],
-  [/^metadataOnly$/, 'bytes'],
-  [/^keepSnapshots$/, 'snapshots'],
-  [/^ignoreNew$/, 'new files'],
-  [/^when$/, 'wait'],
-  [/^segmentSize$/, 'segments have'],
-  [/^segmented$/, 'places'],
-];
-
-/** The name of an option in a job's `spec`, where that is another one. */
-const IN_SPEC: Readonly<Record<string, string>> = {
-  segmentSize: 'segmentSizeBytes',
-  minSize: 'minSizeBytes',
-  maxSize: 'maxSizeBytes',
-  modifiedAfter: 'modifiedAfterMs',
-  modifiedBefore: 'modifiedBeforeMs',
-  bandwidth: 'bandwidthBps',
-};
-
 export function copiesOn({ cached }: Disks, path: string, content: Content): number {
   const layouts = cached.filter((it) => it.path === path && it.content === content);
   return Math.max(
@@ -56,8 +31,6 @@ export function checkOptions(
   warnings?: readonly string[],
 ): void {
   const lost = warnings?.find((it) => it.includes('has joined')) ?? '';
-  const isWarned = (option: string): boolean =>
-    WARNED.some(([name, words]) => name.test(option) && lost.includes(words));
   const {
     path: _path,
     paths: _paths,
@@ -67,7 +40,8 @@ export function checkOptions(
     ...options
   } = load;
   for (const [option, value] of Object.entries(options)) {
-    const has: unknown = spec[(IN_SPEC[option] ?? option) as keyof Spec];
+    const { warning, inSpec = option } = model.loadOptions[option]!;
+    const has: unknown = spec[inSpec as keyof Spec];
     const { on = [] } = spec;
     const isMet =
       option === 'replicas' || option === 'on'
@@ -76,11 +50,11 @@ export function checkOptions(
           spec.replicaCount >= Number(value)
         : option === 'priority'
           ? PRIORITIES.indexOf((has ?? 'medium') as string) >= PRIORITIES.indexOf(value as string)
-          : isWarned(option) ||
+          : (!!warning && lost.includes(warning)) ||
             // It only says whether the job reloads, and one that does serves every request.
             (!!warnings && option === 'skipIfExists' && spec.reload) ||
             JSON.stringify(has) === JSON.stringify(value);
-    const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${warnings ? ' in the job that it has joined' : ''}`;
+    const text = `${option} is ${JSON.stringify(has)}, not ${JSON.stringify(value)}${warnings ? ` in the job that it has joined, and the warnings are ${JSON.stringify(warnings)}` : ''}`;
     model.require(isMet, `3 a load has its option ${option}`, rootsOf(load)[0]!, text);
   }
 }
@@ -104,10 +78,15 @@ export function checkRule(
       value === undefined || value === (shown[field] ?? null),
       `3 a rule has its field ${field}`,
       path,
-      JSON.stringify(rule),
+      `the rule is ${JSON.stringify(rule)}, whose ${field} is not ${value}`,
     );
   const isPinned = !keep || shown['pinned'] === true;
-  model.require(isPinned, '3 a rule has its field keep', path, JSON.stringify(rule));
+  model.require(
+    isPinned,
+    '3 a rule has its field keep',
+    path,
+    `the rule is ${JSON.stringify(rule)}, and not pinned`,
+  );
 }
 
 /** Of a job that has just ended. */

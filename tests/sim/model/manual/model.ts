@@ -18,7 +18,7 @@ import {
   rootsOf,
   sizeOf,
 } from './steps.ts';
-import type { Content } from './steps.ts';
+import type { Content, LoadOption } from './steps.ts';
 
 /** A load from its start on. */
 export interface Pass {
@@ -112,6 +112,7 @@ function isSurelySame(a: Snapshot, b: Pick<Snapshot, 'pass' | 'files'>): boolean
 
 export class Model {
   readonly nowMs: () => number;
+  readonly loadOptions: Readonly<Record<string, LoadOption>>;
   readonly bucket: Bucket;
   readonly rules: Rules;
   readonly files = new Map<string, File>();
@@ -147,7 +148,8 @@ export class Model {
   #listed: readonly ListedSnapshot[] = [];
   readonly #publishedMs = new Map<string, number>();
 
-  constructor(nowMs: () => number, isVersioned: boolean) {
+  constructor(nowMs: () => number, isVersioned: boolean, loadOptions: Model['loadOptions']) {
+    this.loadOptions = loadOptions;
     this.nowMs = nowMs;
     this.bucket = new Bucket(isVersioned);
     this.rules = new Rules(nowMs);

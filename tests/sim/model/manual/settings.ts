@@ -24,22 +24,32 @@ export function checkSettings(
 ): void {
   const { path } = spec;
   const says = (words: string): boolean => warnings.some((it) => it.includes(words));
-  const text = warnings.join('; ') || 'no warning';
+  const text = warnings.length > 0 ? `the warnings ${JSON.stringify(warnings)}` : 'no warning';
   if (load.keep && (spec.snapshot ?? before.length > 0))
     model.require(says('ends no snapshot'), '3 a pin says that it ends no snapshot', path, text);
   if (!spec.snapshot) return;
   const own = before.findLast((it) => it.spec.owner === spec.owner)?.spec.keepSnapshots ?? 0;
   const count = load['keepSnapshots'] ?? Math.max(DEFAULT_KEPT_COUNT, own);
   const promise = '3 a load inherits its number of snapshots';
-  model.require(spec.keepSnapshots === count, promise, path, `it is ${spec.keepSnapshots}`);
+  model.require(
+    spec.keepSnapshots === count,
+    promise,
+    path,
+    `it is ${spec.keepSnapshots}, not ${count as number}`,
+  );
   const current = before.find((it) => it.current)?.spec ?? spec;
   const differs = FILTERS.some((it) => JSON.stringify(current[it]) !== JSON.stringify(spec[it]));
-  model.require(says('was made with') === differs, '3 a load warns of other filters', path, text);
+  model.require(
+    says('was made with') === differs,
+    '3 a load warns of other filters',
+    path,
+    `the filters ${differs ? 'differ' : 'are the same'}, and it gets ${text}`,
+  );
   const omits = current.when !== undefined && spec.when === undefined;
   model.require(
     says('for the marker') === omits,
     '3 a load warns of an omitted marker',
     path,
-    text,
+    `it omits ${omits ? 'the' : 'no'} marker, and gets ${text}`,
   );
 }

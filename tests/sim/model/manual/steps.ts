@@ -49,6 +49,9 @@ export const filesIn = (...roots: readonly string[]): string[] =>
 /** Of a duration in seconds, such as `20s`. */
 export const msOf = (duration: string): number => 1000 * Number.parseInt(duration, 10);
 
+/** How many jobs may run at once. */
+export const slotCountOf = (seed: number): number => 1 + (seed % 2);
+
 /** Then a load goes on in the background. */
 export const LOAD_WAIT = '8s';
 
@@ -60,6 +63,16 @@ export interface Load {
   readonly every?: string;
   readonly keep?: string;
   readonly [field: string]: unknown;
+}
+
+/** What the model knows of an option of a load. */
+export interface LoadOption {
+  /** Those that are drawn. */
+  readonly values: readonly [unknown, ...unknown[]];
+  /** Words of the warning that a joined job lacks the option. Null: a job that lacks it may not serve the load. */
+  readonly warning: string | null;
+  /** Its name in a job's `spec`, where that is another one. */
+  readonly inSpec?: string;
 }
 
 export const rootsOf = ({ path = '', paths, index }: Load): readonly string[] =>
