@@ -134,7 +134,12 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
   },
   'every delete is admitted': {
     breaks: /^2 /,
-    needs: [near('load'), near('change'), near('download', 'move')],
+    needs: [
+      near('load'),
+      near('change'),
+      (step, before) =>
+        step.kind === 'download' && before?.kind === 'change' && before.contents[step.path],
+    ],
     plant: replaced(VersionGuard.prototype, 'admitDelete', () => () => Promise.resolve(undefined)),
   },
   'every path is whole': {
@@ -171,13 +176,13 @@ function likeliestFirst(needs: readonly Need[]): Run[] {
 
 for (const [name, { breaks, needs, plant }] of Object.entries(DEFECTS)) {
   test.serial(`model: a seed finds that ${name}`, async (t) => {
-    t.teardown(plant());
     for (const [at, run] of likeliestFirst(needs).entries()) {
       t.timeout(300_000);
-      const { broken } = await play(run);
+      const undo = plant();
+      const { broken } = await play(run).finally(undo);
       if (!broken || !breaks.test(broken.promise)) continue;
       t.log(`seed ${run.seed}, at attempt ${at + 1}: ${broken.promise}`);
-      t.pass();
+      t.is((await play(run)).broken, undefined, 'the seed fails without the defect too');
       return;
     }
     t.fail('no seed finds it');
