@@ -156,7 +156,7 @@ export async function storeOffered(
       merged.mtimeMs !== offered.mtimeMs ||
       merged.part !== offered.part ||
       merged.loadNumber !== offered.loadNumber ||
-      merged.afterFree !== offered.afterFree;
+      (merged.afterFree ?? 0) !== (offered.afterFree ?? 0);
     if (isStale) kept.push(merged);
   }
   const taken = [...news.values()];

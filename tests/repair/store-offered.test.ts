@@ -33,6 +33,18 @@ test('take over: what is known already is neither news nor refused', async (t) =
   t.deepEqual(await storeOffered(catalog, [{ ...early }], orderOf), { taken: [], kept: [] });
 });
 
+test('take over: a record without the number of a free equals one with the number 0', async (t) => {
+  const zero = { ...early, afterFree: 0 };
+  for (const [known, offered] of [
+    [early, zero],
+    [zero, early],
+  ] as const) {
+    const catalog = new MemoryFileCatalog();
+    await catalog.putAll([known]);
+    t.deepEqual(await storeOffered(catalog, [offered], orderOf), { taken: [], kept: [] });
+  }
+});
+
 test('take over: more copies are taken, fewer are told to be more', async (t) => {
   const catalog = new MemoryFileCatalog();
   const three = { ...early, replicaCount: 3 };
