@@ -10,6 +10,7 @@ import { missingNetwork, onStoredData, storedFilesOf } from './stored-data.ts';
 import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
+const SNAPSHOT_COPY_COUNT = 2;
 
 for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) {
   requires(missingNetwork())(
@@ -21,30 +22,37 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
       const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
       const current = await onStoredData('read', PROGRAM, folder.path);
       t.true(Object.keys(released.files).length > 5);
-      t.deepEqual(knownPart(withoutStandIns(current, released), released), released);
+      const expected = withoutStandIns(released, current);
+      t.deepEqual(knownPart(withoutStandIns(current, released), expected), expected);
+      for (const { path, peerBytes } of expected.cached.filter(isOfSnapshot(released)))
+        t.true(Object.keys(peerBytes).length >= SNAPSHOT_COPY_COUNT, `the copies of ${path}`);
     },
   );
 }
 
+function isOfSnapshot({ snapshots }: Answers): (file: { readonly path: string }) => boolean {
+  return ({ path }) => !!snapshots?.snapshots.some(({ root }) => path.startsWith(`${root}/`));
+}
+
 /**
- * While a peer has not started yet, the others may give its files of snapshots to a further peer.
- * Each of these files is one segment.
+ * While a peer has not started yet, the others may give its files of snapshots to a further peer, which drops
+ * them when the owners are back. So only the copies count that both answers have. Each file is one segment.
  */
-function withoutStandIns(current: Answers, released: Answers): Answers {
-  const roots = released.snapshots?.snapshots.map(({ root }) => `${root}/`) ?? [];
+function withoutStandIns(own: Answers, other: Answers): Answers {
   const standIns: string[] = [];
-  const cached = current.cached.map((file) => {
-    const stored = released.cached.find(({ path }) => path === file.path);
-    if (!stored || !roots.some((root) => file.path.startsWith(root))) return file;
-    const further = Object.keys(file.peerBytes).filter((id) => !(id in stored.peerBytes));
+  const cached = own.cached.map((file) => {
+    const there = other.cached.find(({ path }) => path === file.path);
+    if (!there || !isOfSnapshot(own)(file)) return file;
+    const further = Object.keys(file.peerBytes).filter((id) => !(id in there.peerBytes));
     standIns.push(...further);
-    const copyCount = file.replicaBytes.length - further.length;
-    return { ...file, replicaBytes: file.replicaBytes.slice(0, copyCount) };
+    const kept = Object.entries(file.peerBytes).filter(([id]) => !further.includes(id));
+    const replicaBytes = file.replicaBytes.slice(0, file.replicaBytes.length - further.length);
+    return { ...file, peerBytes: Object.fromEntries(kept), replicaBytes };
   });
-  const segmentCounts = current.segmentCounts.map(
-    (count, at) => count - standIns.filter((id) => id === current.members[at]?.id).length,
+  const segmentCounts = own.segmentCounts.map(
+    (count, at) => count - standIns.filter((id) => id === own.members[at]?.id).length,
   );
-  return { ...current, cached, segmentCounts };
+  return { ...own, cached, segmentCounts };
 }
 
 /** `current` without the members that the release did not have. */
