@@ -18,7 +18,7 @@ export interface OwnedKey {
 }
 
 /** A token, as it signs grants: see `src/http/rest/access/grants.ts`. */
-export interface Signer {
+export interface GrantSigner {
   readonly principal: Principal;
   /** Two while the secret of the cluster changes. */
   readonly keys: readonly string[];
@@ -66,7 +66,7 @@ export class AccessList {
   }
 
   /** @param secrets of the cluster. Without them, whoever reads the access file could sign. */
-  signerOf(id: string, secrets: readonly string[]): Signer | undefined {
+  signerOf(id: string, secrets: readonly string[]): GrantSigner | undefined {
     const hash = this.#bySignerId.get(id) ?? '';
     const principal = this.byTokenHash.get(hash);
     return principal && { principal, keys: secrets.map((secret) => `${hash} ${secret}`) };

@@ -15,7 +15,7 @@ import { addressOf } from '../client/peer-list.ts';
 import { entityTagOf } from '../contract/conditions.ts';
 import { systemWords } from './text/format.ts';
 
-export interface ByteRange {
+export interface InclusiveRange {
   readonly firstByte: number;
   /** The last byte is included; absent: to the end of the file. */
   readonly lastByte?: number;
@@ -35,7 +35,7 @@ interface Position {
 export async function openContent(
   client: RingloadClient,
   path: string,
-  range?: ByteRange,
+  range?: InclusiveRange,
 ): Promise<AsyncIterable<Uint8Array> & { readonly entityTag: string | undefined }> {
   const reply = await client.openContent(
     path,
@@ -107,7 +107,7 @@ function positionOfWhole(reply: PeerReply): Position {
   return { offset: 0, end: length, etag: etagOf(reply) };
 }
 
-function positionOfPart(reply: PeerReply, range: ByteRange): Position {
+function positionOfPart(reply: PeerReply, range: InclusiveRange): Position {
   const header = reply.headers['content-range'] ?? '';
   const match = /^bytes (\d{1,16})-(\d{1,16})\/(\d{1,16}|\*)$/.exec(header);
   if (reply.status !== 206 || !match) {

@@ -11,7 +11,7 @@ import type { Logger } from '../base/logger.ts';
 import { RingloadClient } from '../client/client.ts';
 import { type Caller, type PublishRequest, serveGrpc, type UnpublishRequest } from './grpc.ts';
 import { Kubernetes, type PodEvent } from './kubernetes.ts';
-import { askMounter, type Places, TargetQueue } from './link.ts';
+import { askMounter, type DriverPaths, TargetQueue } from './link.ts';
 import { Loads } from './loads.ts';
 import { checkIds, type Volume, volumeOf } from './volume.ts';
 
@@ -25,7 +25,7 @@ const [PIN_TIME, RENEW_MS] = ['15m', 5 * 60_000];
 const EXIT_GRACE_MS = 2000;
 
 export interface DriverOptions {
-  readonly places: Places;
+  readonly places: DriverPaths;
   readonly node: string;
   readonly version: string;
   readonly peers: readonly string[];

@@ -11,7 +11,7 @@ import { fromWireError, invalidArgument, RingloadError, type WireError } from '.
 
 const SOCKET_MAX_BYTES = 107;
 
-export interface Places {
+export interface DriverPaths {
   readonly name: string;
   /** Every target lies below this folder. */
   readonly pods: string;
@@ -21,7 +21,7 @@ export interface Places {
 }
 
 /** @throws invalid_argument */
-export function placesOf(kubeletDir: string, name: string): Places {
+export function placesOf(kubeletDir: string, name: string): DriverPaths {
   if (!/^[a-z\d](?:[a-z\d.-]{0,61}[a-z\d])?$/.test(name)) {
     throw invalidArgument(`--name must be up to 63 of a-z, 0-9, '-' and '.', not '${name}'`);
   }

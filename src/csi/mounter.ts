@@ -28,7 +28,7 @@ import {
   type MounterCalls,
   type MounterResponse,
   type VolumeOrder,
-  type Places,
+  type DriverPaths,
   TargetQueue,
 } from './link.ts';
 
@@ -48,7 +48,7 @@ export interface NodeMounts {
 
 export interface MounterOptions {
   readonly mounts: NodeMounts;
-  readonly places: Places;
+  readonly places: DriverPaths;
   /** For the tokens of the volumes. It belongs into memory. */
   readonly tokenDir: string;
   readonly allowsWrite: boolean;

@@ -20,7 +20,7 @@ import { CopyThreads } from './places/copy-threads.ts';
 import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './kernel/protocol.ts';
 import { FetchThreads } from './reading/fetch-threads.ts';
-import { KeptVersions } from './reading/kept-versions.ts';
+import { OpenVersions } from './reading/open-versions.ts';
 import { Reader } from './reading/reader.ts';
 import { copyThreadMaxCountOf, Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
 import { DEVICE_FD, LOCKS_FD, SPARE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
@@ -151,7 +151,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const followers = new Followers({ ...shared, peers, grants });
   const changes = new Changes({ ...shared, tree, local, grants, followers });
   const onReplaced = (path: string): void => changes.report(path);
-  const versions = new KeptVersions({ ...shared, peers: local, onReplaced });
+  const versions = new OpenVersions({ ...shared, peers: local, onReplaced });
   const reader = new Reader({
     ...shared,
     peers: versions,

@@ -17,7 +17,7 @@ import { TURN_MAX_MS, type CopyCalls, type Turn } from './copy-calls.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { CopyProgress, Failures } from './copy-progress.ts';
-import { LARGE_MIN_BYTES, type Copier } from '../load/fill/copier.ts';
+import { LARGE_MIN_BYTES, type SegmentCopier } from '../load/fill/copier.ts';
 import type { LoadRequest } from '../load/fill/load-request.ts';
 
 /** A reader waits no longer for a place at another guest. */
@@ -40,7 +40,7 @@ export interface GuestCopiesOptions {
   /** Whether a rule lets the file's bytes expire. Only a reader brings those back. */
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
-  readonly copier: Pick<Copier, 'load'>;
+  readonly copier: Pick<SegmentCopier, 'load'>;
   readonly hung: HungMembers;
   readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;

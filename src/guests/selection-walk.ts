@@ -19,7 +19,7 @@ import {
   type HashedSegments,
 } from '../cache/segment-cache.ts';
 import { SpanList, nameAfter, spansOf } from '../cache/sums/spans.ts';
-import type { Copier } from '../load/fill/copier.ts';
+import type { SegmentCopier } from '../load/fill/copier.ts';
 import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
 import { hashesIn } from '../versions/sums/shelf-sum.ts';
 import type { GuestCopies, WantedSegment } from './guest-copies.ts';
@@ -39,7 +39,7 @@ export interface SelectionWalkOptions {
     leaseHolders(): ReadonlySet<JobId>;
   };
   readonly ring: Pick<RingCopies, 'find'>;
-  readonly copier: Pick<Copier, 'inUnits'>;
+  readonly copier: Pick<SegmentCopier, 'inUnits'>;
   readonly copies: Pick<GuestCopies, 'inBackground'>;
   /** The most that selected files may take. A file that is here stays when the disk has less room than configured. */
   readonly roomBytes: (isHere: boolean) => number;

@@ -11,7 +11,7 @@ import Koa from 'koa';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import { attemptOf } from './rest/attempts.ts';
-import { Grants } from './rest/access/grants.ts';
+import { SignedGrants } from './rest/access/grants.ts';
 import { admission, findCaller, guard, requireRole, type Callers } from './rest/access/guard.ts';
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
@@ -104,7 +104,7 @@ export function routeTable(
   options: Pick<HttpAppOptions, 'port' | 'worker' | 'repositories' | 'callers'>,
 ): readonly Route[] {
   const { port = 'rest', worker, repositories, callers } = options;
-  const grants = new Grants(callers, deps.clock);
+  const grants = new SignedGrants(callers, deps.clock);
   return [
     workerHealthRoute(port),
     ...loadRoutes(port),

@@ -11,7 +11,7 @@ import {
   type Configuration,
   ENTRY_TYPE,
   type LogEntry,
-  type SnapshotRecord,
+  type StoredRaftSnapshot,
 } from './log/log-storage.ts';
 import { entrySizeBytes } from './log/log-tail.ts';
 import type { ConsensusTuning } from './options.ts';
@@ -21,7 +21,7 @@ export interface ApplierOptions {
   readonly stateMachine: StateMachine;
   readonly tuning: ConsensusTuning;
   /** The snapshot at the start of the log. The state machine has already restored it. */
-  readonly snapshot: SnapshotRecord;
+  readonly snapshot: StoredRaftSnapshot;
   /** Applies a configuration entry in the library. */
   readonly configure: (entry: LogEntry) => AppliedConfiguration;
   /** Called with the result of each command and the id under which it was proposed. */

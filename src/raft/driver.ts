@@ -23,7 +23,12 @@ import { ElectionTimeout, Ticker } from './ticker.ts';
 import { Inbox, SnapshotSends } from './inbox.ts';
 import type { CoreReady, RaftCore } from './raft-core.ts';
 import { LeaderRequests, ReadBarriers } from './calls/leader-requests.ts';
-import { ENTRY_TYPE, type HardState, isMember, type SnapshotRecord } from './log/log-storage.ts';
+import {
+  ENTRY_TYPE,
+  type HardState,
+  isMember,
+  type StoredRaftSnapshot,
+} from './log/log-storage.ts';
 import type { LogTail } from './log/log-tail.ts';
 import type { ConsensusOptions, ConsensusTuning } from './options.ts';
 import { notLeader } from './calls/pending-call.ts';
@@ -333,7 +338,7 @@ export class RaftDriver implements Consensus {
    * the disk is never below the snapshot.
    */
   async #compact(): Promise<void> {
-    const snapshot: SnapshotRecord = {
+    const snapshot: StoredRaftSnapshot = {
       index: this.#applier.index,
       term: term(this.#core.termAt(this.#applier.index)),
       configuration: this.#applier.configuration,

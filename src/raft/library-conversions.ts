@@ -17,7 +17,7 @@ import {
   type Storage,
 } from '@coaty/consensus.raft/ported/storage.js';
 import { logIndex, type RaftId, raftId, term } from '../base/ids.ts';
-import type { Configuration, HardState, SnapshotRecord } from './log/log-storage.ts';
+import type { Configuration, HardState, StoredRaftSnapshot } from './log/log-storage.ts';
 import type { LogTail } from './log/log-tail.ts';
 import type { WireMessage } from './wire-message.ts';
 
@@ -59,7 +59,7 @@ function toConfState(configuration: Configuration): ConfState {
   });
 }
 
-export function fromSnapshot(snapshot: Snapshot): SnapshotRecord {
+export function fromSnapshot(snapshot: Snapshot): StoredRaftSnapshot {
   return {
     index: logIndex(snapshot.metadata.index),
     term: term(snapshot.metadata.term),
@@ -68,7 +68,7 @@ export function fromSnapshot(snapshot: Snapshot): SnapshotRecord {
   };
 }
 
-function toSnapshot(snapshot: SnapshotRecord): Snapshot {
+function toSnapshot(snapshot: StoredRaftSnapshot): Snapshot {
   return new Snapshot({
     data: snapshot.data,
     metadata: new SnapshotMetadata({

@@ -39,7 +39,7 @@ import {
   ENTRY_TYPE,
   type HardState,
   type LogEntry,
-  type SnapshotRecord,
+  type StoredRaftSnapshot,
 } from './log/log-storage.ts';
 import {
   fromConfState,
@@ -76,7 +76,7 @@ export interface RaftCoreOptions
 /** The work of one turn of the loop, in the order of the fields. */
 export interface CoreReady {
   readonly hardState: HardState | undefined;
-  readonly snapshot: SnapshotRecord | undefined;
+  readonly snapshot: StoredRaftSnapshot | undefined;
   readonly entries: readonly LogEntry[];
   /** True when the fields above must be durable before the messages are sent. */
   readonly mustSync: boolean;

@@ -11,7 +11,7 @@ import {
   ENTRY_TYPE,
   type EntryData,
   type LogEntry,
-  type SnapshotRecord,
+  type StoredRaftSnapshot,
 } from './log/log-storage.ts';
 
 /** The same numbers as in the library and in etcd. */
@@ -41,7 +41,7 @@ export interface WireMessage {
   readonly rejectHint: LogIndex;
   readonly context: string | null;
   readonly entries: readonly LogEntry[];
-  readonly snapshot: SnapshotRecord | undefined;
+  readonly snapshot: StoredRaftSnapshot | undefined;
 }
 
 const VERSION = 1;
@@ -153,7 +153,7 @@ function decodeSnapshot(
   fields: unknown[],
   lastTerm: number,
   dataBeside: string | undefined,
-): SnapshotRecord | undefined {
+): StoredRaftSnapshot | undefined {
   const [index, snapshotTerm, configuration, dataWithin] = fields;
   const data = dataWithin ?? dataBeside;
   if (!isId(index) || !isId(snapshotTerm) || snapshotTerm > lastTerm) return undefined;

@@ -11,7 +11,7 @@ import type { Logger } from '../base/logger.ts';
 import { isDiskFull } from '../base/model/disk-shortage.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-cache.ts';
-import type { Copier } from '../load/fill/copier.ts';
+import type { SegmentCopier } from '../load/fill/copier.ts';
 import type { Loaded, LoadRequest } from '../load/fill/load-request.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from './repair-network.ts';
 import type { FileRef } from '../cache/file-catalog.ts';
@@ -45,7 +45,7 @@ export async function sendOrders<Order, Result>(
 }
 
 export interface OrderTaker {
-  readonly copier: Copier;
+  readonly copier: SegmentCopier;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly clock: Clock;
 }

@@ -25,14 +25,14 @@ export type CredentialSource =
       readonly secretAccessKeyPath: string;
       readonly sessionTokenPath?: string;
     }
-  | TokenSource;
+  | SecretSource;
 
 /** The source of a single secret, such as a token. */
-export type TokenSource =
+export type SecretSource =
   | { readonly kind: 'env-token'; readonly tokenName: string }
   | { readonly kind: 'file-token'; readonly tokenPath: string };
 
-export function isToken(source: CredentialSource): source is TokenSource {
+export function isToken(source: CredentialSource): source is SecretSource {
   return source.kind === 'env-token' || source.kind === 'file-token';
 }
 

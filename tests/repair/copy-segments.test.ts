@@ -11,7 +11,7 @@ import { copySegments } from '../../src/repair/copy-orders.ts';
 import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
 import { recordOf } from './support/world.ts';
 import { idOf, RecordingLogger } from '../node/support/fakes.ts';
-import { Copier } from '../../src/load/fill/copier.ts';
+import { SegmentCopier } from '../../src/load/fill/copier.ts';
 import { MIB } from '../../src/base/units.ts';
 import { loaderStandIns } from '../support/stand-ins/load.ts';
 
@@ -49,7 +49,7 @@ function world(lacking: readonly number[] = []) {
   };
   const options = {
     endLease: () => undefined,
-    copier: new Copier({ loader, clock, cpuCount: 1 }),
+    copier: new SegmentCopier({ loader, clock, cpuCount: 1 }),
     keep: () => Promise.resolve(),
     ...{ endpointOf, clock, logger, onCopied },
     mayStore: () => true,

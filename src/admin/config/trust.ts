@@ -5,7 +5,7 @@ import type { X509Certificate } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import { configInvalid } from './sources/layer.ts';
-import type { PeerConfig, RingloadConfig } from './schema/schema.ts';
+import type { PeerSettings, RingloadConfig } from './schema/schema.ts';
 import type { ConfigSecrets } from './secrets.ts';
 import { certificatesOf } from '../../base/tls/certificates.ts';
 import { readSecretFile } from './sources/files.ts';
@@ -31,7 +31,7 @@ export interface OwnHost {
  * @throws config_invalid
  */
 export function advertisedHost(
-  peer: Pick<PeerConfig, 'host' | 'advertiseHost' | 'join' | 'restPort'>,
+  peer: Pick<PeerSettings, 'host' | 'advertiseHost' | 'join' | 'restPort'>,
   own: () => OwnHost = ownHost,
 ): string {
   const host = peer.advertiseHost === '' ? peer.host : peer.advertiseHost;
@@ -47,7 +47,7 @@ export function advertisedHost(
 /** The hosts in `peer.join` that may be this one. */
 function entriesOf(
   { name, addresses }: OwnHost,
-  { join, restPort }: Pick<PeerConfig, 'join' | 'restPort'>,
+  { join, restPort }: Pick<PeerSettings, 'join' | 'restPort'>,
 ): string[] {
   const hosts = join.flatMap((entry) => {
     const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(entry) ?? [];

@@ -8,7 +8,7 @@ import { addressSpaceLimit, taskLimit } from '../limits/process-limits.ts';
 import { MIB } from '../units.ts';
 import { cFunction } from './libc.ts';
 
-export interface Host {
+export interface HostSize {
   readonly coreCount: number;
   readonly diskCount: number;
 }
@@ -70,7 +70,7 @@ export function wantedSize(host = thisHost()): number {
   return Math.max(POOL_MIN_COUNT, poolSize(), count);
 }
 
-function wantedShares({ coreCount, diskCount }: Host): Shares {
+function wantedShares({ coreCount, diskCount }: HostSize): Shares {
   return {
     disks: Math.min(8 * coreCount, 32 * Math.max(2, diskCount), 512),
     stores: Math.min(Math.max(24, 4 * coreCount), 128),
@@ -88,7 +88,7 @@ function poolSize(): number {
   return Math.min(Number(process.env[SIZE]) || NODE_DEFAULT_COUNT, NODE_MAX_COUNT);
 }
 
-function thisHost(): Host {
+function thisHost(): HostSize {
   const disks = namesIn('/sys/block').filter((name) => existsSync(`/sys/block/${name}/device`));
   return { coreCount: availableParallelism(), diskCount: disks.length };
 }

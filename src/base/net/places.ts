@@ -35,7 +35,7 @@ export interface PlaceRequest {
 }
 
 /** Whole blocks of one segment, which have the wanted bytes from `skipBytes` on. */
-export interface Extent {
+export interface BlockRange {
   /** An index of `stamps`. */
   readonly region: number;
   readonly position: number;
@@ -50,7 +50,7 @@ export interface Extent {
 
 export interface PlaceResponse {
   /** For each wanted range. Null: it has to be asked for at the REST port. */
-  readonly places: readonly (readonly Extent[] | null)[];
+  readonly places: readonly (readonly BlockRange[] | null)[];
   /**
    * The stamp of each region: the first bytes of its index log, in hex. A peer removes them before it writes
    * over a segment.
@@ -164,7 +164,7 @@ function isReadPlace(value: unknown): value is ReadPlace {
   return typeof path === 'string' && isCount(entry) && entry < 2 ** 31 && isCount(byteCount);
 }
 
-function isExtent(value: unknown): value is Extent {
+function isExtent(value: unknown): value is BlockRange {
   const {
     region,
     position,

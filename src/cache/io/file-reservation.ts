@@ -9,7 +9,7 @@ import { segmentDigestText } from '../digest.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { LARGE_SEGMENT_MIN_BYTES } from '../regions/layout.ts';
 import type { FoundPlace } from '../regions/place-finder.ts';
-import type { Place, Region } from '../regions/region.ts';
+import type { NewSegmentPlace, Region } from '../regions/region.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
   type Extent,
@@ -57,7 +57,7 @@ export class FileReservation implements Reservation {
   digest: string | undefined;
   readonly #reserver: Reserver;
   readonly #directory: CacheDirectory;
-  readonly #place: Place;
+  readonly #place: NewSegmentPlace;
   readonly #segment: ReservedSegment;
   #state: 'open' | 'committing' | 'ended' = 'open';
   #writeCount = 0;

@@ -11,7 +11,7 @@ import { RANK_PINNED } from '../index/retention.ts';
 import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer, type NoPlace, type ShrinkRequest } from './region-reclaimer.ts';
-import type { Place, Region } from './region.ts';
+import type { NewSegmentPlace, Region } from './region.ts';
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -27,7 +27,7 @@ export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
 
 export interface FoundPlace<Directory extends ReclaimedDirectory> {
   readonly directory: Directory;
-  readonly place: Place;
+  readonly place: NewSegmentPlace;
 }
 
 /** Pinned paths that an error names. */

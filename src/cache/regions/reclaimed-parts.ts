@@ -6,7 +6,7 @@ import type { DiskShortage } from '../../base/model/disk-shortage.ts';
 import type { Evictions } from '../index/evictions.ts';
 import type { SegmentIndex, EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
-import type { Place, Region } from './region.ts';
+import type { NewSegmentPlace, Region } from './region.ts';
 import type { RegionSet } from './region-set.ts';
 
 export interface ReclaimedTable extends Pick<
@@ -53,7 +53,7 @@ export interface ReclaimedDirectory {
 /** A segment that goes from a region that is being emptied to another place in its directory. */
 export interface SegmentMove<Directory extends ReclaimedDirectory> {
   readonly id: EntryId;
-  readonly place: Place;
+  readonly place: NewSegmentPlace;
   readonly directory: Directory;
   /** Entries that are still in the region. A moved entry is removed from the set. */
   readonly remaining: Set<EntryId>;

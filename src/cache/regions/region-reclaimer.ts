@@ -15,7 +15,7 @@
  */
 import type { RingloadError } from '../../base/errors.ts';
 import { paddedBytesOf } from './layout.ts';
-import type { Place, Region } from './region.ts';
+import type { NewSegmentPlace, Region } from './region.ts';
 import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
@@ -89,7 +89,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * A place in the open region, which gets pinned. Undefined when there is none, or when other
    * calls are already waiting for one.
    */
-  tryPlace(lengthBytes: number): Place | undefined {
+  tryPlace(lengthBytes: number): NewSegmentPlace | undefined {
     const isAllowed =
       this.#queueLength === 0 && !this.#isInterrupted && !this.#directory.room.obstacle;
     return isAllowed ? this.#allocate(lengthBytes) : undefined;
@@ -99,7 +99,11 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * A place for a segment, after emptying regions if necessary. Calls are served in their order.
    * @throws cache_io
    */
-  makePlace(lengthBytes: number, steps: Steps, reason: EvictionReason): Promise<Place | NoPlace> {
+  makePlace(
+    lengthBytes: number,
+    steps: Steps,
+    reason: EvictionReason,
+  ): Promise<NewSegmentPlace | NoPlace> {
     return this.#inTurn(() => this.#makePlace(lengthBytes, steps), reason);
   }
 
@@ -175,7 +179,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     await this.#queue;
   }
 
-  #allocate(lengthBytes: number): Place | undefined {
+  #allocate(lengthBytes: number): NewSegmentPlace | undefined {
     const region = this.#directory.set.open;
     const offset = region?.allocate(lengthBytes);
     if (!region || offset === undefined) return undefined;
@@ -192,7 +196,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (this.#directory.set.freeCount > 1) this.#directory.prepareNextRegion();
   }
 
-  async #makePlace(lengthBytes: number, steps: Steps): Promise<Place | NoPlace> {
+  async #makePlace(lengthBytes: number, steps: Steps): Promise<NewSegmentPlace | NoPlace> {
     for (let round = 0; round < ROUND_MAX_COUNT; round++) {
       this.#directory.checkServing();
       const { obstacle: fullDisk } = this.#directory.room;

@@ -23,7 +23,7 @@ export type RegionState = 'free' | 'open' | 'sealed' | 'draining' | 'abandoned' 
 const HOLE_MAX_COUNT = 1024;
 
 /** The place of a new segment. */
-export interface Place {
+export interface NewSegmentPlace {
   readonly region: Region;
   readonly offset: number;
 }

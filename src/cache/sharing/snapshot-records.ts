@@ -43,7 +43,7 @@ export interface FreezeOrder extends Omit<Freeze, 'counter' | 'isBroken'> {
   readonly isHeld?: (file: FileRecord) => boolean;
 }
 
-export interface Change {
+export interface SnapshotRecordChange {
   readonly name: string;
   /** Absent: the record is deleted. */
   readonly record?: FileRecord;
@@ -117,7 +117,7 @@ export class SnapshotRecords {
       await (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
   }
 
-  async change(changes: readonly Change[], write: Write): Promise<void> {
+  async change(changes: readonly SnapshotRecordChange[], write: Write): Promise<void> {
     if (this.#checkedEra !== this.#era) await this.checked();
     if (changes.some(this.#isConcerned)) return this.#queue(() => this.#change(changes, write));
     const writing = write(withoutCounter);
@@ -166,7 +166,7 @@ export class SnapshotRecords {
   }
 
   /** A dead freeze counts too: after a start, an old state may take it for a live one. */
-  readonly #isConcerned = ({ name, record }: Change): boolean =>
+  readonly #isConcerned = ({ name, record }: SnapshotRecordChange): boolean =>
     isSharedSpace(record?.space) ||
     this.#freezes.over(name).length > 0 ||
     (this.#ordered.size > 0 && [...this.#ordered].some(({ root }) => isUnder(root, name)));
@@ -177,7 +177,7 @@ export class SnapshotRecords {
     return result;
   }
 
-  async #change(changes: readonly Change[], write: Write): Promise<void> {
+  async #change(changes: readonly SnapshotRecordChange[], write: Write): Promise<void> {
     const handed = changes.flatMap(({ record }) =>
       record && isSharedSpace(record.space) ? record : [],
     );

@@ -8,7 +8,7 @@ import { Peers } from '../../client/peers.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
 import { requireAllMembers } from '../partial.ts';
 import { formatCount, formatSize, plural, printable } from '../text/format.ts';
-import { Copier, type Copy } from './copier.ts';
+import { FileDownloader, type FileDownload } from './file-downloader.ts';
 import { allFiles, isDeleted, knownFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
 import { Target } from './target.ts';
@@ -50,7 +50,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
       missing.add(path);
     },
   };
-  const [files, folders]: [Copy[], Copy[]] = [[], []];
+  const [files, folders]: [FileDownload[], FileDownload[]] = [[], []];
   for await (const listed of (syncs ? allFiles : knownFiles)(client, root, notes)) {
     // S3 consoles make such objects for empty folders.
     const isFolder = listed.sizeBytes === 0 && listed.path.endsWith('/');
@@ -68,7 +68,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   if (deletes && files.length === 0) {
     throw new RingloadError('conflict', `${root} lists no file: --delete has removed nothing`);
   }
-  const names = (copies: Copy[]): string[] => copies.map(({ file }) => file);
+  const names = (copies: FileDownload[]): string[] => copies.map(({ file }) => file);
   const mayRemove = (key: string): Promise<boolean> => isDeleted(client, `${root}/${key}`, notes);
   const deleted = deletes ? await target.keepOnly(names(files), names(folders), mayRemove) : 0;
 
@@ -77,7 +77,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   const peers = await openPeers(context, client.clusterId, signal);
   peers.choice.setPatience(patienceMs);
   peers.choice.setMembers(ring, guest);
-  const copier = new Copier({
+  const copier = new FileDownloader({
     client,
     peers,
     signal,

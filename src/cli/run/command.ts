@@ -19,7 +19,7 @@ export interface CommandProcess {
   readonly namespace: string;
 }
 
-export interface Command {
+export interface StartedCommand {
   /** Undefined if it could not be started. */
   readonly process: CommandProcess | undefined;
   /** As a shell reports it. Rejects if the program cannot be started. */
@@ -48,7 +48,7 @@ export function mayExist(program: string, env: NodeJS.ProcessEnv, { folders }: P
   });
 }
 
-export function startCommand(words: readonly string[], env: NodeJS.ProcessEnv): Command {
+export function startCommand(words: readonly string[], env: NodeJS.ProcessEnv): StartedCommand {
   const [program = '', ...rest] = words;
   const detached = !terminal().exists;
   const child = spawn(program, rest, { env, stdio: 'inherit', detached });

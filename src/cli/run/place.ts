@@ -7,7 +7,7 @@ import { invalidArgument } from '../../base/errors.ts';
 import { advertisedHost } from '../../admin/config/trust.ts';
 import type { CommandInput } from '../input.ts';
 
-export interface Place {
+export interface PlaceInJob {
   /** The same in all tasks of the job, and in no other job that runs. */
   readonly job: string;
   readonly hostCount: number;
@@ -37,7 +37,7 @@ export async function reachablePlaceOf(
   input: CommandInput,
   env: NodeJS.ProcessEnv,
   resolve: (name: string) => Promise<unknown> = (name) => lookup(name),
-): Promise<Place> {
+): Promise<PlaceInJob> {
   const place = placeOf(input, env);
   const isNamed = ['hosts', 'host', 'interface'].some((name) => input.text(name) !== undefined);
   if (isNamed || place.hostCount === 1) return place;
@@ -58,7 +58,7 @@ export async function reachablePlaceOf(
 }
 
 /** @throws invalid_argument */
-export function placeOf(input: CommandInput, env: NodeJS.ProcessEnv): Place {
+export function placeOf(input: CommandInput, env: NodeJS.ProcessEnv): PlaceInJob {
   const [hosts, host, job] = [input.text('hosts'), input.text('host'), input.text('job')];
   const network = input.text('interface');
   if (host !== undefined) checkHost('--host', host);
@@ -68,7 +68,13 @@ export function placeOf(input: CommandInput, env: NodeJS.ProcessEnv): Place {
   const step = env['SLURM_STEP_ID'] ?? '';
   const isStep =
     /^\d+$/.test(step) && Number(step) < SPECIAL_STEP_MIN && env['SLURM_STEP_NUM_NODES'];
-  let place: Place = { job: randomUUID(), hostCount: 1, hostIndex: 0, host: LOOPBACK, ...ONE_TASK };
+  let place: PlaceInJob = {
+    job: randomUUID(),
+    hostCount: 1,
+    hostIndex: 0,
+    host: LOOPBACK,
+    ...ONE_TASK,
+  };
   if (hosts !== undefined) place = placeInList(hosts.split(','), host, job);
   else if (isStep && !input.flag('alone')) place = placeInStep(env, host, job);
   return network === undefined || place.hostCount === 1
@@ -95,7 +101,11 @@ function addressOn(network: string): string {
   throw invalidArgument(`--interface '${network}' must be one with an IP address: ${names}`);
 }
 
-function placeInList(hosts: string[], own: string | undefined, job: string | undefined): Place {
+function placeInList(
+  hosts: string[],
+  own: string | undefined,
+  job: string | undefined,
+): PlaceInJob {
   for (const [index, host] of hosts.entries()) {
     checkHost('--hosts', host);
     if (hosts.indexOf(host) < index) throw invalidArgument(`--hosts names ${host} twice`);
@@ -125,7 +135,7 @@ function thisHostIn(hosts: readonly string[]): string {
   }
 }
 
-function placeInStep(env: NodeJS.ProcessEnv, own: string | undefined, name = ''): Place {
+function placeInStep(env: NodeJS.ProcessEnv, own: string | undefined, name = ''): PlaceInJob {
   const numberIn = (variable: string, limit: number): number => {
     const text = env[variable] ?? '';
     if (/^\d+$/.test(text) && Number(text) < limit) return Number(text);

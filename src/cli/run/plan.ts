@@ -11,7 +11,7 @@ import { parseOwnLoad } from '../commands/loads/load-request.ts';
 import { parseTimeoutMs } from '../context.ts';
 import { CommandInput } from '../input.ts';
 import { ownCpus } from './cpus.ts';
-import { type Place, reachablePlaceOf } from './place.ts';
+import { type PlaceInJob, reachablePlaceOf } from './place.ts';
 import { type NamedPath, namedPathOf, storesOf, WRITES } from './stores.ts';
 
 export interface Folder {
@@ -21,7 +21,7 @@ export interface Folder {
 }
 
 export interface Plan {
-  readonly place: Place;
+  readonly place: PlaceInJob;
   /** As `serve --mount` takes them. */
   readonly stores: readonly string[];
   readonly load: SubmitRequest;

@@ -15,7 +15,13 @@ import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { wordsOfNode } from '../processes.ts';
-import { type Command, endLeftovers, exitCodeOf, mayExist, startCommand } from './command.ts';
+import {
+  type StartedCommand,
+  endLeftovers,
+  exitCodeOf,
+  mayExist,
+  startCommand,
+} from './command.ts';
 import { type FromSteward, Line, type TaskLine } from './line.ts';
 import { hasWrites, type Plan, planOf } from './plan.ts';
 import { poll } from './poll.ts';
@@ -42,7 +48,7 @@ class Task {
   readonly #context: CliContext;
   /** Aborted, with the signal as its reason, when the task shall end and has no command. */
   readonly #stop = new AbortController();
-  #command: Command | undefined;
+  #command: StartedCommand | undefined;
   #wasTerminated = false;
 
   constructor(context: CliContext) {

@@ -15,7 +15,7 @@ import { diskSpace } from '../../base/io/disk-space.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
 import { isPrivate, leaveMeeting, type Seat } from './meeting.ts';
-import type { Place } from './place.ts';
+import type { PlaceInJob } from './place.ts';
 import { isInside } from './plan.ts';
 
 /** What a job has made outside its workspace. */
@@ -39,7 +39,7 @@ function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
 }
 
-export function workspaceOf({ job, hostIndex }: Place): string {
+export function workspaceOf({ job, hostIndex }: PlaceInJob): string {
   return resolve(tmpdir(), prefix() + digestOf([job, hostIndex]));
 }
 

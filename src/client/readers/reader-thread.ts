@@ -15,11 +15,11 @@ export interface ReadOrder {
   readonly reads: Reads;
   /** For each reader, where it begins among the ranges, from 0 to 1. A thread has one reader of files. */
   readonly starts: readonly number[];
-  readonly tally: ReadTally;
+  readonly tally: ReaderCounters;
 }
 
 /** Counters of one word each, which all threads share. */
-export type ReadTally = Readonly<Record<'bytes' | 'begunReaders' | 'isOver', BigInt64Array>>;
+export type ReaderCounters = Readonly<Record<'bytes' | 'begunReaders' | 'isOver', BigInt64Array>>;
 
 interface Meter {
   readonly add: (bytes: number) => void;

@@ -8,7 +8,7 @@ import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { joinedUse, type BenchUse } from '../../contract/schemas/bench.ts';
-import type { ReadOrder, Reads, ReadTally } from './reader-thread.ts';
+import type { ReadOrder, Reads, ReaderCounters } from './reader-thread.ts';
 
 export interface ReadStep {
   readonly reads: Reads;
@@ -91,7 +91,7 @@ async function perform(worker: Worker, order: ReadOrder): Promise<void> {
 /** Measures once all readers have their connections and first bytes, and then ends them. */
 async function sample(
   { readerCount, ms, watch, pid, signal }: ReadStep,
-  tally: ReadTally,
+  tally: ReaderCounters,
 ): Promise<ReadRates> {
   const valueOf = (word: BigInt64Array): number => Number(Atomics.load(word, 0));
   const pause = (pauseMs: number) => delay(pauseMs, undefined, { signal });

@@ -34,7 +34,7 @@ import type {
 import type { MessageHandler, RequestHandler } from '../../base/calls/peer-call.ts';
 import { refusalOf, unreachable, type RefusalReason } from '../refusal.ts';
 import { overloaded, type SessionContext } from './sessions/session-context.ts';
-import type { Admission, Dialler, Hello, Wire } from './frames/wire.ts';
+import type { CallerScreen, Dialler, Hello, Wire } from './frames/wire.ts';
 
 export interface PeerLinksOptions {
   readonly identity: PeerIdentity;
@@ -56,7 +56,7 @@ export interface PeerLinksOptions {
   readonly expectsTls?: boolean;
 }
 
-export class PeerLinks implements PeerNetwork, Admission {
+export class PeerLinks implements PeerNetwork, CallerScreen {
   readonly #options: PeerLinksOptions;
   readonly #self: PeerId;
   readonly #context: SessionContext;

@@ -40,7 +40,7 @@ export const MEMBER_CALLS = {
   cpuReport: message<Slowness & { readonly cpu: CpuReport }>('cluster.cpuReport'),
   /** The wall clock of a peer. */
   date: call<null, number>('cluster.date', 500),
-  places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
+  places: call<readonly ProcessAddress[], readonly ProcessAddress[]>('cluster.places', 2000),
   forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
   /** A brief report need not name the linked peers. */
   logReport: call<'brief' | null, LogReport>('cluster.logReport', 3000),
@@ -124,7 +124,7 @@ export interface RecoveryPlan {
 }
 
 /** Where one process of a peer is reached. */
-export interface Place extends PeerAddress {
+export interface ProcessAddress extends PeerAddress {
   /** Start generation of that process: a later start may be elsewhere. */
   readonly generation: number;
 }

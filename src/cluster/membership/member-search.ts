@@ -11,7 +11,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { PeerAddress } from '../peer-network.ts';
 import { isPresent, type Member } from '../state/records/member.ts';
-import type { MemberCalls, Place } from './member-calls.ts';
+import type { MemberCalls, ProcessAddress } from './member-calls.ts';
 
 const SEARCH_EVERY_MS = 1000;
 const ADDRESS_MAX_LENGTH = 512;
@@ -20,7 +20,7 @@ const LEADER_MAX_COUNT = 3;
 const BEHIND_MAX_COUNT = 8;
 
 export interface SearchOptions {
-  readonly self: Place;
+  readonly self: ProcessAddress;
   readonly calls: MemberCalls;
   /** `host:port` of the configured peers. */
   readonly addresses: readonly string[];
@@ -72,7 +72,7 @@ export class MemberSearch {
     );
   }
 
-  #places(): Place[] {
+  #places(): ProcessAddress[] {
     const { self, book } = this.#options;
     const { id, address, generation } = self;
     return [{ id, address, generation }, ...book.places()];
@@ -81,13 +81,17 @@ export class MemberSearch {
   #note(told: unknown): void {
     const { book, isMember, onFound } = this.#options;
     if (!Array.isArray(told)) return;
-    const places = told.filter((place): place is Place => isPlace(place) && isMember(place.id));
+    const places = told.filter(
+      (place): place is ProcessAddress => isPlace(place) && isMember(place.id),
+    );
     if (places.filter((place) => book.note(place)).length > 0) onFound();
   }
 }
 
-function isPlace(told: unknown): told is Place {
-  const { id, address, generation } = (told ?? {}) as Partial<Record<keyof Place, unknown>>;
+function isPlace(told: unknown): told is ProcessAddress {
+  const { id, address, generation } = (told ?? {}) as Partial<
+    Record<keyof ProcessAddress, unknown>
+  >;
   const isAddress = typeof address === 'string' && address.length <= ADDRESS_MAX_LENGTH;
   return typeof id === 'string' && isAddress && Number.isSafeInteger(generation);
 }
@@ -98,7 +102,7 @@ function isPlace(told: unknown): told is Place {
 export class AddressBook {
   readonly #self: PeerId;
   #told: readonly PeerAddress[] = [];
-  readonly #places = new Map<PeerId, Place>();
+  readonly #places = new Map<PeerId, ProcessAddress>();
   /** Leaders that other members have named to this peer while it heard none. */
   #leaders: readonly PeerAddress[] = [];
   /** Members that have asked this peer to be admitted since the state last changed them. */
@@ -143,7 +147,7 @@ export class AddressBook {
   }
 
   /** Takes the place of another peer. Returns whether it was not known. */
-  note(place: Place): boolean {
+  note(place: ProcessAddress): boolean {
     const known = this.#places.get(place.id);
     if (place.id === this.#self || (known && known.generation >= place.generation)) return false;
     this.#places.set(place.id, place);
@@ -151,19 +155,19 @@ export class AddressBook {
   }
 
   /** The places that other peers told. */
-  places(): Place[] {
+  places(): ProcessAddress[] {
     return [...this.#places.values()];
   }
 
   /** The member, at the address of a later start of it if one is known. */
-  locate<Known extends Place>(member: Known): Known {
+  locate<Known extends ProcessAddress>(member: Known): Known {
     const place = this.#places.get(member.id);
     const hasMoved = place !== undefined && place.generation > member.generation;
     return hasMoved ? { ...member, address: place.address } : member;
   }
 
   /** The other members of the state, or while it has none, those that this peer was told. */
-  peers(members: Iterable<Place>): PeerAddress[] {
+  peers(members: Iterable<ProcessAddress>): PeerAddress[] {
     const known = [...members].map((member): PeerAddress => {
       const { id, address } = this.locate(member);
       return { id, address };

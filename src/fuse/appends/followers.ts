@@ -17,7 +17,7 @@ import {
   attributesResponse,
   notifications,
   OP,
-  type Owner,
+  type FileOwnership,
   type WantedBytes,
   wantedBytesIn,
 } from '../kernel/protocol.ts';
@@ -25,7 +25,7 @@ import { directoryFacts, type Node, type NodeTable } from '../nodes/node-table.t
 import type { Counters } from '../settings.ts';
 
 export interface FollowersOptions {
-  readonly settings: Owner;
+  readonly settings: FileOwnership;
   readonly table: NodeTable;
   readonly channel: Pick<Channel, 'send'>;
   readonly peers: Pick<Peers, 'read'>;

@@ -9,7 +9,7 @@ import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { constants as system } from 'node:os';
 
 /** `failed`: it exits with a status other than 0. */
-export type Fate = 'running' | 'exited' | 'failed' | 'killed';
+export type ProcessFate = 'running' | 'exited' | 'failed' | 'killed';
 
 export interface WrittenFile {
   /** Of the mount, as `mountinfo` has it. */
@@ -63,7 +63,7 @@ export function processOf(threadId: number): number | undefined {
 }
 
 /** @throws if the thread is gone */
-export function fateOf(threadId: number): Fate {
+export function fateOf(threadId: number): ProcessFate {
   const fields = statOf(threadId);
   if ((Number(fields[FLAGS_AT]) & PF_EXITING) === 0) return 'running';
   const code = Number(fields[EXIT_CODE_AT]);

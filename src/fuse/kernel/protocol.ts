@@ -94,7 +94,7 @@ export interface Attributes {
   readonly validMs?: number;
 }
 
-export type Owner = Pick<FuseSettings, 'uid' | 'gid' | 'fileMode' | 'dirMode'>;
+export type FileOwnership = Pick<FuseSettings, 'uid' | 'gid' | 'fileMode' | 'dirMode'>;
 
 /** Exact below 2^53. */
 export function readU64(bytes: Buffer, at: number): number {
@@ -182,12 +182,15 @@ export function negotiate(
   return { response, kernel: { minor, resends } };
 }
 
-export function modeOf(isDirectory: boolean, { fileMode = 0o644, dirMode = 0o755 }: Owner): number {
+export function modeOf(
+  isDirectory: boolean,
+  { fileMode = 0o644, dirMode = 0o755 }: FileOwnership,
+): number {
   return isDirectory ? S_IFDIR | dirMode : S_IFREG | fileMode;
 }
 
 /** Writes a `fuse_attr` into zeros. */
-function writeAttributes(bytes: Buffer, at: number, node: Attributes, owner: Owner): void {
+function writeAttributes(bytes: Buffer, at: number, node: Attributes, owner: FileOwnership): void {
   const mtimeMs = Math.max(0, Math.floor(node.mtimeMs));
   writeU64(bytes, at, node.inode ?? node.id);
   writeU64(bytes, at + 8, node.sizeBytes);
@@ -210,7 +213,13 @@ function writeTimeout(bytes: Buffer, secondsAt: number, nanosAt: number, validMs
   bytes.writeUInt32LE((ms % 1000) * 1e6, nanosAt);
 }
 
-function writeEntry(bytes: Buffer, at: number, node: Attributes, owner: Owner, validMs: number) {
+function writeEntry(
+  bytes: Buffer,
+  at: number,
+  node: Attributes,
+  owner: FileOwnership,
+  validMs: number,
+) {
   writeU64(bytes, at, node.id);
   writeTimeout(bytes, at + 16, at + 32, validMs);
   // A file's time changes with a lookup. The attributes of a draft change through the kernel.
@@ -219,14 +228,22 @@ function writeEntry(bytes: Buffer, at: number, node: Attributes, owner: Owner, v
 }
 
 /** @param node undefined: the name does not exist. @param validMs how long the kernel may keep that */
-export function entryResponse(node: Attributes | undefined, owner: Owner, validMs: number): Buffer {
+export function entryResponse(
+  node: Attributes | undefined,
+  owner: FileOwnership,
+  validMs: number,
+): Buffer {
   const bytes = Buffer.allocUnsafe(ENTRY_BYTES).fill(0);
   if (node) writeEntry(bytes, 0, node, owner, validMs);
   else writeTimeout(bytes, 16, 32, validMs);
   return bytes;
 }
 
-export function attributesResponse(node: Attributes, owner: Owner, validMs = node.validMs): Buffer {
+export function attributesResponse(
+  node: Attributes,
+  owner: FileOwnership,
+  validMs = node.validMs,
+): Buffer {
   const bytes = Buffer.alloc(104);
   writeTimeout(bytes, 0, 8, validMs ?? Infinity);
   writeAttributes(bytes, 16, node, owner);
@@ -261,10 +278,10 @@ export function statfsResponse(totalBytes = 0, usedBytes = 0): Buffer {
 /** The response to READDIRPLUS. */
 export class DirectoryResponse {
   readonly #bytes: Buffer;
-  readonly #owner: Owner;
+  readonly #owner: FileOwnership;
   #usedBytes = 0;
 
-  constructor(maxBytes: number, owner: Owner) {
+  constructor(maxBytes: number, owner: FileOwnership) {
     this.#bytes = Buffer.alloc(maxBytes);
     this.#owner = owner;
   }

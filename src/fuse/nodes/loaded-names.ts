@@ -33,7 +33,7 @@ export interface Entry {
 }
 
 /** When the peers were asked. */
-export interface Stamp {
+export interface AskedAt {
   readonly atMs: number;
   /** Changes that had been reported until then. */
   readonly changeCount: number;
@@ -43,9 +43,9 @@ export type ListedFile = ChildrenPage['files'][number];
 
 /** As `Tree` has them. */
 interface Entries {
-  stamp(): Stamp;
+  stamp(): AskedAt;
   fileEntry(parent: Node, file: ListedFile, isLoaded: boolean): Entry;
-  entryValidMs(entry: Entry, stamp: Stamp): number;
+  entryValidMs(entry: Entry, stamp: AskedAt): number;
   limitedMs(node: Node, validMs: number): number;
 }
 
@@ -70,12 +70,12 @@ export class LoadedNames {
     return node ? { node, name, isLoaded: !node.isDirectory } : undefined;
   }
 
-  lookedUp(entry: Entry, stamp: Stamp): void {
+  lookedUp(entry: Entry, stamp: AskedAt): void {
     if (this.listed(entry, stamp) && !this.index.isFull) this.#pager.missed(entry.node.path);
   }
 
   /** @returns whether it is a file whose name lasts */
-  listed(entry: Entry, stamp: Stamp): boolean {
+  listed(entry: Entry, stamp: AskedAt): boolean {
     const { node, name } = entry;
     if (node.isDirectory) return false;
     const lasts = this.#lasts(entry, stamp);
@@ -84,7 +84,7 @@ export class LoadedNames {
     return lasts;
   }
 
-  #lasts(entry: Entry, stamp: Stamp): boolean {
+  #lasts(entry: Entry, stamp: AskedAt): boolean {
     return this.#tree.entryValidMs(entry, stamp) === Infinity;
   }
 

@@ -36,7 +36,7 @@ import { Refetched } from './refetched.ts';
 import {
   LoadedNames,
   type Entry,
-  type Stamp,
+  type AskedAt,
   type ListedFile,
   type LoadedNamesOptions,
 } from './loaded-names.ts';
@@ -54,7 +54,7 @@ export type { Entry };
 
 export interface Page {
   readonly entries: readonly Entry[];
-  readonly stamp: Stamp;
+  readonly stamp: AskedAt;
   /** The store was away, and may have further names. */
   readonly isCached?: true | undefined;
   /** Absent on the last page. */
@@ -94,9 +94,9 @@ export class Tree {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
   });
   /** The pages that are under way. The processes of a job list the same directory at the same time. */
-  readonly #asked = new Map<string, { page: Promise<KeptPage>; stamp: Stamp }>();
+  readonly #asked = new Map<string, { page: Promise<KeptPage>; stamp: AskedAt }>();
   /** By the id of the parent and the name. Only for kernels on which they expire by themselves. */
-  readonly #directories = new BoundedMap<string, { entry: Entry; stamp: Stamp }>(
+  readonly #directories = new BoundedMap<string, { entry: Entry; stamp: AskedAt }>(
     DIRECTORY_MAX_COUNT,
   );
   /** Loaded paths whose names the store has changed. */
@@ -117,7 +117,7 @@ export class Tree {
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
 
-  stamp(): Stamp {
+  stamp(): AskedAt {
     return { atMs: performance.now(), changeCount: this.#options.changed.count };
   }
 
@@ -143,7 +143,7 @@ export class Tree {
   }
 
   /** How much longer the kernel may use an entry. */
-  entryValidMs({ node, isLoaded }: Entry, stamp: Stamp): number {
+  entryValidMs({ node, isLoaded }: Entry, stamp: AskedAt): number {
     const validMs = this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
     return this.limitedMs(node, validMs);
   }
@@ -164,7 +164,7 @@ export class Tree {
     });
   }
 
-  missingValidMs(path: string, stamp: Stamp): number {
+  missingValidMs(path: string, stamp: AskedAt): number {
     return Math.min(MISSING_VALID_MS, this.#validMs(path, false, stamp));
   }
 
@@ -194,7 +194,7 @@ export class Tree {
     return entry;
   }
 
-  #remember(entry: Entry, stamp: Stamp): void {
+  #remember(entry: Entry, stamp: AskedAt): void {
     if (!entry.node.isDirectory || !this.#isKernelOld) return;
     this.#directories.set(`${entry.node.parentId}/${entry.name}`, { entry, stamp });
   }
@@ -262,7 +262,7 @@ export class Tree {
     page.following.catch(() => (page.following = undefined));
   }
 
-  #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: Stamp): number {
+  #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: AskedAt): number {
     const newCount = this.#options.changed.count - changeCount;
     if (newCount > this.#changes.length) return 0;
     const touches = (other: string) => isAtOrBelow(other, path) || isAtOrBelow(path, other);
@@ -315,7 +315,7 @@ export class Tree {
     });
   }
 
-  async #askForPage(directory: Node, after: string | undefined, stamp: Stamp): Promise<KeptPage> {
+  async #askForPage(directory: Node, after: string | undefined, stamp: AskedAt): Promise<KeptPage> {
     const { client, table, counters } = this.#options;
     const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
     const { files, next, isCached, changedPath } = listed;

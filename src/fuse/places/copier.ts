@@ -53,7 +53,7 @@ const BUFFER_BYTES = 2 * 1024 * 1024;
 const ADVICE_BYTES = 256 * 1024;
 const [RWF_NOWAIT, POSIX_FADV_WILLNEED] = [8, 3];
 
-export class Copier {
+export class PlaceCopier {
   /** Whether the last copy has had to wait for a disk. */
   hasWaited = false;
   #words: Float64Array = new Float64Array();

@@ -4,7 +4,7 @@
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import { system } from '../kernel/system.ts';
-import { Copier, COPY_LIMITS, HEAD, KIND, OUTCOME, PIECE } from './copier.ts';
+import { PlaceCopier, COPY_LIMITS, HEAD, KIND, OUTCOME, PIECE } from './copier.ts';
 import { CONTROL, type CopyQueue, factOf, JOB_COUNT, STATE, TICKET } from './copy-queue.ts';
 import type { CopyThreads } from './copy-threads.ts';
 import type { Place } from './place-source.ts';
@@ -26,7 +26,7 @@ interface Bytes extends Omit<Piece, 'path' | 'place'> {
   readonly place: PlacedBlocks;
 }
 
-export interface Copy {
+export interface PlaceCopy {
   readonly kind: (typeof KIND)[keyof typeof KIND];
   readonly pieces: readonly Piece[];
   /** Of a copy that responds. */
@@ -39,19 +39,19 @@ export interface Copy {
 
 interface Running {
   /** Undefined: it was abandoned. Else it keeps the targets of its pieces alive. */
-  copy: Copy | undefined;
+  copy: PlaceCopy | undefined;
   readonly files: readonly RegionFiles[];
 }
 
 const COLLECT_MS = 50;
 
-export class Copies {
+export class PlaceCopies {
   readonly #threads: CopyThreads;
   readonly #queue: CopyQueue;
   readonly #freeRows = Array.from({ length: JOB_COUNT }, (_, index) => JOB_COUNT - 1 - index);
   /** By row, the oldest first. */
   readonly #running = new Map<number, Running>();
-  #own: Copier | undefined;
+  #own: PlaceCopier | undefined;
   #endedCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -63,12 +63,12 @@ export class Copies {
 
   /** A peer on this host has been found. */
   prepare(): void {
-    this.#own ??= new Copier(this.#queue.deviceFd);
+    this.#own ??= new PlaceCopier(this.#queue.deviceFd);
     this.#threads.prepare();
   }
 
   /** It fails if it is beyond `COPY_LIMITS`, or a region lacks its descriptors. */
-  run(copy: Copy): void {
+  run(copy: PlaceCopy): void {
     this.collect();
     const row = this.#freeRows.at(-1);
     if (row === undefined || !this.#threads.isUsable || !this.#write(row, copy)) {
@@ -99,7 +99,7 @@ export class Copies {
   }
 
   /** False: it cannot be carried out. */
-  #write(row: number, { kind, pieces, unique = 0n }: Copy): boolean {
+  #write(row: number, { kind, pieces, unique = 0n }: PlaceCopy): boolean {
     const { words } = this.#queue;
     const first = row * COPY_LIMITS.wordCount;
     let at: number | undefined = first + HEAD.pieces;
@@ -115,7 +115,7 @@ export class Copies {
     return true;
   }
 
-  #put(row: number, copy: Copy): void {
+  #put(row: number, copy: PlaceCopy): void {
     const { control } = this.#queue;
     const files: RegionFiles[] = [];
     for (const { place } of copy.pieces) if (place.region.files) files.push(place.region.files);
@@ -188,7 +188,7 @@ function firstBlockOf({ place, from }: Bytes): number {
   return Math.floor((from - place.offset) / CHECKSUM_BLOCK_BYTES);
 }
 
-function end({ pieces, done }: Copy, outcome: number, atMs?: number): void {
+function end({ pieces, done }: PlaceCopy, outcome: number, atMs?: number): void {
   if (outcome === OUTCOME.lost)
     for (const { place } of pieces) place.source.regions.lose(place.region);
   done(outcome === OUTCOME.good, atMs);

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { ReadTaker } from '../grants/read-taker.ts';
 import { takeRing, waitAt } from '../kernel/waiting.ts';
-import { Copier, COPY_LIMITS, HEAD, KIND, OUTCOME } from './copier.ts';
+import { PlaceCopier, COPY_LIMITS, HEAD, KIND, OUTCOME } from './copier.ts';
 import { CONTROL, type CopyThreadData, FACT_COUNT, FIRST, LAYOUT } from './copy-queue.ts';
 import { OWN, ringWordOf, STATE, TICKET } from './copy-queue.ts';
 
@@ -12,7 +12,7 @@ const WAIT_MAX_MS = 30_000;
 const queue = workerData as CopyThreadData;
 const { layout, control, words, facts, own } = queue;
 if (layout !== LAYOUT) throw new Error('the program has changed since the daemon started');
-const copier = new Copier(queue.deviceFd);
+const copier = new PlaceCopier(queue.deviceFd);
 const aheadMs = performance.timeOrigin - queue.timeOrigin;
 const nowMs = (): number => performance.now() + aheadMs;
 const taker = new ReadTaker(queue, wake, nowMs);

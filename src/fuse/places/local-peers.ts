@@ -17,7 +17,7 @@ import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { COPY_LIMITS, KIND } from './copier.ts';
-import { blockBytesOf, Copies, type Piece } from './copies.ts';
+import { blockBytesOf, PlaceCopies, type Piece } from './copies.ts';
 import type { CopyThreads } from './copy-threads.ts';
 import { type Found, Locator, type LocatorOptions } from './locator.ts';
 import { Neighbours, type NeighboursOptions } from './neighbours.ts';
@@ -57,14 +57,14 @@ const SEEK_GUEST_MS = 5000;
 export class LocalPeers {
   readonly locator: Locator;
   readonly places: SharedPlaces;
-  readonly copies: Copies;
+  readonly copies: PlaceCopies;
   readonly #options: LocalPeersOptions;
   readonly #neighbours: Neighbours;
   #members: readonly RingPeer[] = [];
 
   constructor(options: LocalPeersOptions) {
     this.#options = options;
-    this.copies = new Copies(options.threads);
+    this.copies = new PlaceCopies(options.threads);
     const places = (this.places = new SharedPlaces(options.changed));
     const onConnected = (): void => this.copies.prepare();
     this.#neighbours = new Neighbours({

@@ -4,7 +4,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import {
-  type Extent,
+  type BlockRange,
   PLACE_LIMITS,
   type PlaceOffer,
   type ReadPlace,
@@ -186,7 +186,7 @@ export class PlaceSource {
 
   #placesOf(
     order: Order,
-    extents: readonly Extent[],
+    extents: readonly BlockRange[],
     regions: readonly Region[],
   ): Place[] | undefined {
     const places: Place[] = [];

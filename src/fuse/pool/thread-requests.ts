@@ -23,7 +23,7 @@ import { ChangedPaths } from '../nodes/changed-paths.ts';
 import { NameIndex } from '../nodes/name-index.ts';
 import { readNode } from '../nodes/node-record.ts';
 import { type Node, nameOf, isSmallFile, isShortRead } from '../nodes/node-table.ts';
-import { Copier, KIND, HEAD, OUTCOME, COPY_LIMITS } from '../places/copier.ts';
+import { PlaceCopier, KIND, HEAD, OUTCOME, COPY_LIMITS } from '../places/copier.ts';
 import { writePiece } from '../places/copies.ts';
 import { READ_REQUEST_BYTES } from '../places/copy-queue.ts';
 import { SharedPlaces, windowOf } from '../places/shared-places.ts';
@@ -61,7 +61,7 @@ export class ThreadRequests {
   readonly #peers: Peers;
   readonly #shared: SharedReads;
   readonly #responder: Responder;
-  readonly #copier: Copier;
+  readonly #copier: PlaceCopier;
   readonly #row = new Float64Array(COPY_LIMITS.wordCount);
   readonly #nodes = new BoundedMap<number, Node>(256);
   /** The copies of this turn that have to wait for a disk. */
@@ -89,7 +89,7 @@ export class ThreadRequests {
     });
     this.#shared = new SharedReads(this.#peers, 1);
     this.#responder = new Responder(deviceFd);
-    this.#copier = new Copier(deviceFd, true);
+    this.#copier = new PlaceCopier(deviceFd, true);
   }
 
   learn(access: Access, names: Uint32Array): void {

@@ -19,7 +19,7 @@ const [UNSEEN, READ, AHEAD] = [0, 1, 2];
 const MEMORY_VALID_MS = 250;
 const memory = { freeBytes: 0, untilMs: 0 };
 
-export class Epoch {
+export class TrainingEpoch {
   /** Files that were missed in a drawn order. */
   readCount = 0;
   /** Files that may be fetched ahead. */
@@ -52,13 +52,13 @@ export class Epoch {
    * @param isDrawn it is a miss of the page cache that no read-ahead has foreseen
    * @returns the pass that this belongs to
    */
-  afterRead(node: Node, isDrawn: boolean): Epoch {
+  afterRead(node: Node, isDrawn: boolean): TrainingEpoch {
     const mark = this.#markOf(node);
     this.#mark(node, READ);
     if (isDrawn && mark === AHEAD) this.#lostCount++;
     if (isDrawn && mark !== READ) this.readCount++;
     if (mark !== READ || ++this.#repeatCount < REPEAT_MIN_COUNT) return this;
-    return new Epoch(this.#root, this.#nextBytes());
+    return new TrainingEpoch(this.#root, this.#nextBytes());
   }
 
   hasRead(node: Node): boolean {

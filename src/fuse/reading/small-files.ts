@@ -3,7 +3,7 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { isSmallFile, type Node, type NodeTable } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { type Block, BLOCK_BYTES, type Blocks } from './blocks.ts';
-import { Epoch } from './epoch.ts';
+import { TrainingEpoch } from './epoch.ts';
 import type { ReadAheadOptions } from './read-ahead.ts';
 
 /** A reader of small files in the order of their listing. */
@@ -31,14 +31,14 @@ export class SmallFiles {
   readonly #counters: Counters;
   /** By the file that each is expected to read next. */
   readonly #walks = new BoundedMap<number, Walk>(256);
-  #epoch: Epoch;
+  #epoch: TrainingEpoch;
 
   constructor(blocks: Blocks, { local, table, counters }: ReadAheadOptions) {
     this.#blocks = blocks;
     this.#local = local;
     this.#table = table;
     this.#counters = counters;
-    this.#epoch = new Epoch(table.root);
+    this.#epoch = new TrainingEpoch(table.root);
   }
 
   /** To be called for each READ, before its block is looked up. */
@@ -97,7 +97,7 @@ export class SmallFiles {
     return undefined;
   }
 
-  #planEpoch(epoch: Epoch): void {
+  #planEpoch(epoch: TrainingEpoch): void {
     const { small } = this.#table;
     if (epoch.readCount < Math.max(EPOCH.minCount, small.count * EPOCH.share)) return;
     epoch.credit += EPOCH.credit;
@@ -111,7 +111,7 @@ export class SmallFiles {
   }
 
   /** Brings loaded files into the page cache, in the order of the table, as far as the credit goes. */
-  async #sweep(epoch: Epoch): Promise<void> {
+  async #sweep(epoch: TrainingEpoch): Promise<void> {
     while (epoch.credit >= EPOCH.batchCount && this.#blocks.roomBytes > 0) {
       const maxBytes = Math.min(EPOCH.batchBytes, this.#blocks.roomBytes, epoch.roomBytes);
       if (maxBytes <= 0) epoch.credit = 0;

@@ -14,7 +14,7 @@ import { ERRNO, type FuseRequest, type Operation, Refusal } from '../kernel/chan
 import type { Node } from '../nodes/node-table.ts';
 import { OP, readU64 } from '../kernel/protocol.ts';
 import { retried } from '../../client/retried.ts';
-import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
+import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type NodeLocation } from './drafts.ts';
 import { runAfter } from './orphans.ts';
 import type { WritingParts } from './parts.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
@@ -85,7 +85,13 @@ export class DirectoryRenames {
    * @param isOwn the directory exists in this mount, whatever the store has
    * @param onMoved is called when the nodes have their new paths, before any request sees them
    */
-  async rename(request: FuseRequest, source: Node, to: Place, isOwn: boolean, onMoved: () => void) {
+  async rename(
+    request: FuseRequest,
+    source: Node,
+    to: NodeLocation,
+    isOwn: boolean,
+    onMoved: () => void,
+  ) {
     const from = source.path;
     let end = (): void => undefined;
     this.#open.set(from, new Promise<void>((resolve) => (end = resolve)));
@@ -134,7 +140,7 @@ export class DirectoryRenames {
     }
   }
 
-  #moveNodes(source: Node, to: Place, versions: Versions): NewEtag {
+  #moveNodes(source: Node, to: NodeLocation, versions: Versions): NewEtag {
     const { table, tree } = this.#parts;
     const etags = new Map(versions.map((it) => [`${entityTagOf(it)} ${it.path}`, it.etag]));
     const renamed = (path: string, etag: string): string => etags.get(`${etag} ${path}`) ?? etag;

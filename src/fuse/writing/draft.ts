@@ -26,7 +26,7 @@ import type { Node } from '../nodes/node-table.ts';
 import { type Attributes, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import { Content, type ContentParts, type RenameStored } from './content.ts';
 import {
-  type Fate,
+  type ProcessFate,
   fateOf,
   hasAsOutput,
   holdsForWriting,
@@ -201,7 +201,7 @@ export class Draft implements Attributes {
     handle.writers.clear();
     const known = processOf(threadId);
     // A child may have changed its user. Its close cannot be told from its death.
-    const [closer, fate]: [number, Fate] =
+    const [closer, fate]: [number, ProcessFate] =
       known === undefined ? [threadId, 'killed'] : [known, fateOf(threadId)];
     const own = [...this.#handles.values()].filter((it) => it.opener === closer && !it.isClosed);
     const isLast = fate !== 'running' || !holdsForWriting(threadId, this.#file);
@@ -225,7 +225,7 @@ export class Draft implements Attributes {
 
   async #closeFor(
     closer: number,
-    fate: Fate,
+    fate: ProcessFate,
     { isLast, isLeftToParent }: { isLast: boolean; isLeftToParent: boolean },
   ): Promise<void> {
     try {

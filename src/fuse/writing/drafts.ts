@@ -130,7 +130,7 @@ export class Drafts implements DraftOwner {
   }
 
   /** The node that lookups will find for a version that was just stored. They also bring its time. */
-  nodeOf({ parentId, path }: Place, etag: string, sizeBytes: number): Node {
+  nodeOf({ parentId, path }: NodeLocation, etag: string, sizeBytes: number): Node {
     const { table, tree } = this.#parts;
     const own = { isDirectory: false, version: etag.replace(/^"(.*)"$/, '$1'), sizeBytes };
     const facts = { ...directoryFacts(parentId, path, false, 0), ...own };
@@ -170,7 +170,12 @@ export class Drafts implements DraftOwner {
   }
 
   /** @param claim stores the empty file at once */
-  async create(request: FuseRequest, place: Place, flags: number, claim?: () => Promise<Node>) {
+  async create(
+    request: FuseRequest,
+    place: NodeLocation,
+    flags: number,
+    claim?: () => Promise<Node>,
+  ) {
     const opener = writerOf(request);
     const [draft, handleId] = [this.#add(place, claim && (await claim())), ++this.#lastId];
     this.#times.written(place.parentId);
@@ -199,7 +204,7 @@ export class Drafts implements DraftOwner {
     if (late?.isIdle === true) this.#named.delete(path);
   }
 
-  async move(draft: Draft, { parentId, path }: Place, rename: RenameStored): Promise<void> {
+  async move(draft: Draft, { parentId, path }: NodeLocation, rename: RenameStored): Promise<void> {
     const from = draft.path;
     this.#hold(draft, 1);
     try {
@@ -285,7 +290,7 @@ export class Drafts implements DraftOwner {
     await Promise.all(output.map((draft) => draft.storeUnasked()));
   }
 
-  async findStored({ parentId, path }: Place): Promise<Node | undefined> {
+  async findStored({ parentId, path }: NodeLocation): Promise<Node | undefined> {
     const { table, tree, settings } = this.#parts;
     const name = path.slice(path.lastIndexOf('/') + 1);
     const deadlineMs = performance.now() + settings.timeoutMs;
@@ -353,7 +358,7 @@ export class Drafts implements DraftOwner {
     return (reopen.draft = draft);
   }
 
-  #add({ parentId, path }: Place, base?: Node): Draft {
+  #add({ parentId, path }: NodeLocation, base?: Node): Draft {
     const draft = new Draft(this.#parts, this, { id: ++this.#lastId, parentId, path }, base);
     this.#held.set(draft.id, { draft, count: 0 });
     this.#named.set(path, draft);
@@ -385,7 +390,7 @@ export class Drafts implements DraftOwner {
 }
 
 export type NewEtag = (path: string, etag: string) => string;
-export type Place = Pick<Node, 'parentId' | 'path'>;
+export type NodeLocation = Pick<Node, 'parentId' | 'path'>;
 
 export function writes(flags: number): boolean {
   return (flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0;

@@ -17,7 +17,7 @@ import { entityTagOf } from '../../contract/conditions.ts';
 import { ERRNO, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
-import type { Drafts, Place } from './drafts.ts';
+import type { Drafts, NodeLocation } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 
 /** `not_found`: the peer lacks the route. */
@@ -38,7 +38,7 @@ export class FileRenames {
    * @returns the ETag that this version has under the new name
    * @throws ufs_changed if the store has another version; ENOENT if it has none
    */
-  async rename(source: Node, to: Place): Promise<string> {
+  async rename(source: Node, to: NodeLocation): Promise<string> {
     const { uploads, table, settings } = this.#parts;
     const wasToLoad = uploads.loads.take(source.path);
     try {
@@ -61,7 +61,11 @@ export class FileRenames {
   }
 
   /** Undefined: the cluster cannot do it. @param ask `once`: it does not wait for a quorum */
-  async #inOrder(source: Node, to: Place, ask: { once?: 'true' }): Promise<string | undefined> {
+  async #inOrder(
+    source: Node,
+    to: NodeLocation,
+    ask: { once?: 'true' },
+  ): Promise<string | undefined> {
     const { renames } = this.#parts.client;
     if (!(await renames.ready(ask).catch(unlessUnable))) return undefined;
     const { settings, logger } = this.#parts;
@@ -70,7 +74,7 @@ export class FileRenames {
   }
 
   /** The cluster gives up a rename that is interrupted, which may leave the file under either name or both. */
-  async #attempt(source: Node, to: Place, isRepeated: boolean): Promise<string> {
+  async #attempt(source: Node, to: NodeLocation, isRepeated: boolean): Promise<string> {
     const { path, version, sizeBytes } = source;
     try {
       const ask = { id: randomUUID(), source: path, path: to.path, version };
@@ -86,9 +90,9 @@ export class FileRenames {
   }
 
   /** Undefined: both names have what they had, because the target keeps its version under a copy. */
-  async #byCopy(source: Node, to: Place): Promise<string | undefined> {
+  async #byCopy(source: Node, to: NodeLocation): Promise<string | undefined> {
     const { uploads, logger } = this.#parts;
-    const etagAt = (place: Place) =>
+    const etagAt = (place: NodeLocation) =>
       this.#drafts.findStored(place).then((it) => it && entityTagOf(it));
     const own = entityTagOf(source);
     const names = { path: source.path, target: to.path };
@@ -110,7 +114,7 @@ export class FileRenames {
     await uploads.delete(source.path, own).catch((thrown: unknown) => {
       if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
     });
-    const isGone = (place: Place) =>
+    const isGone = (place: NodeLocation) =>
       etagAt(place).then(
         (it) => it === undefined,
         () => false,

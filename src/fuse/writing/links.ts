@@ -6,7 +6,7 @@ import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { isResent } from './directory-renames.ts';
-import { DRAFT_END_ID, DRAFT_FIRST_ID, type Drafts, type Place } from './drafts.ts';
+import { DRAFT_END_ID, DRAFT_FIRST_ID, type Drafts, type NodeLocation } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
 
 /** `invalid_argument`: the file is too large. */
@@ -22,7 +22,7 @@ export const STAGING_NAME = /#\d+$/;
 export async function claimName(
   { uploads }: WritingParts,
   drafts: Drafts,
-  place: Place,
+  place: NodeLocation,
 ): Promise<Node> {
   const etag = await uploads.claim(place.path).catch((thrown: unknown) => {
     throw toRingloadError(thrown).code === 'ufs_changed' ? new Refusal(ERRNO.EEXIST) : thrown;
@@ -35,7 +35,7 @@ export async function linkFile(
   { table, uploads, logger, drafts, logs }: WritingParts & { readonly drafts: Drafts },
   request: FuseRequest,
   id: number,
-  to: Place,
+  to: NodeLocation,
 ): Promise<Node> {
   if (id >= DRAFT_END_ID) throw new Refusal(ERRNO.EPERM);
   const source = id < DRAFT_FIRST_ID ? table.get(id) : await storedOf(drafts, id);

@@ -27,7 +27,7 @@ import { BusyDirectories } from './busy-directories.ts';
 import { type DirectoryRenames, isResent } from './directory-renames.ts';
 import type { DirectoryTimes } from './directory-times.ts';
 import { Draft } from './draft.ts';
-import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';
+import { DRAFT_END_ID, type Drafts, type NodeLocation, writes } from './drafts.ts';
 import { FileRenames } from './file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
@@ -243,19 +243,19 @@ export class WrittenFolder implements Overlay {
     });
   }
 
-  #keyAt(place: Place): LockKey {
+  #keyAt(place: NodeLocation): LockKey {
     const { table } = this.#parts;
     const { id } = table.intern(nameFacts(place));
     table.flush();
     return id;
   }
 
-  #moveLocks(from: Place, to: () => LockKey | undefined): void {
+  #moveLocks(from: NodeLocation, to: () => LockKey | undefined): void {
     const key = this.#parts.table.find(nameFacts(from))?.id;
     if (key !== undefined && this.#locks?.has(key) === true) this.#locks.move(key, to());
   }
 
-  async #renameDirectory(request: FuseRequest, source: Node, to: Place) {
+  async #renameDirectory(request: FuseRequest, source: Node, to: NodeLocation) {
     const { table } = this.#parts;
     checkLength(`${to.path}/`);
     const replaced = table.find(directoryFacts(to.parentId, to.path, false, 0));
@@ -345,7 +345,7 @@ export class WrittenFolder implements Overlay {
 }
 
 /** Of a node that stands for the name of a file, and for none of its versions. */
-function nameFacts({ parentId, path }: Place): NodeFacts {
+function nameFacts({ parentId, path }: NodeLocation): NodeFacts {
   return { ...directoryFacts(parentId, path, false, 0), isDirectory: false };
 }
 

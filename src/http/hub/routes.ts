@@ -15,7 +15,7 @@ import {
   type HubInfo,
 } from '../../stores/repository-index.ts';
 import { comparePaths } from '../../stores/path.ts';
-import type { Grants } from '../rest/access/grants.ts';
+import type { SignedGrants } from '../rest/access/grants.ts';
 import { readBody } from '../rest/body.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';
 import { leaveToThread, threadOf } from '../rest/doors/send.ts';
@@ -39,7 +39,7 @@ const ADVISED_MAX_FILES = 20_000;
 
 type Respond = (asked: Asked) => object | Promise<object | undefined>;
 
-export function hubRoutes(repositories: HubRepositories, grants: Grants): readonly Route[] {
+export function hubRoutes(repositories: HubRepositories, grants: SignedGrants): readonly Route[] {
   const route = (name: RouteName, respond: Respond, kind?: string): Route =>
     hubRoute(name, repositories, async (request) =>
       respond(await opened(request, nameIn(request, kind))),

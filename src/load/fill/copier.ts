@@ -29,7 +29,7 @@ const COST_BYTES = { min: MIB / 32, max: 8 * MIB } as const;
 
 type Sized = Pick<LoadRequest, 'lengthBytes' | 'share'>;
 
-export interface CopierOptions {
+export interface SegmentCopierOptions {
   readonly loader: Pick<SegmentLoader, 'loadAll'>;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly cpuCount: number;
@@ -41,8 +41,8 @@ interface Use {
   weight: number;
 }
 
-export class Copier {
-  readonly #options: CopierOptions;
+export class SegmentCopier {
+  readonly #options: SegmentCopierOptions;
   readonly #all: Use = { bytes: 0, weight: 0 };
   /** Batches that wait for the end of any unit. */
   readonly #waiting: (() => void)[] = [];
@@ -50,7 +50,7 @@ export class Copier {
   readonly #stored: { readonly atMs: number; readonly bytes: number }[] = [];
   #storedBytes = 0;
 
-  constructor(options: CopierOptions) {
+  constructor(options: SegmentCopierOptions) {
     this.#options = options;
   }
 

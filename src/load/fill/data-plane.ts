@@ -9,7 +9,7 @@ import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Extent, SegmentChecksums, SegmentKey } from '../../cache/segment-cache.ts';
 import type { RangeRequest } from '../../stores/range-reads.ts';
-import type { Admission } from './limits/bandwidth.ts';
+import type { BandwidthPass } from './limits/bandwidth.ts';
 import type { FillTrail, KeptBlocks } from './fill-trail.ts';
 import type { Urgency } from './urgency.ts';
 
@@ -36,7 +36,7 @@ export interface FillCommand {
   /** Whether a reader waits for the fill, or only a job. Absent: a reader does. */
   readonly urgency?: Urgency;
   /** The bandwidth limits of this fill; absent: none. */
-  readonly admission?: Admission | undefined;
+  readonly admission?: BandwidthPass | undefined;
   /** Lets other peers follow the fill while it runs, where the data plane can do that. */
   readonly trail?: FillTrail | undefined;
   /** A data plane that can resume a copy begins behind these blocks, and updates them if it fails. */

@@ -9,7 +9,7 @@ import { StopController } from '../../base/stop-signal.ts';
 import type { Extent, Reservation } from '../../cache/segment-cache.ts';
 import type { FillResult, FillSource, StoppableCommand } from './data-plane.ts';
 import { FillTrail, type KeptBlocks } from './fill-trail.ts';
-import type { Admission } from './limits/bandwidth.ts';
+import type { BandwidthPass } from './limits/bandwidth.ts';
 import type { LoadRequest, Twin } from './load-request.ts';
 import { isOwnFault, type CopyRoute } from './peers/copy-route.ts';
 import { Urgency } from './urgency.ts';
@@ -27,7 +27,7 @@ export class Fill implements StoppableCommand {
   signal = new StopController();
   /** The present attempt has had its turn under the limits of bandwidth. */
   isAdmitted = false;
-  admission: Admission | undefined;
+  admission: BandwidthPass | undefined;
   /** Of the attempt that has brought all bytes. */
   result: FillResult | undefined;
   #source: FillSource | undefined;

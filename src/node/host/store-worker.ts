@@ -4,7 +4,7 @@ import { toWireError } from '../../base/errors.ts';
 import { setFailpointHook, type Step } from '../../base/failpoint.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { BandwidthBuckets, type BucketShare } from '../../load/fill/limits/bandwidth-buckets.ts';
-import type { Admission } from '../../load/fill/limits/bandwidth.ts';
+import type { BandwidthPass } from '../../load/fill/limits/bandwidth.ts';
 import { DemandCount } from '../../load/fill/limits/demand-count.ts';
 import { TargetFiles } from '../../load/fill/io/lanes/target-files.ts';
 import { PageBuffers } from '../../load/fill/io/lanes/page-buffers.ts';
@@ -145,7 +145,7 @@ async function open(mount: MountConfig): Promise<UnderStore> {
 }
 
 /** The main thread has admitted the bytes, and ends the admission. */
-function admissionOf(share: BucketShare): Admission {
+function admissionOf(share: BucketShare): BandwidthPass {
   return {
     buckets: share,
     pass: (bytes, signal, urgency) => buckets.pass(share, bytes, clock, { signal, urgency }),

@@ -20,7 +20,7 @@ import type { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { type SharingParts, withSharing } from '../../cache/sharing/sharing-catalog.ts';
 import { RequestControl } from '../../load/fill/control/request-control.ts';
-import { Copier } from '../../load/fill/copier.ts';
+import { SegmentCopier } from '../../load/fill/copier.ts';
 import { dataTokenOf, peerTimeouts } from '../../load/fill/io/data-endpoint.ts';
 import { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
 import { DemandCount } from '../../load/fill/limits/demand-count.ts';
@@ -75,7 +75,7 @@ export interface LocalParts extends Required<SharingParts> {
   readonly movers: DataMovers;
   readonly hungPeers: SourceChoice<string>;
   readonly loader: SegmentLoader;
-  readonly copier: Copier;
+  readonly copier: SegmentCopier;
   readonly dataEndpoint: string;
   readonly stopNote: NoteFile<StopNote>;
   readonly readDates: NoteFile<StoredReadDates>;
@@ -202,7 +202,7 @@ export async function openLocalParts(
     movers,
     hungPeers,
     loader,
-    copier: new Copier({ loader, clock, cpuCount: machine.cpuCount }),
+    copier: new SegmentCopier({ loader, clock, cpuCount: machine.cpuCount }),
     dataEndpoint,
     stopNote: await disks.openNote('swept.json'),
     stopTotals: await disks.openNote('totals.json'),

@@ -19,7 +19,7 @@ import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import { type SnapshotParts, SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import type { ReadBook } from '../../retention/usage/read-book.ts';
-import { openKeptVersions } from './read-through-parts.ts';
+import { openReadThroughVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
 import { type GuestParts, openGuestParts } from './guest-parts.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
@@ -172,7 +172,7 @@ export function openReadParts(context: Context): ReadParts {
     logger,
   });
   const { load, ufs } = loaded.config;
-  const kept = openKeptVersions(context.wiring, rules, () => files);
+  const kept = openReadThroughVersions(context.wiring, rules, () => files);
   const { lost, absent } = openLostParts(context);
   const files: SnapshotReader = new SnapshotReader(
     {

@@ -1,15 +1,15 @@
 /** Opens the records of files that were read through. */
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { KeptVersions } from '../../read/engine/records/file-finder.ts';
+import type { ReadThroughVersions } from '../../read/engine/records/file-finder.ts';
 import { ReadThroughRecords } from '../../read/engine/records/read-through.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
-export function openKeptVersions(
+export function openReadThroughVersions(
   { local, cluster: { calls, changes, state }, closer, logger }: Wiring,
   rules: RulesInForce,
   files: () => FileReader,
-): KeptVersions {
+): ReadThroughVersions {
   const records = new ReadThroughRecords({
     catalog: local.catalog,
     cache: local.cache,

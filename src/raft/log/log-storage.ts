@@ -42,7 +42,7 @@ export interface Configuration {
 }
 
 /** The whole state after `index`. Index 0 is the empty state of a member that joins. */
-export interface SnapshotRecord {
+export interface StoredRaftSnapshot {
   readonly index: LogIndex;
   readonly term: Term;
   readonly configuration: Configuration;
@@ -51,7 +51,7 @@ export interface SnapshotRecord {
 }
 
 export interface LogImage {
-  readonly snapshot: SnapshotRecord;
+  readonly snapshot: StoredRaftSnapshot;
   readonly hardState: HardState;
   /**
    * Contiguous entries. They start at `snapshot.index + 1`, or earlier when entries are kept for

@@ -6,7 +6,7 @@
  * `offset` is known although its entry is removed.
  */
 import { invariant } from '../../base/invariant.ts';
-import type { LogEntry, LogImage, SnapshotRecord } from './log-storage.ts';
+import type { LogEntry, LogImage, StoredRaftSnapshot } from './log-storage.ts';
 
 /** Estimated size of an entry without its data, in a message or on the disk. */
 export const ENTRY_OVERHEAD_BYTES = 32;
@@ -18,7 +18,7 @@ export function entrySizeBytes(entry: LogEntry): number {
 }
 
 export class LogTail {
-  #snapshot: SnapshotRecord;
+  #snapshot: StoredRaftSnapshot;
   #offset = 0;
   #offsetTerm = 0;
   #entries: LogEntry[] = [];
@@ -28,7 +28,7 @@ export class LogTail {
     this.replaceWith(image);
   }
 
-  get snapshot(): SnapshotRecord {
+  get snapshot(): StoredRaftSnapshot {
     return this.#snapshot;
   }
   get firstIndex(): number {
@@ -90,7 +90,10 @@ export class LogTail {
    * The snapshot and entries that remain after a compaction to `snapshot`. `keepCount` entries
    * before its end are kept for slow followers.
    */
-  imageAfter(snapshot: SnapshotRecord, keepCount: number): Pick<LogImage, 'snapshot' | 'entries'> {
+  imageAfter(
+    snapshot: StoredRaftSnapshot,
+    keepCount: number,
+  ): Pick<LogImage, 'snapshot' | 'entries'> {
     const from = Math.max(snapshot.index - keepCount, this.#offset);
     const behind = this.#entries.slice(from - this.#offset);
     if (from === snapshot.index) return { snapshot, entries: behind };

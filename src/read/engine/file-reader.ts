@@ -28,7 +28,7 @@ import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/ahead-room.ts';
-import { hasRecords, listFiles, type LeftOut, hasFileBelow } from './records/names.ts';
+import { hasRecords, listFiles, type SkippedMembers, hasFileBelow } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
@@ -250,12 +250,12 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** The same as the catalogues have them, whatever readers see. */
-  listRecords(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
+  listRecords(asked: ScanRequest, leftOut?: SkippedMembers): Promise<FilePage> {
     return listFiles(this.#options, asked, leftOut);
   }
 
   /** The same, each as a read gets it. */
-  recordsAsRead(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
+  recordsAsRead(asked: ScanRequest, leftOut?: SkippedMembers): Promise<FilePage> {
     return this.#lister.recordsAsRead(asked, leftOut);
   }
 

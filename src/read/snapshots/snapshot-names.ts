@@ -19,7 +19,7 @@ import {
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
-import { listFiles, type LeftOut } from '../engine/records/names.ts';
+import { listFiles, type SkippedMembers } from '../engine/records/names.ts';
 import { recordAtHomes, type ReadNetwork } from '../engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../base/model/placement.ts';
 import type { Run } from './runs.ts';
@@ -163,7 +163,7 @@ export class SnapshotNames {
   ): Promise<FilePage> {
     const { clock } = this.#options;
     const lacking = new Set(without);
-    const leftOut: LeftOut = {
+    const leftOut: SkippedMembers = {
       has: (peer) =>
         lacking.has(peer) || clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
       add: (peer, thrown) => {

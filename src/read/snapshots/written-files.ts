@@ -9,7 +9,7 @@ import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { groupOf } from '../../stores/browse.ts';
-import { groupShownBy, type Level, type LevelScan } from '../engine/records/level-scan.ts';
+import { groupShownBy, type DirectoryLevel, type LevelScan } from '../engine/records/level-scan.ts';
 import { mergeRuns, type Named, type Run } from './runs.ts';
 import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
 
@@ -120,7 +120,11 @@ export class WrittenFiles {
 }
 
 /** A group that is shown anyway needs none of its written files, and so no request to the store. */
-function outsideShownGroups(written: WrittenRun, names: Run<FileRecord>, level: Level): WrittenRun {
+function outsideShownGroups(
+  written: WrittenRun,
+  names: Run<FileRecord>,
+  level: DirectoryLevel,
+): WrittenRun {
   const { items, end } = written;
   if (items.length === 0) return written;
   // It is not known yet which of the files after the end were written.

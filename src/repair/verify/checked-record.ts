@@ -4,7 +4,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import { sendOrders } from '../copy-orders.ts';
-import type { Findings } from './findings.ts';
+import type { DifferenceLog } from './difference-log.ts';
 import type { KnownFile } from './merged-catalogue.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 
@@ -12,7 +12,7 @@ export interface CheckedRecord {
   readonly file: KnownFile;
   readonly record: FileRecord;
   readonly homes: readonly PeerId[];
-  readonly findings: Findings;
+  readonly findings: DifferenceLog;
 }
 
 interface Options {

@@ -11,7 +11,7 @@ import {
   type SegmentCheck,
   type SegmentKey,
 } from '../../cache/segment-cache.ts';
-import type { Findings } from './findings.ts';
+import type { DifferenceLog } from './difference-log.ts';
 import type { Difference } from './verify-report.ts';
 import type { Restored, VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 import { sendOrders } from '../copy-orders.ts';
@@ -20,7 +20,7 @@ import { askHolders } from '../holders.ts';
 
 /** A group of files with common results. */
 export interface FileGroup {
-  readonly findings: Findings;
+  readonly findings: DifferenceLog;
   fileCount: number;
 }
 

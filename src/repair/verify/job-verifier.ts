@@ -34,7 +34,7 @@ import {
   type FileGroup,
   restoreSegments,
 } from './checked-segment.ts';
-import { Findings, isSameSums } from './findings.ts';
+import { DifferenceLog, isSameSums } from './difference-log.ts';
 import { MergedCatalogue, type KnownFile } from './merged-catalogue.ts';
 import type { DifferenceKind, VerifyEvent, VerifyProgress, VerifyReport } from './verify-report.ts';
 import type { CopySums } from '../../base/model/copy-sums.ts';
@@ -93,10 +93,10 @@ export class JobVerifier {
   /** With stand-ins also for those that respond. Absent: the verdict did without none of these. */
   readonly #certifiedOwners: RingOwners | undefined;
   /** Files that this job loaded or found resident. */
-  readonly #jobFiles: FileGroup = { findings: new Findings(), fileCount: 0 };
+  readonly #jobFiles: FileGroup = { findings: new DifferenceLog(), fileCount: 0 };
   /** Files whose record was written by a later job. They may be new, or loaded again. */
   readonly #laterFiles: FileGroup & { readonly paths: string[] } = {
-    findings: new Findings(),
+    findings: new DifferenceLog(),
     fileCount: 0,
     paths: [],
   };
@@ -380,7 +380,7 @@ export class JobVerifier {
   }
 
   /** Reports files that later jobs loaded again as differences: they are not what was certified. */
-  #blameLater(total: Findings): void {
+  #blameLater(total: DifferenceLog): void {
     for (const path of this.#laterFiles.paths) {
       total.differ({ path, kind: 'other-version', message: 'a later job loaded this file again' });
     }

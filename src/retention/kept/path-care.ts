@@ -56,7 +56,7 @@ export interface PathCareOptions
 }
 
 /** Empty if the path is whole. */
-export interface Finding {
+export interface PathLack {
   /** `proof`: nothing is known to be missing. `versions`: readers have switched to those of the store. */
   readonly lacks?: 'names' | 'bytes' | 'copies' | 'proof' | 'versions';
   readonly reason?: string;
@@ -105,7 +105,7 @@ export class PathCare {
     this.#peers = this.#ring.members.filter(this.#ring.isReachable);
   }
 
-  async count(): Promise<Finding> {
+  async count(): Promise<PathLack> {
     const { load } = this.#watched;
     if (!load) return this.#countSnapshot();
     const names = await this.#countNames(load);
@@ -170,14 +170,14 @@ export class PathCare {
   }
 
   /** Resolves with why something stays lost. @param refused why witnesses have not brought back all names */
-  async restore({ lacks }: Finding, refused: string | undefined): Promise<string | undefined> {
+  async restore({ lacks }: PathLack, refused: string | undefined): Promise<string | undefined> {
     const hasNames = lacks !== 'names' || (await this.guessNames());
     const { refusal } = this.#watched.load?.metadataOnly ? {} : await this.#askAll('fetch');
     if (hasNames) return (await this.#textOf(refusal)) ?? refused;
     return refused ?? 'the store has changed, so the lost files cannot be identified';
   }
 
-  async #countSnapshot(): Promise<Finding> {
+  async #countSnapshot(): Promise<PathLack> {
     const { snapshot, path: root } = this.#watched;
     const count = async (needsSegments: boolean) => {
       const query = { needsSegments, signal: this.#signal };
@@ -196,7 +196,7 @@ export class PathCare {
     };
   }
 
-  async #countNames(load: PathRecord): Promise<Finding> {
+  async #countNames(load: PathRecord): Promise<PathLack> {
     if (load.state !== 'SUCCEEDED') return findingOfUnfinished(load);
     const { isPart, paths } = this.#watched;
     const { verdict, facts, hasDoubts } = await this.judgeNames(load);
@@ -323,7 +323,7 @@ export class PathCare {
   }
 }
 
-export function findingOfUnfinished({ state }: PathRecord): Finding {
+export function findingOfUnfinished({ state }: PathRecord): PathLack {
   return { lacks: 'proof', reason: `its load is ${state}` };
 }
 

@@ -23,7 +23,7 @@ import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
-import { PathCare, type Finding, silence, findingOfUnfinished } from './path-care.ts';
+import { PathCare, type PathLack, silence, findingOfUnfinished } from './path-care.ts';
 import {
   type WatchedPath,
   watchedLoadsOf,
@@ -64,7 +64,7 @@ interface Entry {
   isMain: boolean;
   /** Aborts when what is known of it is void. */
   readonly stop: StopController;
-  finding?: Finding | undefined;
+  finding?: PathLack | undefined;
   /** Why restoring has not helped. */
   failure?: string | undefined;
   failureCount: number;

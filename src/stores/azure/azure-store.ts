@@ -17,7 +17,7 @@ import { factsIn, queryOf, sumOf, type Headers } from '../kit/protocol.ts';
 import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
 import { childOf, childrenOf, textIn, xmlOf } from '../kit/xml.ts';
 import { isDirectory } from './directories.ts';
-import { Identity } from './identity.ts';
+import { AzureIdentity } from './identity.ts';
 import type { AzureMount } from './kind.ts';
 import { taggingOf } from '../kit/tags.ts';
 import {
@@ -42,7 +42,7 @@ export class AzureStore extends KeyStore {
   #isHierarchical: boolean | undefined;
 
   constructor(mount: AzureMount, dependencies: UnderStoreDependencies) {
-    const protocol = new BlobProtocol(new Identity(mount, dependencies));
+    const protocol = new BlobProtocol(new AzureIdentity(mount, dependencies));
     super(mount, dependencies, protocol);
     this.#protocol = protocol;
     this.findVersionId = versionIdFinder(dependencies, (path, token) =>

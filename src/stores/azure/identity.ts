@@ -31,7 +31,7 @@ interface ReadSecret {
   readonly untilMs?: number;
 }
 
-export class Identity {
+export class AzureIdentity {
   /** The address of the account, without a slash at its end. */
   readonly endpoint: string;
   /** For messages: what to look at if Azure refuses it. */

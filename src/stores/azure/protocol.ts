@@ -8,7 +8,7 @@ import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
 import { checkExtent, encodeKey, queryOf, rangeHeader, sumOf } from '../kit/protocol.ts';
 import type { Headers, RangeFacts, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
-import { API_VERSION, type Identity } from './identity.ts';
+import { API_VERSION, type AzureIdentity } from './identity.ts';
 
 /** Names that begin so belong to uploads in parts. */
 export const UNFINISHED = '/.ringload-unfinished-';
@@ -28,7 +28,7 @@ export const STORAGE_CLASSES = new Map([
 ]);
 
 export class BlobProtocol implements StoreProtocol {
-  readonly identity: Identity;
+  readonly identity: AzureIdentity;
   readonly dialect: StoreDialect;
   readonly origins: readonly [string, string];
   /** The origin of the Data Lake API. */
@@ -37,7 +37,7 @@ export class BlobProtocol implements StoreProtocol {
   readonly isDeletedAsChanged = true;
   readonly #basePath: string;
 
-  constructor(identity: Identity) {
+  constructor(identity: AzureIdentity) {
     const { origin, pathname } = new URL(identity.endpoint);
     this.identity = identity;
     this.dialect = dialectOf(identity.name, pathname === '/' && !origin.includes('.blob.'));

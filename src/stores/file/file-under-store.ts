@@ -37,7 +37,7 @@ import {
   openFile,
   release,
   unlessMissing,
-  type Place,
+  type ResolvedPath,
 } from './folder.ts';
 import { describeOne, failureOf, gapsAmong, leftOut, LeftOutLinks } from './found-files.ts';
 import { KeptWalks } from '../kit/trees/kept-walks.ts';
@@ -216,7 +216,7 @@ export class FileUnderStore implements UnderStore {
     return this.#request(action, signal, work, this.#limits.listTimeoutMs);
   }
 
-  async #inspect(path: string, scope: Scope): Promise<{ object: UfsObject; place: Place }> {
+  async #inspect(path: string, scope: Scope): Promise<{ object: UfsObject; place: ResolvedPath }> {
     const { file, stats, place } = await this.#open(path, scope);
     release(file);
     return { object: describe(path, stats, this.#folder.pathOf(place)), place };
@@ -231,7 +231,7 @@ export class FileUnderStore implements UnderStore {
     root: string,
     { linksWithin }: LinkLimit,
     scope: Scope,
-  ): Promise<Place | undefined> {
+  ): Promise<ResolvedPath | undefined> {
     const place = await this.#folder.find(root, scope);
     if (!linksWithin || !isAmong(linksWithin, root)) return place;
     const target = place ? this.#folder.pathOf(place) : await this.#folder.resolve(root, scope);
@@ -239,7 +239,7 @@ export class FileUnderStore implements UnderStore {
     throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_TO_OTHERS}`);
   }
 
-  #mayEnter({ linksWithin }: LinkLimit, { mount }: Place): WalkOptions['mayEnter'] {
+  #mayEnter({ linksWithin }: LinkLimit, { mount }: ResolvedPath): WalkOptions['mayEnter'] {
     return (
       linksWithin && ((location) => isAmong(linksWithin, this.#folder.pathOf({ location, mount })))
     );
@@ -319,7 +319,7 @@ export class FileUnderStore implements UnderStore {
     return { gaps: [{ path: root, reason: 'its file system may not be mounted' }] };
   }
 
-  async #newWalk(request: ListRequest, place: Place, scope: Scope): Promise<FileWalk> {
+  async #newWalk(request: ListRequest, place: ResolvedPath, scope: Scope): Promise<FileWalk> {
     const { root, after, namesGaps: namesEmpty } = request;
     const mayEnter = this.#mayEnter(request, place);
     const way = await this.#folder.wayTo(root, place, scope);
@@ -413,7 +413,7 @@ export class FileUnderStore implements UnderStore {
   /** Describes those of the finds that are still files, and what cannot be listed, in the same order. */
   async #describe(
     { root, linksWithin }: LinkLimit & { readonly root: string },
-    { mount }: Place,
+    { mount }: ResolvedPath,
     found: readonly Found[],
     scope: Scope,
   ): Promise<readonly (UfsObject | UnlistedPath)[]> {
@@ -438,7 +438,7 @@ export class FileUnderStore implements UnderStore {
 
 async function statsAt(
   fs: FileSystem,
-  { location }: Place,
+  { location }: ResolvedPath,
   scope: Scope,
 ): Promise<BigIntStats | undefined> {
   return scope.race(fs.lstat(location)).catch(unlessMissing);

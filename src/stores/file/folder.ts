@@ -23,14 +23,14 @@ import type { QueuedFile } from '../../base/io/queued-file.ts';
 export const UNFINISHED_PREFIX = '.ringload-unfinished-';
 
 /** What a path leads to. */
-export interface Place {
+export interface ResolvedPath {
   readonly location: string;
   /** Location of the mounted directory; empty for the root of the file system. */
   readonly mount: string;
 }
 
 /** Where a symbolic link leads. */
-export type Target =
+export type LinkDestination =
   | { readonly kind: 'file' | 'directory'; readonly location: string; readonly stats: BigIntStats }
   | { readonly kind: 'other' }
   | { readonly kind: 'left-out'; readonly reason: string };
@@ -63,7 +63,7 @@ export class MountedFolder {
    * Undefined if the path does not exist.
    * @throws path_not_mounted; ufs_forbidden if a link leads outside the mount; as `findMount`
    */
-  async find(path: string, scope: Scope): Promise<Place | undefined> {
+  async find(path: string, scope: Scope): Promise<ResolvedPath | undefined> {
     const below = this.nameBelow(path);
     const locate = async (from: string | undefined): Promise<string | undefined> =>
       from === undefined || below === undefined
@@ -84,7 +84,7 @@ export class MountedFolder {
   }
 
   /** The path of a place inside the mount that has no links in it. */
-  pathOf({ location, mount }: Place): string {
+  pathOf({ location, mount }: ResolvedPath): string {
     return this.#mountPath + textOf(keyOfName(location.slice(mount.length)));
   }
 
@@ -106,7 +106,11 @@ export class MountedFolder {
    * Where `rest` leads from a directory if its first name is a link to nothing. Else a caller could tell
    * whether the target exists. @throws ufs_forbidden if the link leads outside the mount
    */
-  async #behindDeadLink(place: Place, rest: string, scope: Scope): Promise<string | undefined> {
+  async #behindDeadLink(
+    place: ResolvedPath,
+    rest: string,
+    scope: Scope,
+  ): Promise<string | undefined> {
     const [first = ''] = /^\/[^/]+/.exec(rest) ?? [];
     const name = nameOfKey(latin1(first));
     if (!name) return undefined;
@@ -236,7 +240,7 @@ export class MountedFolder {
    * The locations of all directories from the mount down to the one at `path`.
    * @throws ufs_forbidden if a link on the way leads back to one of them
    */
-  async wayTo(path: string, { mount }: Place, scope: Scope): Promise<readonly string[]> {
+  async wayTo(path: string, { mount }: ResolvedPath, scope: Scope): Promise<readonly string[]> {
     const names = this.nameBelow(path) ?? '';
     let location = mount;
     const way = [location];
@@ -263,7 +267,7 @@ export async function targetOf(
   location: string,
   mount: string,
   way: readonly string[],
-): Promise<Target> {
+): Promise<LinkDestination> {
   try {
     const target = await fs.realpath(location);
     if (!isWithin(mount, target)) return { kind: 'left-out', reason: LEADS_OUTSIDE };
@@ -297,9 +301,9 @@ export async function targetOf(
 export async function openFile(
   fs: FileSystem,
   path: string,
-  { location, mount }: Place,
+  { location, mount }: ResolvedPath,
   scope: Scope,
-): Promise<{ file: QueuedFile; stats: BigIntStats; place: Place }> {
+): Promise<{ file: QueuedFile; stats: BigIntStats; place: ResolvedPath }> {
   const file = await scope.race(fs.open(location), release);
   try {
     const opened = locationOf(file);

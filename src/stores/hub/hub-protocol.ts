@@ -28,7 +28,7 @@ export interface Wanted extends FileVersion {
 }
 
 /** Finds the request for a version of a file. */
-export interface Places {
+export interface VersionLocator {
   /** At the hub, if no listing is needed for that. */
   atHand(file: FileVersion): StoreRequest | undefined;
   readonly locate: StoreFunction<Wanted, StoreRequest>;
@@ -41,13 +41,13 @@ export class HubProtocol implements StoreProtocol {
   readonly gatedHint: string;
   readonly hasToken: boolean;
   readonly #base: string;
-  readonly #places: Places;
+  readonly #places: VersionLocator;
   readonly #secrets: Secrets;
   readonly #usualToken: string | undefined;
   /** Targets that no longer work. */
   readonly #refused = new BoundedMap<string, true>(REFUSED_MAX_COUNT);
 
-  constructor(mount: MountConfig, dependencies: UnderStoreDependencies, places: Places) {
+  constructor(mount: MountConfig, dependencies: UnderStoreDependencies, places: VersionLocator) {
     const { origin, pathname } = new URL(mount.endpoint ?? HUB_ENDPOINT);
     this.origins = [origin];
     this.#base = pathname.replace(/\/$/, '');

@@ -14,7 +14,7 @@ import { ProxyRefusal } from '../../base/net/io/tunnel.ts';
 
 type Again = Failure['again'];
 
-export interface Verdict {
+export interface FailureMeaning {
   readonly code: ErrorCode;
   readonly again: Again;
   readonly hint?: string;
@@ -27,8 +27,8 @@ export interface Verdict {
 /** What the responses of one kind of store mean. */
 export interface StoreDialect {
   /** By the error code of the store. Responses without one are judged by their status. */
-  readonly byCode: Readonly<Record<string, Verdict>>;
-  readonly byStatus: Readonly<Record<number, Verdict>>;
+  readonly byCode: Readonly<Record<string, FailureMeaning>>;
+  readonly byStatus: Readonly<Record<number, FailureMeaning>>;
   /** Follows the message about a redirect to a host that the mount may not contact. */
   readonly redirectHint?: string;
 }
@@ -41,35 +41,35 @@ export class WrongScheme extends Error {
 /** A document has a wrong form. Unlike the message of `JSON.parse`, this one has no text of the store. */
 export class MalformedDocument extends SyntaxError {}
 
-export const CREDENTIALS: Verdict = { code: 'ufs_credentials', again: 'never' };
-export const UNAVAILABLE: Verdict = { code: 'ufs_unavailable', again: 'soon' };
-export const THROTTLED: Verdict = { code: 'ufs_throttled', again: 'later' };
-const NO_DESCRIPTORS: Verdict = {
+export const CREDENTIALS: FailureMeaning = { code: 'ufs_credentials', again: 'never' };
+export const UNAVAILABLE: FailureMeaning = { code: 'ufs_unavailable', again: 'soon' };
+export const THROTTLED: FailureMeaning = { code: 'ufs_throttled', again: 'later' };
+const NO_DESCRIPTORS: FailureMeaning = {
   code: 'overloaded',
   again: 'later',
   hint: 'this peer has reached its limit of open files',
 };
-export const FORBIDDEN: Verdict = { code: 'ufs_forbidden', again: 'never' };
-export const NOT_FOUND: Verdict = { code: 'ufs_not_found', again: 'never' };
-export const NO_BUCKET: Verdict = {
+export const FORBIDDEN: FailureMeaning = { code: 'ufs_forbidden', again: 'never' };
+export const NOT_FOUND: FailureMeaning = { code: 'ufs_not_found', again: 'never' };
+export const NO_BUCKET: FailureMeaning = {
   ...NOT_FOUND,
   hint: 'the bucket does not exist',
   isBucketGone: true,
 };
-export const CHANGED: Verdict = { code: 'ufs_changed', again: 'never' };
-export const INVALID: Verdict = { code: 'invalid_argument', again: 'never' };
-export const forbidden = (hint: string): Verdict => ({ ...FORBIDDEN, hint });
-export const unauthorized = (hint: string): Verdict => ({ ...CREDENTIALS, hint });
-export const throttled = (hint: string): Verdict => ({ ...THROTTLED, hint });
-const BAD_RESPONSE: Verdict = { code: 'ufs_bad_response', again: 'soon' };
-const REDIRECTED: Verdict = {
+export const CHANGED: FailureMeaning = { code: 'ufs_changed', again: 'never' };
+export const INVALID: FailureMeaning = { code: 'invalid_argument', again: 'never' };
+export const forbidden = (hint: string): FailureMeaning => ({ ...FORBIDDEN, hint });
+export const unauthorized = (hint: string): FailureMeaning => ({ ...CREDENTIALS, hint });
+export const throttled = (hint: string): FailureMeaning => ({ ...THROTTLED, hint });
+const BAD_RESPONSE: FailureMeaning = { code: 'ufs_bad_response', again: 'soon' };
+const REDIRECTED: FailureMeaning = {
   code: 'ufs_bad_response',
   again: 'never',
   hint: 'redirects are not followed',
   isFinal: true,
 };
-const NO_TLS: Verdict = { code: 'ufs_unavailable', again: 'never', isFinal: true };
-const PROXY_LOGIN: Verdict = {
+const NO_TLS: FailureMeaning = { code: 'ufs_unavailable', again: 'never', isFinal: true };
+const PROXY_LOGIN: FailureMeaning = {
   code: 'ufs_unavailable',
   again: 'never',
   hint: 'the proxy asks for credentials: write them into the URL in HTTP_PROXY',
@@ -184,7 +184,7 @@ function redirectHint({ $response }: ServiceError, status: number): { readonly h
   return origin === undefined ? {} : { hint: `${REDIRECTED.hint}: this one leads to ${origin}` };
 }
 
-function verdictOn(status: number): Verdict {
+function verdictOn(status: number): FailureMeaning {
   if (status === 404) return NOT_FOUND;
   if (status === 401) return CREDENTIALS;
   if (status === 407) return PROXY_LOGIN;
@@ -196,7 +196,7 @@ function verdictOn(status: number): Verdict {
 }
 
 /** The verdict on errors that say what to do. */
-function explained(thrown: unknown): Verdict | undefined {
+function explained(thrown: unknown): FailureMeaning | undefined {
   if (thrown instanceof WrongScheme) return { ...NO_TLS, hint: thrown.message };
   if (!(thrown instanceof ProxyRefusal)) return undefined;
   // With 5xx the proxy says that it cannot reach the store at the moment.
@@ -209,7 +209,7 @@ function proxyHint({ proxy }: ForeignError): { readonly hint?: string } {
   return typeof proxy === 'string' ? { hint: `through the proxy ${proxy}` } : {};
 }
 
-function transportVerdict(code: string): Verdict {
+function transportVerdict(code: string): FailureMeaning {
   if (isOutOfDescriptors(code)) return NO_DESCRIPTORS;
   if (code === 'EREFUSEDADDRESS') {
     const hint =

@@ -2,7 +2,7 @@
 import type { Failure } from '../retry.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { CHANGED, CREDENTIALS, FORBIDDEN, INVALID, NO_BUCKET, NOT_FOUND } from '../kit/failures.ts';
-import { THROTTLED, UNAVAILABLE, type StoreDialect, type Verdict } from '../kit/failures.ts';
+import { THROTTLED, UNAVAILABLE, type StoreDialect, type FailureMeaning } from '../kit/failures.ts';
 import type { RefusedRequest } from '../kit/protocol.ts';
 
 /** The range of the GET that finds out why a HEAD was refused. */
@@ -11,13 +11,13 @@ export const FIRST_BYTE = 'bytes=0-0';
 /** Cloudflare R2 refuses the regions of AWS, and takes this one for every bucket. */
 export const R2_REGION = 'auto';
 
-const WRONG_REGION: Verdict = {
+const WRONG_REGION: FailureMeaning = {
   code: 'config_invalid',
   again: 'never',
   hint: 'the bucket is in another region: set the region of the store',
 };
 
-const BY_S3_CODE: Readonly<Record<string, Verdict>> = {
+const BY_S3_CODE: Readonly<Record<string, FailureMeaning>> = {
   NoSuchKey: NOT_FOUND,
   NoSuchBucket: NO_BUCKET,
   NoSuchVersion: NOT_FOUND,

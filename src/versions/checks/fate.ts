@@ -23,13 +23,13 @@ import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 
 /** `change`: the log has a later change of the file or its directory. See `guest-marks.ts` for the others. */
-export type Cause = 'change' | 'pass' | 'run' | 'frees';
+export type DoubtCause = 'change' | 'pass' | 'run' | 'frees';
 export type Stored = UfsObject | 'absent' | 'unproved' | 'refused';
 export type Fate = 'replaced' | 'stays' | 'goes' | 'waits';
 
 export interface Facts {
   readonly record: FileRecord;
-  readonly cause: Cause;
+  readonly cause: DoubtCause;
   /** The record in force at the peers. Null: there is none, and the first metadata owner has not responded. */
   readonly other: FileRecord | null | undefined;
   readonly hasSilentPeer: boolean;

@@ -6,7 +6,7 @@ import { sleep, type Clock } from '../../base/clock.ts';
 import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import type { SweptCatalog } from '../swept-catalog.ts';
-import type { Findings, RecordChecker } from './record-checker.ts';
+import type { CheckedRecords, RecordChecker } from './record-checker.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isInUse } from '../record-sweep.ts';
 
@@ -90,7 +90,7 @@ export class FlaggedRecords {
       each?.isDoubted && !changes.isFreed(each) ? each : [],
     );
     let hasSettled = doubted.length === 0;
-    const settle = async ({ taken, staying, going }: Findings): Promise<void> => {
+    const settle = async ({ taken, staying, going }: CheckedRecords): Promise<void> => {
       const found = new Map(staying);
       for (const other of taken) found.set(other.path, other);
       for (const { path } of going) found.set(path, undefined);
@@ -114,7 +114,7 @@ export class FlaggedRecords {
   }
 
   /** @param found the version in force of each file */
-  #revise(found: Findings['staying'], afterChange: number): Promise<void> {
+  #revise(found: CheckedRecords['staying'], afterChange: number): Promise<void> {
     const { catalog } = this.#options;
     return catalog.revise([...found.keys()], (record) => {
       const { path, version } = record;

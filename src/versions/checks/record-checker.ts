@@ -16,7 +16,7 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { recordsInForce, type RingSearch } from '../loads/records-near.ts';
-import { fateByPeers, fateByStore, type Cause, type Facts, type Stored } from './fate.ts';
+import { fateByPeers, fateByStore, type DoubtCause, type Facts, type Stored } from './fate.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 type Records = readonly FileRecord[];
@@ -31,7 +31,7 @@ export interface RecordCheckerOptions extends RingSearch {
   readonly clock: Clock;
 }
 
-export interface Findings {
+export interface CheckedRecords {
   /** The records of other peers that replace the own ones. */
   readonly taken: FileRecord[];
   /** By path, with what the store has said of the file. */
@@ -40,14 +40,14 @@ export interface Findings {
 }
 
 export interface Check {
-  readonly cause: Cause;
+  readonly cause: DoubtCause;
   /** An empty text stands for all mounts. */
   readonly roots: Iterable<string>;
   /** The records to check. */
   readonly pagesBelow: (root: string) => AsyncIterable<Records> | Iterable<Records>;
   readonly marksOver: (record: FileRecord) => readonly Pick<LoadMark, 'filters' | 'keeps'>[];
   /** Gets the findings of each page. They lack the records that have to wait. */
-  readonly settle: (findings: Findings, isHeldUp: boolean) => Promise<void>;
+  readonly settle: (findings: CheckedRecords, isHeldUp: boolean) => Promise<void>;
 }
 
 /** Why records of a check have to wait. */
@@ -86,8 +86,13 @@ export class RecordChecker {
     if (obstacles.first) throw obstacles.first;
   }
 
-  async #find(check: Check, root: string, page: Records, obstacles: Obstacles): Promise<Findings> {
-    const findings: Findings = { taken: [], staying: new Map(), going: [] };
+  async #find(
+    check: Check,
+    root: string,
+    page: Records,
+    obstacles: Obstacles,
+  ): Promise<CheckedRecords> {
+    const findings: CheckedRecords = { taken: [], staying: new Map(), going: [] };
     if (page.length === 0) return findings;
     const paths = page.map(({ path }) => path);
     const unheard = new Set<string>();
@@ -147,7 +152,7 @@ export class RecordChecker {
   }
 
   /** Asks the store as a read does after a change, and otherwise as the missed load would have. */
-  #lookUpFor(cause: Cause, root: string): (path: string) => Promise<Stored> {
+  #lookUpFor(cause: DoubtCause, root: string): (path: string) => Promise<Stored> {
     const { objectAtStore, stores, clock } = this.#options;
     if (cause === 'change') return async (path) => (await objectAtStore(path)) ?? 'absent';
     const objects = new Map<string, UfsObject>();

@@ -11,13 +11,13 @@ import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { DRIFT_MAX_SHARE, GRANT_MS } from './lease-grants.ts';
-import type { Grant, ReadLease } from './read-lease.ts';
+import type { LeaseGrant, ReadLease } from './read-lease.ts';
 
 /** How long a guest's request waits for the lease of its host. */
 const WAIT_MS = 1000;
 
 export interface GuestLeasesOptions {
-  readonly call: Pick<Call<null, Grant>, 'handle'>;
+  readonly call: Pick<Call<null, LeaseGrant>, 'handle'>;
   readonly host: {
     unknownUntilMs: number;
     noteLease(guest: PeerId, forMs: number): void;

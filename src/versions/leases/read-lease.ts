@@ -20,14 +20,14 @@ export const CATCH_UP_MAX_MS = 30_000;
 const WANTED_MS = 30_000;
 
 /** A lease for so long from before its request, which begins when that revision is applied. */
-export interface Grant {
+export interface LeaseGrant {
   readonly revision: number;
   readonly forMs: number;
 }
 
 export interface ReadLeaseOptions {
   /** Of a guest, whose `line` leads to its host: see `guest-leases.ts`. */
-  readonly askHost: ((host: PeerId) => Promise<Grant>) | undefined;
+  readonly askHost: ((host: PeerId) => Promise<LeaseGrant>) | undefined;
   readonly calls: {
     readonly changesLease: Call<null, number>;
     readonly changesApplied: Call<number, boolean>;

@@ -14,7 +14,7 @@ import type { FrozenFile } from '../../cache/sharing/stored-forms.ts';
 import { type RingSum, type SnapshotCounts, emptyCounts, emptySum } from './ring-sums.ts';
 
 /** The snapshots that have a version. */
-export interface Membership {
+export interface SnapshotsOfVersion {
   readonly spaces: readonly string[];
   /** Those too that this member has frozen with a higher counter. */
   readonly afterFreeze?: number;
@@ -25,11 +25,11 @@ export interface Membership {
 export interface SnapshotFile {
   readonly path: string;
   /** The first one that a snapshot has counts for it. */
-  readonly versions: { readonly file: FrozenFile; readonly of: Membership }[];
+  readonly versions: { readonly file: FrozenFile; readonly of: SnapshotsOfVersion }[];
 }
 
 /** What a member is to a record or a segment. */
-export interface Role {
+export interface KeeperRole {
   readonly is: 'first' | 'keeper' | 'stand-in' | 'none';
   readonly keeperCount: number;
   readonly needsStandIn: boolean;
@@ -42,7 +42,7 @@ export interface ShelfQuery {
   readonly snapshots: readonly {
     readonly space: string;
     readonly counter: number;
-    readonly roleAt: (place: number) => Role;
+    readonly roleAt: (place: number) => KeeperRole;
   }[];
   /** Absent: only records count. */
   readonly segments: Pick<HashedSegments, 'has'> | undefined;
@@ -55,7 +55,7 @@ const [BEGINS_FILE, BEGINS_VERSION, IS_EMPTY, FLAG_BITS] = [1, 2, 4, 3];
 export class SnapshotShelf {
   readonly recordCount: number;
   readonly #words: Uint32Array;
-  readonly #memberships: Membership[] = [];
+  readonly #memberships: SnapshotsOfVersion[] = [];
   #last: { readonly name: string; readonly sum: RingSum } | undefined;
 
   constructor(files: readonly SnapshotFile[], placeOf: (segment: FileSegment) => number) {
@@ -128,7 +128,7 @@ export class SnapshotShelf {
 }
 
 function isIn(
-  { spaces, afterFreeze = Infinity }: Membership,
+  { spaces, afterFreeze = Infinity }: SnapshotsOfVersion,
   space: string,
   counter: number,
 ): boolean {
@@ -136,7 +136,7 @@ function isIn(
 }
 
 /** A record, with its first segment. Returns its weight in the balance; NaN if no other member can even it out. */
-function countRecord(counts: SnapshotCounts, role: Role, isHeld: boolean): number {
+function countRecord(counts: SnapshotCounts, role: KeeperRole, isHeld: boolean): number {
   const { is, keeperCount, needsStandIn } = role;
   if (is === 'stand-in' || is === 'none') {
     counts.strayCount += 1;
@@ -153,7 +153,7 @@ function countRecord(counts: SnapshotCounts, role: Role, isHeld: boolean): numbe
 /** The same for a later segment. @param held its hash, if this member protects it for the snapshot */
 function countSegment(
   counts: SnapshotCounts,
-  role: Role,
+  role: KeeperRole,
   isFirstKeeper: boolean,
   held: KeyHash | false,
 ): number {

@@ -22,7 +22,12 @@ import {
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { SumsRequest } from './ring-sums.ts';
-import { type Role, type ShelfQuery, type SnapshotFile, SnapshotShelf } from './snapshot-shelf.ts';
+import {
+  type KeeperRole,
+  type ShelfQuery,
+  type SnapshotFile,
+  SnapshotShelf,
+} from './snapshot-shelf.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
@@ -76,8 +81,8 @@ export class SnapshotShelves {
     const present = new Set(peers);
     const asked = snapshots.map(({ space, ...copies }) => {
       const own = freezes.ofSpace(space).filter((it) => !it.isBroken);
-      const roles: Role[] = [];
-      const roleAt = (place: number): Role =>
+      const roles: KeeperRole[] = [];
+      const roleAt = (place: number): KeeperRole =>
         (roles[place] ??= this.#roleOf(place, copies, present));
       return { space, counter: Math.max(0, ...own.map(({ counter }) => counter)), roleAt };
     });
@@ -96,7 +101,7 @@ export class SnapshotShelves {
     this.#peerCount = Math.max(this.#peerCount, peerCount);
   }
 
-  #roleOf(place: number, copies: Copies, present: ReadonlySet<PeerId>): Role {
+  #roleOf(place: number, copies: Copies, present: ReadonlySet<PeerId>): KeeperRole {
     const { self } = this.#options;
     const order = this.#peersAt[place]?.slice(0, copies.replicaCount + NEAR_COUNT) ?? [];
     const ring: RingOwners = {

@@ -6,7 +6,7 @@ import { refusal } from '../objects/refusals.ts';
 import type { Act } from './rule.ts';
 
 /** Why a reader may have the older version. */
-export type Cause = keyof typeof CAUSES;
+export type OlderVersionCause = keyof typeof CAUSES;
 
 const CAUSES = {
   read: 'Its loaded path was read after the newer one was written.',
@@ -34,7 +34,7 @@ export function hiddenRefusal(
   act: Act,
   path: string,
   next: NextSnapshot | undefined,
-  cause?: Cause,
+  cause?: OlderVersionCause,
 ): RingloadError {
   const [what, otherWay] = TEXTS[act];
   const why = cause === undefined ? '' : ` ${CAUSES[cause]}`;

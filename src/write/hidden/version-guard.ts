@@ -16,7 +16,7 @@ import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { WriteOrder } from '../changes/write-order.ts';
 import type { Over } from '../objects/writes.ts';
 import type { HandedOut, HandOuts } from './hand-outs.ts';
-import { hiddenRefusal, type Cause } from './refusals.ts';
+import { hiddenRefusal, type OlderVersionCause } from './refusals.ts';
 import { isRefused, type Act, type ChangeFacts } from './rule.ts';
 import type { Switches } from './switches.ts';
 
@@ -33,7 +33,7 @@ export interface VersionGuardOptions {
 }
 
 /** What a client has asked for, and what is known of it beside the versions. */
-export type Change = Pick<ChangeFacts, 'act'> &
+export type RequestedChange = Pick<ChangeFacts, 'act'> &
   Partial<Pick<ChangeFacts, 'isBound' | 'fitsHidden'>>;
 
 const NEVER_ABORTS = new AbortController().signal;
@@ -80,11 +80,16 @@ export class VersionGuard {
   }
 
   /** @throws a refusal */
-  require(change: Change, path: string, view: ShownVersion): void {
+  require(change: RequestedChange, path: string, view: ShownVersion): void {
     if (this.#refuses(change, path, view)) throw this.#refusal(change.act, path, view);
   }
 
-  #refusal(act: Act, path: string, { root }: ShownVersion, cause?: Cause): RingloadError {
+  #refusal(
+    act: Act,
+    path: string,
+    { root }: ShownVersion,
+    cause?: OlderVersionCause,
+  ): RingloadError {
     const next = root === undefined ? undefined : this.#options.nextSnapshotOf(root);
     return hiddenRefusal(act, path, next, cause);
   }
@@ -177,7 +182,7 @@ function causeOf(
   out: HandedOut,
   reads: MountReads | undefined,
   ageMs: number,
-): Cause | undefined {
+): OlderVersionCause | undefined {
   const isSince = (agoMs: number | undefined): boolean => agoMs !== undefined && agoMs <= ageMs;
   if (isSince(out.readAgoMs) || isSince(reads?.agoMs)) return 'read';
   if (sizeBytes === 0) return 'empty';

@@ -4,7 +4,7 @@ import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-stor
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import { readOnly } from '../objects/write-rights.ts';
 
-export interface CopyOrder {
+export interface ObjectCopyOrder {
   readonly file: UfsObject;
   readonly path: string;
   /** The version that the copy replaces. Undefined: none. */
@@ -13,7 +13,7 @@ export interface CopyOrder {
 
 export interface ByteWork {
   /** @returns the ETag of the copy */
-  copy(order: CopyOrder, signal: AbortSignal): Promise<string>;
+  copy(order: ObjectCopyOrder, signal: AbortSignal): Promise<string>;
   areSame(pair: readonly [UfsObject, UfsObject], signal: AbortSignal): Promise<boolean>;
 }
 

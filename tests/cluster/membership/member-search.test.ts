@@ -1,6 +1,6 @@
 import test from 'ava';
 import { AddressBook, MemberSearch } from '../../../src/cluster/membership/member-search.ts';
-import type { Place } from '../../../src/cluster/membership/member-calls.ts';
+import type { ProcessAddress } from '../../../src/cluster/membership/member-calls.ts';
 import { idOf } from '../../node/support/fakes.ts';
 import { allLinked, MemoryWorld } from '../links/support/world.ts';
 
@@ -10,7 +10,7 @@ const NAMES = ['a', 'b', 'c', 'd'];
 async function comeBack(world: MemoryWorld, name: string, addresses: readonly string[]) {
   const peer = await world.start({ name, address: `new-${name}`, members: NAMES });
   const book = new AddressBook(peer.id);
-  const old = NAMES.map((each): Place => ({
+  const old = NAMES.map((each): ProcessAddress => ({
     id: idOf(each),
     address: `old-${each}`,
     generation: 1,

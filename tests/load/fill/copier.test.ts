@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
 import { StopController } from '../../../src/base/stop-signal.ts';
 import { MIB } from '../../../src/base/units.ts';
-import { Copier } from '../../../src/load/fill/copier.ts';
+import { SegmentCopier } from '../../../src/load/fill/copier.ts';
 import type { LoadOutcome, LoadRequest } from '../../../src/load/fill/load-request.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { CopyProgress } from '../../../src/guests/copy-progress.ts';
@@ -13,7 +13,7 @@ function linkOf(mibPerSecond: number, cpuCount = 192) {
   const clock = new ManualClock();
   const link = { mibPerSecond, freeAtMs: 0, flyingMib: 0, unitCounts: [] as number[] };
   const outcome = { own: true, filled: true } as LoadOutcome;
-  const copier = new Copier({
+  const copier = new SegmentCopier({
     clock,
     cpuCount,
     loader: {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { epoch, jobId } from '../../../src/base/ids.ts';
-import { NAMED_MAX_COUNT } from '../../../src/repair/verify/findings.ts';
+import { NAMED_MAX_COUNT } from '../../../src/repair/verify/difference-log.ts';
 import { keyOf, P1, P2, P3, ROOT, VerifyWorld } from './support.ts';
 
 async function loadedWorld(replicaCount = 2): Promise<VerifyWorld> {

@@ -9,7 +9,7 @@ import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts
 import { type SegmentKey, segmentKeyOf } from '../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
-import { Findings } from '../../../src/repair/verify/findings.ts';
+import { DifferenceLog } from '../../../src/repair/verify/difference-log.ts';
 import { JobVerifier } from '../../../src/repair/verify/job-verifier.ts';
 import type { VerifyReport } from '../../../src/repair/verify/verify-report.ts';
 import type { CopySums } from '../../../src/base/model/copy-sums.ts';
@@ -38,7 +38,7 @@ export class VerifyWorld {
   /** Segments that were asked for in one request, at most. */
   largestRequest = 0;
   epoch = epoch(1);
-  certified: CopySums = new Findings().sums();
+  certified: CopySums = new DifferenceLog().sums();
   /** First owners first; the same for every key, so that stories can be told. */
   owners: readonly PeerId[] = PEERS;
   /** The peers whose copies the verdict has counted. */

@@ -46,7 +46,7 @@ export type RingloadConfig = DeepReadonly<
   }
 >;
 
-export type PeerConfig = RingloadConfig['peer'];
+export type PeerSettings = RingloadConfig['peer'];
 export type LivenessConfig = RingloadConfig['liveness'];
 export type CacheConfig = RingloadConfig['cache'];
 export type UfsConfig = RingloadConfig['ufs'];

@@ -8,7 +8,7 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../../contract/values.ts';
 import { ifNotFound } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
-import { type ByteRange, downloadFile, lastComponent, openContent } from '../../content.ts';
+import { type InclusiveRange, downloadFile, lastComponent, openContent } from '../../content.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
@@ -167,7 +167,7 @@ const EXTENT_WORDS = {
 } as const;
 
 /** Parses `0-1023` or `4096-`. @throws invalid_argument */
-export function rangeOf(text: string | undefined): ByteRange | undefined {
+export function rangeOf(text: string | undefined): InclusiveRange | undefined {
   if (text === undefined) return undefined;
   const match = /^(\d{1,15})-(\d{1,15})?$/.exec(text);
   const firstByte = Number(match?.[1]);

@@ -96,7 +96,7 @@ export interface Dialler {
 }
 
 /** Decides about callers; `PeerLinks` implements it and the acceptor uses it. */
-export interface Admission {
+export interface CallerScreen {
   /**
    * Checks before authentication: whether the caller has reached the right peer. Its refusals may
    * be sent to any caller. Undefined: yes.

@@ -29,14 +29,14 @@ import {
 } from './headers.ts';
 import { type RefusalReason, REFUSALS } from '../../refusal.ts';
 import { FrameSeal } from '../frames/seal.ts';
-import type { Admission, Hello, RemotePeer } from '../frames/wire.ts';
+import type { CallerScreen, Hello, RemotePeer } from '../frames/wire.ts';
 import { WsWire } from '../frames/ws-wire.ts';
 import type { WsDiallerOptions } from './ws-dialler.ts';
 
 export interface WsAcceptorOptions extends WsDiallerOptions {
   readonly self: RemotePeer;
   readonly clusterId: () => ClusterId | undefined;
-  readonly admission: Admission;
+  readonly admission: CallerScreen;
 }
 
 /** The secret that the caller has proved; undefined when no secret is configured. */

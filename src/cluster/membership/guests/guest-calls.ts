@@ -2,7 +2,7 @@
 import { call, type BoundCalls } from '../../../base/calls/peer-call.ts';
 import type { Ailment } from '../../../base/ailments.ts';
 import type { ClusterId, JobId, LogIndex, PeerId, RaftId, Term } from '../../../base/ids.ts';
-import type { Place } from '../member-calls.ts';
+import type { ProcessAddress } from '../member-calls.ts';
 
 /** A host keeps a request for news so long if it has none. */
 export const HOLD_MS = 1000;
@@ -35,7 +35,7 @@ export type GuestCalls = BoundCalls<typeof GUEST_CALLS>;
 export interface Welcome {
   readonly clusterId: ClusterId;
   /** Some of the members that are up. */
-  readonly members: readonly Place[];
+  readonly members: readonly ProcessAddress[];
 }
 
 /** What a guest tells about itself with each request for news. */

@@ -24,7 +24,7 @@ import {
   type LogNews,
   type Welcome,
 } from './guest-calls.ts';
-import { LogTail } from './log-tail.ts';
+import { FollowedLog } from './log-tail.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 
 /** Longer than a lease lasts. */
@@ -63,7 +63,7 @@ export class GuestHost {
   /** When a guest has last left, or was forgotten. */
   lastLeftMs = -Infinity;
   readonly #options: GuestHostOptions;
-  readonly #tail: LogTail;
+  readonly #tail: FollowedLog;
   /** By address: when a guest was forgotten that had not said that it leaves. */
   readonly #vanishedMs = new BoundedMap<string, number>(VANISHED_MAX_COUNT);
   readonly #guests = new Map<PeerId, Guest>();
@@ -74,7 +74,7 @@ export class GuestHost {
   constructor(options: GuestHostOptions) {
     const { calls, state, consensus, clock } = options;
     this.#options = options;
-    this.#tail = new LogTail(state, clock);
+    this.#tail = new FollowedLog(state, clock);
     this.#tail.onEntry = () => wakeAll(this.#held);
     consensus.onStatusChange(() => wakeAll(this.#held));
     calls.join.handle(() => this.#welcome());

@@ -15,7 +15,7 @@ const PIECE_MAX_CHARS = 512 * 1024;
 /** The serialized state is dropped when no guest has asked for it for this time. */
 const KEEP_STATE_MS = 10_000;
 
-export class LogTail {
+export class FollowedLog {
   /** Of the last entry that was applied. */
   last: LogIndex;
   onEntry: () => void = () => undefined;

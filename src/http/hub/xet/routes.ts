@@ -17,7 +17,7 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { checkFilePath, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { DEFAULT_REVISION } from '../../../stores/hub/kind.ts';
 import type { HubFile } from '../../../stores/repository-index.ts';
-import type { Grants } from '../../rest/access/grants.ts';
+import type { SignedGrants } from '../../rest/access/grants.ts';
 import { tokenOf } from '../../../auth/access-list.ts';
 import { senderOf } from '../../rest/doors/send.ts';
 import type { Route, RouteContext } from '../../rest/route.ts';
@@ -47,7 +47,7 @@ const RECONSTRUCTIONS = [
   ['reconstruction', 1],
 ] as const;
 
-export function xetRoutes(repositories: HubRepositories, grants: Grants): readonly Route[] {
+export function xetRoutes(repositories: HubRepositories, grants: SignedGrants): readonly Route[] {
   return API_PATHS.flatMap((api): Route[] => [
     hubRoute(`GET ${api}/xet-read-token/:revision`, repositories, async (request) =>
       grantReading(await opened(request), grants),
@@ -97,7 +97,7 @@ export function xetFields(asked: Asked, name: string, found: FileRecord): Field[
 }
 
 /** `huggingface_hub` reads the header fields, and `hf_xet` the body when it renews the grant. */
-function grantReading(asked: Asked, grants: Grants): object {
+function grantReading(asked: Asked, grants: SignedGrants): object {
   const { ctx } = asked;
   const scope = repositoryScope({ ...ctx.params, revision: lastingRevisionOf(asked) });
   const { text: accessToken, expiresS: exp } = grants.issuerFor(credentialOf(ctx))(scope);
@@ -110,7 +110,7 @@ function grantReading(asked: Asked, grants: Grants): object {
 }
 
 /** Each term is a whole xorb, and the first one begins with the range. */
-async function reconstruct(asked: Asked, grants: Grants, version: 1 | 2): Promise<object> {
+async function reconstruct(asked: Asked, grants: SignedGrants, version: 1 | 2): Promise<object> {
   const { ctx, repository } = asked;
   const file = await fileOf(asked);
   const id = idIn(repository, file);

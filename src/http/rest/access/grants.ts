@@ -10,7 +10,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
-import { hashOf, signerIdOf, type Signer } from '../../../auth/access-list.ts';
+import { hashOf, signerIdOf, type GrantSigner } from '../../../auth/access-list.ts';
 
 /** `huggingface_hub` renews a grant that has less than five minutes left. */
 const LIFETIME_S = 3600;
@@ -18,16 +18,16 @@ const GRANT = /^([0-9a-f]{24})\.(\d{1,12})((?:\.[\w-]{43}){0,3})$/;
 const NO_SIGNER = '0'.repeat(24);
 
 interface Signers {
-  findSigner(id: string): Signer | undefined;
+  findSigner(id: string): GrantSigner | undefined;
 }
 
-export interface Grant {
+export interface SignedGrant {
   readonly text: string;
   /** Since 1970. */
   readonly expiresS: number;
 }
 
-export class Grants {
+export class SignedGrants {
   readonly #signers: Signers;
   readonly #clock: Clock;
 
@@ -40,7 +40,7 @@ export class Grants {
    * Makes grants for a caller. They have no signature where nobody needs a token.
    * @param credential the token or the grant by which the caller was admitted
    */
-  issuerFor(credential: string): (scope: string) => Grant {
+  issuerFor(credential: string): (scope: string) => SignedGrant {
     const own = signerIdOf(hashOf(credential));
     const id = this.#signers.findSigner(own) ? own : (GRANT.exec(credential)?.[1] ?? own);
     const keys = this.#signers.findSigner(id)?.keys ?? [];

@@ -10,7 +10,7 @@ import {
 } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
-import { type Signer, tokenOf } from '../../../auth/access-list.ts';
+import { type GrantSigner, tokenOf } from '../../../auth/access-list.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpState, HttpDeps } from '../context.ts';
 import type { Route } from '../route.ts';
@@ -26,7 +26,7 @@ export interface Callers {
   /** The principal whose token it is. */
   find(token: string): Principal | undefined;
   /** The token that a grant names. */
-  findSigner(id: string): Signer | undefined;
+  findSigner(id: string): GrantSigner | undefined;
 }
 
 const CHALLENGE = 'Bearer realm="ringload"';

@@ -13,7 +13,7 @@ import { RingloadError } from '../../../base/errors.ts';
 const REST_MIN_MS = 50;
 const CHECK_INTERVAL_MS = 50;
 
-export type Lease = Pick<LeaseOfOne, 'rest' | 'resume' | 'callBack' | 'end'>;
+export type ConnectionLease = Pick<LeaseOfOne, 'rest' | 'resume' | 'callBack' | 'end'>;
 
 interface Waiter {
   readonly endpoint: string;
@@ -36,7 +36,7 @@ export class ConnectionShare {
   }
 
   /** @throws overloaded when no connection became free in time, and the signal's reason */
-  async lease(endpoint: string, signal: AbortSignal): Promise<Lease> {
+  async lease(endpoint: string, signal: AbortSignal): Promise<ConnectionLease> {
     signal.throwIfAborted();
     const free = this.leaseNow(endpoint);
     if (free) return free;
@@ -45,13 +45,13 @@ export class ConnectionShare {
   }
 
   /** Undefined when no connection is free. */
-  leaseNow(endpoint: string): Lease | undefined {
+  leaseNow(endpoint: string): ConnectionLease | undefined {
     if (!this.#isFree(endpoint)) return undefined;
     this.#count(endpoint, 1);
     return this.#leaseOf(endpoint);
   }
 
-  #leaseOf(endpoint: string): Lease {
+  #leaseOf(endpoint: string): ConnectionLease {
     return new LeaseOfOne(endpoint, this.#resting, () => {
       this.#count(endpoint, -1);
       this.#grant();

@@ -8,7 +8,7 @@ import { peerEndpoint } from '../../../base/net/endpoint.ts';
 import { ConnectionPool } from '../../../base/net/io/connection-pool.ts';
 import { noChunks, type Piece } from '../pieces.ts';
 import { formatSegmentRequest, type SegmentRequest } from '../peers/segment-request.ts';
-import { ConnectionShare, type Lease } from './connection-share.ts';
+import { ConnectionShare, type ConnectionLease } from './connection-share.ts';
 import {
   asUnreachable,
   connectTimeoutMs,
@@ -35,7 +35,7 @@ export interface PeerOrder {
 
 export interface TakenConnection {
   readonly connection: HttpConnection;
-  readonly lease: Lease;
+  readonly lease: ConnectionLease;
 }
 
 /** A short body comes with its head in one read. */

@@ -12,7 +12,7 @@
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ReadBudget } from '../../../cache/read-budget.ts';
 import type { Outlet } from '../pieces.ts';
-import type { Lease } from './connection-share.ts';
+import type { ConnectionLease } from './connection-share.ts';
 import type { BodyTaker, HttpConnection } from '../../../base/net/io/http-connection.ts';
 
 export interface PeerReadParts {
@@ -37,7 +37,7 @@ export interface Splicer<Bytes> {
 /** A response whose head was judged good. Of its body, only `first` was read. */
 export interface OpenedResponse {
   readonly connection: HttpConnection;
-  readonly lease: Lease;
+  readonly lease: ConnectionLease;
   readonly lengthBytes: number;
   /** CRC32C of the whole segment, as its holder knows it. */
   readonly crc32c: number;

@@ -36,7 +36,7 @@ export interface FillToLimit {
 }
 
 /** The right of one fill to receive its bytes. */
-export interface Admission {
+export interface BandwidthPass {
   readonly buckets: BucketShare;
   /** Charges received bytes. Resolves when more may be received. */
   pass(bytes: number, signal: StopSignal, urgency?: Urgency): Promise<void>;
@@ -134,7 +134,7 @@ export class Bandwidth {
     fill: FillToLimit,
     signal: StopSignal,
     urgency?: Urgency,
-  ): Promise<Admission | undefined> {
+  ): Promise<BandwidthPass | undefined> {
     const charged: Bucket[] = [];
     const awaited: Bucket[] = [];
     if (this.#ufs && fill.isFromUfs) {
@@ -196,7 +196,7 @@ export class Bandwidth {
     charged: readonly Bucket[],
     awaited: readonly Bucket[],
     own: Bucket | undefined,
-  ): Admission {
+  ): BandwidthPass {
     const buckets = {
       charged: charged.map(({ slot }) => slot),
       awaited: awaited.map(({ slot }) => slot),

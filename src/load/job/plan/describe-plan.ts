@@ -39,7 +39,7 @@ export interface PlannedCluster {
 /** Failed paths that a plan names. */
 const FAILURE_MAX_COUNT = 100;
 
-export interface Findings {
+export interface PlanFacts {
   readonly spec: JobSpec;
   readonly fit?: Fit | undefined;
   readonly outcome: PassOutcome;
@@ -50,7 +50,7 @@ export interface Findings {
   readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
 }
 
-export function describePlan(found: Findings, options: PlannedCluster): LoadPlan {
+export function describePlan(found: PlanFacts, options: PlannedCluster): LoadPlan {
   const { spec, outcome, owners, peers, listing, filters } = found;
   const { state } = options;
   const { caveats } = listing.lister;
@@ -105,7 +105,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
 function peerRow(
   peerId: PeerId,
   reported: PlannedOutcome | undefined,
-  found: Findings,
+  found: PlanFacts,
   { members }: ClusterState,
 ): PlannedPeer {
   const sum = found.owners.sums.get(peerId);
@@ -134,7 +134,7 @@ function peerRow(
   };
 }
 
-function replacedAt(peerId: PeerId, { peers }: Findings): ReplacedBytes {
+function replacedAt(peerId: PeerId, { peers }: PlanFacts): ReplacedBytes {
   const sum = { bytes: 0, pinnedBytes: 0 };
   for (const reported of peers.values()) {
     sum.bytes += reported?.replaced?.[peerId]?.bytes ?? 0;
@@ -144,7 +144,7 @@ function replacedAt(peerId: PeerId, { peers }: Findings): ReplacedBytes {
 }
 
 /** Names the peers that cannot keep all old versions until the new ones are whole. */
-function crowdedPeers(found: Findings, rows: readonly PlannedPeer[]): string[] {
+function crowdedPeers(found: PlanFacts, rows: readonly PlannedPeer[]): string[] {
   return rows.flatMap(({ peerId, address, evictedBytes = 0 }) => {
     const { bytes, pinnedBytes } = replacedAt(peerId, found);
     const lacksRoom = (found.owners.sums.get(peerId)?.lackingBytes ?? 0) > 0;
@@ -160,7 +160,7 @@ function crowdedPeers(found: Findings, rows: readonly PlannedPeer[]): string[] {
 
 /** Why the load cannot succeed. */
 function obstaclesOf(
-  { spec, outcome, peers }: Findings,
+  { spec, outcome, peers }: PlanFacts,
   rows: readonly PlannedPeer[],
   { placement, state }: PlannedCluster,
 ): string[] {
@@ -184,7 +184,7 @@ function obstaclesOf(
 
 /** What else a user should know. */
 function remarksOf(
-  { spec, fit, outcome, peers, removal, listing }: Findings,
+  { spec, fit, outcome, peers, removal, listing }: PlanFacts,
   { state, placement }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;

@@ -35,7 +35,7 @@ import type {
 } from '../../../stores/under-store.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { FilePage, NameLevel } from '../door.ts';
-import type { LeftOut } from '../records/names.ts';
+import type { SkippedMembers } from '../records/names.ts';
 import {
   wholenessOf,
   type NameQuery,
@@ -45,7 +45,7 @@ import {
 } from '../../../versions/loads/whole-names.ts';
 import { laterNamesOf, type LaterNames } from '../../../versions/loads/later-names.ts';
 import { cursorOf } from '../permitted-files.ts';
-import type { Level, LevelScan } from '../records/level-scan.ts';
+import type { DirectoryLevel, LevelScan } from '../records/level-scan.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => ClusterState;
@@ -54,7 +54,7 @@ export interface KnownNamesOptions {
     'changingPaths' | 'unordered' | 'isUnordered' | 'isWrittenSince'
   >;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
-  readonly list: (request: LevelScan, leftOut?: LeftOut) => Promise<FilePage>;
+  readonly list: (request: LevelScan, leftOut?: SkippedMembers) => Promise<FilePage>;
   /** The same for a page that a client is shown. */
   readonly listAsRead: KnownNamesOptions['list'];
   /** Sums of the records that `list` gives. */
@@ -93,7 +93,7 @@ export class KnownNames {
   readonly #counts = new WeakMap<ProvedRecord, Count>();
   /** Members that have failed to list, and until when they are left out. */
   readonly #silentUntilMs = new Map<PeerId, number>();
-  readonly #leftOut: LeftOut = {
+  readonly #leftOut: SkippedMembers = {
     has: (peer) => this.#options.clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
     add: (peer) => this.#silentUntilMs.set(peer, this.#options.clock.nowMs() + COUNT_KEPT_MS),
   };
@@ -189,7 +189,7 @@ export class KnownNames {
   async #page(
     { root, after, limit, linksWithin }: ListRequest,
     later?: LaterNames,
-    level?: Level,
+    level?: DirectoryLevel,
   ): Promise<ListPage> {
     const isShown = (file: UfsObject): boolean => isWithinLimit(file, { linksWithin });
     const { list, listAsRead } = this.#options;

@@ -7,7 +7,7 @@ import type { BrowsePage, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage } from '../door.ts';
 import { cursorOf, isInOrder } from '../permitted-files.ts';
 import type { LevelScan } from '../records/level-scan.ts';
-import type { Disputed, LeftOut } from '../records/names.ts';
+import type { Disputed, SkippedMembers } from '../records/names.ts';
 import { justBefore } from '../../../cache/sums/spans.ts';
 
 const SCAN_MAX_COUNT = 1000;
@@ -15,7 +15,7 @@ const SCAN_MAX_COUNT = 1000;
 /** The records of the whole cluster that are in force. */
 export type ListRecords = (
   request: LevelScan,
-  leftOut?: LeftOut,
+  leftOut?: SkippedMembers,
   disputed?: Disputed,
 ) => Promise<FilePage>;
 

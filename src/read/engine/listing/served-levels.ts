@@ -22,7 +22,7 @@ import { comparePaths } from '../../../stores/path.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
 import type { LevelScan } from '../records/level-scan.ts';
-import type { Disputed, LeftOut } from '../records/names.ts';
+import type { Disputed, SkippedMembers } from '../records/names.ts';
 import type { RecordSearchOptions } from '../records/record-search.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 import { isOwnFile } from '../../../stores/table.ts';
@@ -151,7 +151,7 @@ export class ServedLevels {
   }
 
   /** The records of the members. Where those differ, the page has the one that a read gets. */
-  async recordsAsRead(request: LevelScan, leftOut?: LeftOut): Promise<FilePage> {
+  async recordsAsRead(request: LevelScan, leftOut?: SkippedMembers): Promise<FilePage> {
     const disputed: Disputed = new Map();
     const page = await this.#options.list(request, leftOut, disputed);
     const read = await this.#findAll(

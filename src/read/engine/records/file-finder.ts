@@ -39,7 +39,7 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import type { LookupBy } from '../../../base/http/lookup-by.ts';
 
-export interface KeptVersions {
+export interface ReadThroughVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
   /** Calls {@link FileFinder.keptVersionFor} at that peer. */
   readonly askHome: (peer: PeerId, request: VersionRequest) => Promise<FileRecord | undefined>;
@@ -62,7 +62,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
    * exist. Default: 0.
    */
   readonly metadataMaxAgeMs?: number;
-  readonly kept: KeptVersions;
+  readonly kept: ReadThroughVersions;
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup: (path: string) => void;
   readonly waits: WaitMeter;

@@ -15,7 +15,10 @@ import { comparePaths, isAmong, lastOf } from '../../../stores/path.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
 import { justBefore } from '../../../cache/sums/spans.ts';
 
-export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'linksWithin'> {
+export interface DirectoryLevel extends Pick<
+  BrowseRequest,
+  'prefix' | 'delimiter' | 'linksWithin'
+> {
   /** No later file or group is wanted. */
   readonly last?: string | undefined;
   /** Of the records. */
@@ -26,7 +29,7 @@ export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'lin
 
 export interface LevelScan extends ScanRequest {
   /** Present: records without its prefix may be left out, and those for which another one stands. */
-  readonly level?: Level | undefined;
+  readonly level?: DirectoryLevel | undefined;
   /** A record that is not in force must hide no other one of its group. */
   readonly needsEachGroup?: true;
   /** A guest also wants the new names of running loads, which only the ring has. */
@@ -40,7 +43,7 @@ const READ_FACTOR = 4;
 const READ_MAX_COUNT = 1000;
 
 /** The group that is sure to be shown because of this record. */
-export function groupShownBy(record: FileRecord, level: Level): string | undefined {
+export function groupShownBy(record: FileRecord, level: DirectoryLevel): string | undefined {
   const { path } = record;
   const group = path.startsWith(level.prefix) ? groupOf(path, level) : undefined;
   if (group === undefined || !isWithinLimit(record, level)) return undefined;
@@ -51,9 +54,9 @@ export function groupShownBy(record: FileRecord, level: Level): string | undefin
 export class LevelFilter {
   /** The group of the last record, if that group is shown. */
   group: string | undefined;
-  readonly #level: Level;
+  readonly #level: DirectoryLevel;
 
-  constructor(level: Level) {
+  constructor(level: DirectoryLevel) {
     this.#level = level;
   }
 
@@ -89,7 +92,7 @@ export async function scanLevel(
   return found.slice(0, request.limit);
 }
 
-function isBehind(path: string, level: Level): boolean {
+function isBehind(path: string, level: DirectoryLevel): boolean {
   const { prefix, last } = level;
   if (!path.startsWith(prefix)) return comparePaths(path, prefix) > 0;
   return last !== undefined && comparePaths(groupOf(path, level) ?? path, last) > 0;

@@ -32,7 +32,7 @@ export interface ListParts {
 }
 
 /** Members that a listing leaves out, as it does unreachable ones. */
-export interface LeftOut {
+export interface SkippedMembers {
   has(peer: PeerId): boolean;
   /** The member has not responded. The page fails, when all members have responded or failed. */
   add(peer: PeerId, thrown: unknown): void;
@@ -56,7 +56,7 @@ interface Share {
 export async function listFiles(
   parts: ListParts,
   asked: LevelScan,
-  leftOut?: LeftOut,
+  leftOut?: SkippedMembers,
   disputed?: Disputed,
 ): Promise<FilePage> {
   const { network, catalog, guestNames } = parts;

@@ -57,13 +57,13 @@ export interface StoreResponse extends ResponseHead {
   readonly sign: Signer;
 }
 
-export type Quota = 'documents' | 'ranges';
+export type RequestClass = 'documents' | 'ranges';
 
 export interface SendOptions {
   /** True: a redirect is the response. */
   readonly keepsRedirect?: boolean;
   /** Default: documents. */
-  readonly quota?: Quota;
+  readonly quota?: RequestClass;
   /** True: also a HEAD goes through Node's client, which costs more and has a timeout for connecting. */
   readonly usesNodeClient?: boolean;
 }
@@ -96,7 +96,7 @@ export function refusedIn(thrown: unknown): RefusedRequest | undefined {
   return thrown instanceof StoreRefusal ? thrown.refused : undefined;
 }
 
-const QUIET_UNTIL: Record<Quota, number> = { documents: 1, ranges: 2 };
+const QUIET_UNTIL: Record<RequestClass, number> = { documents: 1, ranges: 2 };
 
 export class StoreClient {
   readonly protocol: StoreProtocol;
@@ -240,7 +240,7 @@ export class StoreClient {
   }
 
   /** The error to throw for a response that is no success. */
-  refusal(refused: RefusedRequest, quota: Quota): Error {
+  refusal(refused: RefusedRequest, quota: RequestClass): Error {
     const refusal = new StoreRefusal(refused, this.protocol);
     const { waitMs } = classifyFailure(refusal, '', this.protocol.dialect);
     if (waitMs !== undefined)
@@ -249,7 +249,7 @@ export class StoreClient {
   }
 
   /** How long the store does not want such a request. */
-  waitMsOf(quota: Quota): number {
+  waitMsOf(quota: RequestClass): number {
     return Math.max(
       0,
       Math.ceil((this.#figures[QUIET_UNTIL[quota]] ?? 0) - this.#dependencies.clock.nowMs()),
@@ -257,7 +257,7 @@ export class StoreClient {
   }
 
   /** Lets a short wait pass. @throws ufs_throttled during a long one, which is the caller's to await */
-  async obeyWait(quota: Quota, action: string, signal: StopSignal): Promise<void> {
+  async obeyWait(quota: RequestClass, action: string, signal: StopSignal): Promise<void> {
     const waitMs = this.waitMsOf(quota);
     if (waitMs > this.#limits.retryDelayMaxMs) {
       const message = `cannot ${action}: the store limits requests, and asks to wait ${Math.ceil(waitMs / 1000)} s more`;

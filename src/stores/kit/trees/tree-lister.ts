@@ -14,7 +14,7 @@ import type { UfsObject, UnlistedPath } from '../../under-store.ts';
 import { unlessMissing } from '../failures.ts';
 import { HttpStore } from '../http-store.ts';
 import { KeptWalks } from './kept-walks.ts';
-import { TreeWalk, type Extent, type TreeBatch } from './tree-walk.ts';
+import { TreeWalk, type WalkRange, type TreeBatch } from './tree-walk.ts';
 import type { TreePage, TreeSource } from './tree-walk.ts';
 
 /** Of the entries of one directory. */
@@ -92,7 +92,7 @@ export class TreeLister {
   }
 
   async #page(
-    extent: Extent,
+    extent: WalkRange,
     limit: number,
     kept: KeptWalks<TreeWalk>,
     signal: AbortSignal,

@@ -59,7 +59,7 @@ export interface TreePage {
   readonly done: boolean;
 }
 
-export interface Extent {
+export interface WalkRange {
   /** The top directory, and the beginning of a name in it. */
   readonly prefix: string;
   readonly after: string;
@@ -78,7 +78,7 @@ export class TreeWalk {
   readonly #source: TreeSource;
   readonly #heldMaxCount: number;
   /** Its `after` is where `#finds` has begun. */
-  #extent: Extent;
+  #extent: WalkRange;
   /** Undefined at first, and after a failure. */
   #finds: AsyncGenerator<Found, undefined> | undefined;
   readonly #slots: Slot[] = [];
@@ -89,7 +89,7 @@ export class TreeWalk {
   #signal!: AbortSignal;
   #looksAhead = false;
 
-  constructor(source: TreeSource, extent: Extent, heldMaxCount: number) {
+  constructor(source: TreeSource, extent: WalkRange, heldMaxCount: number) {
     const { prefix, after } = extent;
     this.#source = source;
     this.#extent = extent;

@@ -2,9 +2,9 @@
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { spreadOf } from '../../objects/io/thread-writes.ts';
-import { byteWorkIn, type ByteWork, type CopyOrder } from '../byte-work.ts';
+import { byteWorkIn, type ByteWork, type ObjectCopyOrder } from '../byte-work.ts';
 
-const COPY: CallName<CopyOrder, string> = 'rename-copy';
+const COPY: CallName<ObjectCopyOrder, string> = 'rename-copy';
 const ARE_SAME: CallName<readonly [UfsObject, UfsObject], boolean> = 'rename-compare';
 
 /** The half of the main thread. */

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { AccessList, hashOf } from '../../../../src/auth/access-list.ts';
-import { Grants } from '../../../../src/http/rest/access/grants.ts';
+import { SignedGrants } from '../../../../src/http/rest/access/grants.ts';
 import { restCallers } from '../../../../src/node/parts/access-parts.ts';
 import { systemClock } from '../../../support/ufs-dependencies.ts';
 
@@ -8,15 +8,15 @@ function peerWith(
   clusterSecrets: string[],
   secretOptional = false,
   tokens = ['one', 'two'],
-): Grants {
+): SignedGrants {
   const tokenHashes = tokens.map(hashOf);
   const list = new AccessList([{ name: 'reader', role: 'read', tokenHashes, keys: new Map() }]);
   const config = { access: {}, cluster: { secretOptional } };
   const callers = restCallers({ config, secrets: { clusterSecrets } } as never, { list });
-  return new Grants(callers, systemClock);
+  return new SignedGrants(callers, systemClock);
 }
 
-function nameAt(checker: Grants, issuer: Grants): string | undefined {
+function nameAt(checker: SignedGrants, issuer: SignedGrants): string | undefined {
   return checker.granteeOf(issuer.issuerFor('one')('scope').text, 'scope', 'forbidden')?.name;
 }
 

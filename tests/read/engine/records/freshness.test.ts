@@ -5,7 +5,7 @@ import type { Freshness } from '../../../../src/base/model/path-rule.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import type { KeptVersions } from '../../../../src/read/engine/records/file-finder.ts';
+import type { ReadThroughVersions } from '../../../../src/read/engine/records/file-finder.ts';
 import { ReadThroughRecords } from '../../../../src/read/engine/records/read-through.ts';
 import { readRange } from '../../../support/read-range.ts';
 import { sampleOf } from '../../../support/depth.ts';
@@ -17,7 +17,7 @@ class FreshWorld extends ReadWorld {
   #lastFree = 0;
 
   constructor(freshness: Freshness | undefined, metadataMaxAgeMs = 0) {
-    const kept = { askHome: () => Promise.resolve(undefined) } as unknown as KeptVersions;
+    const kept = { askHome: () => Promise.resolve(undefined) } as unknown as ReadThroughVersions;
     super(undefined, { freshnessOf: () => freshness, metadataMaxAgeMs, kept });
     const records = new ReadThroughRecords({
       ...this.peer('me'),

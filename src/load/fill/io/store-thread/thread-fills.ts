@@ -6,7 +6,7 @@ import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
-import type { Admission } from '../../limits/bandwidth.ts';
+import type { BandwidthPass } from '../../limits/bandwidth.ts';
 import type {
   ExtentPlacer,
   ExtentWriter,
@@ -112,7 +112,7 @@ export interface FillParts {
   readonly buffers: PageBuffers;
   /** Buffers for one read of a `file://` store. */
   readonly lentMaxCount: number;
-  readonly admissionOf: (buckets: BucketShare) => Admission;
+  readonly admissionOf: (buckets: BucketShare) => BandwidthPass;
 }
 
 /** The half of the store thread. */

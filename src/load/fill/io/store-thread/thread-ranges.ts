@@ -7,7 +7,7 @@ import { toRingloadError } from '../../../../base/errors.ts';
 import { plainMemory, type RangeRequest } from '../../../../stores/range-reads.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
-import type { Admission, Bandwidth, FillToLimit } from '../../limits/bandwidth.ts';
+import type { BandwidthPass, Bandwidth, FillToLimit } from '../../limits/bandwidth.ts';
 import { exactly, type Piece } from '../../pieces.ts';
 import { ChunkSender, INTERRUPTED, RemoteChunks } from './chunk-port.ts';
 import type { CallName, Spread, ThreadCalls } from './thread-calls.ts';
@@ -70,7 +70,7 @@ export function handleAdmissions(thread: ThreadCalls, bandwidth: Bandwidth): voi
 /** {@link Bandwidth.admit} for the store thread. */
 export function admitOnMainThread(
   main: ThreadCalls,
-  admissionOf: (buckets: BucketShare) => Admission,
+  admissionOf: (buckets: BucketShare) => BandwidthPass,
 ): Bandwidth['admit'] {
   return async (fill, signal) => {
     const { event: buckets, reply } = await main.open(ADMIT, fill, { signal });

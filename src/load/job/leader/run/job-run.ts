@@ -27,7 +27,7 @@ import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../fea
 import { InventorySum } from '../progress/counters.ts';
 import { changingError, CHANGED_PASS_MAX_COUNT, type Settled } from '../settled-listing.ts';
 import { RunCheckpoints } from './checkpoint.ts';
-import { PassProof, type Finding } from './pass-proof.ts';
+import { PassProof, type ProofResult } from './pass-proof.ts';
 import type { RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 import { RunOwners } from './run-owners.ts';
@@ -350,7 +350,7 @@ export class JobRun implements RunView {
     else this.#follow(this.#proof.step(this.#nowMs));
   }
 
-  #follow(finding: Finding | undefined): void {
+  #follow(finding: ProofResult | undefined): void {
     if (finding?.kind === 'held') this.#succeedOrFail(finding.expected);
     else if (finding?.kind === 'failed') this.#fail(finding.error);
     else if (finding?.kind === 'lacking' && this.#passes.catchUp()) this.#load();

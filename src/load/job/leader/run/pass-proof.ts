@@ -19,7 +19,7 @@ export const OVERTAKEN_MAX_COUNT = 1000;
 /** Further rounds of moves against surplus copies, before another pass follows. */
 const SURPLUS_MAX_COUNT = 2;
 
-export type Finding =
+export type ProofResult =
   /** The owners hold `expected`, which is all that the pass has loaded. */
   | { readonly kind: 'held'; readonly expected: JobCheckpoint['expected'] }
   /** The owners have changed, and the new ones lack some of it. */
@@ -27,7 +27,7 @@ export type Finding =
   | { readonly kind: 'another-pass' }
   | { readonly kind: 'failed'; readonly error: WireError };
 
-const ANOTHER_PASS: Finding = { kind: 'another-pass' };
+const ANOTHER_PASS: ProofResult = { kind: 'another-pass' };
 
 export interface PassProofOptions {
   readonly start: RunStart;
@@ -74,10 +74,10 @@ export class PassProof {
   }
 
   /** Asks each owner for its inventory. Undefined while a round or an inventory is missing. */
-  step(nowMs: number): Finding | undefined {
+  step(nowMs: number): ProofResult | undefined {
     const { hasMoved, outcome: moved } = this.#options.owners.moves;
     const { window } = this.#options.passes;
-    const acknowledged = (): Finding => ({ kind: 'held', expected: window.expected() });
+    const acknowledged = (): ProofResult => ({ kind: 'held', expected: window.expected() });
     if (hasMoved && window.settled.failedFiles > 0) return acknowledged();
     if (moved === 'failed') return ANOTHER_PASS;
     if (hasMoved && !moved) return undefined;
@@ -87,7 +87,7 @@ export class PassProof {
   }
 
   /** Undefined unless the inventory differs from what its owner has acknowledged. */
-  take(from: PeerId, reply: InventoryReply, afterFree: number): Finding | undefined {
+  take(from: PeerId, reply: InventoryReply, afterFree: number): ProofResult | undefined {
     const { start, owners, passes } = this.#options;
     const { generation, tally } = reply;
     if (owners.moves.hasMoved) passes.takeTally(from, { generation, tally });
@@ -121,7 +121,7 @@ export class PassProof {
     return outcome;
   }
 
-  #judgeMoved(round: InventoryRound, nowMs: number): Finding | undefined {
+  #judgeMoved(round: InventoryRound, nowMs: number): ProofResult | undefined {
     const { start, owners, passes } = this.#options;
     const replies = owners.placement.hasSpares
       ? new Map([...round.replies].map(([peer, reply]) => [peer, withoutSpares(reply)]))
@@ -136,7 +136,7 @@ export class PassProof {
   }
 
   /** A free came during the comparison, and may have deleted what was compared. */
-  #compareAgain(nowMs: number): Finding | undefined {
+  #compareAgain(nowMs: number): ProofResult | undefined {
     const { overtakenCount } = this.comparison;
     if (overtakenCount < OVERTAKEN_MAX_COUNT) return this.step(nowMs);
     const message = `files of the job were freed ${String(overtakenCount)} times before the job could succeed`;

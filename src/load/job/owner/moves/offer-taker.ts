@@ -16,7 +16,7 @@ import {
   type FileRecord,
 } from '../../../../cache/file-catalog.ts';
 import type { SegmentCache } from '../../../../cache/segment-cache.ts';
-import { isStoredNow, type Copier } from '../../../fill/copier.ts';
+import { isStoredNow, type SegmentCopier } from '../../../fill/copier.ts';
 import { leaseOf, shareOf, type MoveOffer, type OfferedSegment } from '../../protocol.ts';
 import type { JobTallies } from '../job-tallies.ts';
 import type { HeldParts } from './held-items.ts';
@@ -26,7 +26,7 @@ import type { OfferedRecords } from '../../../../versions/offered-records.ts';
 export interface TakerParts {
   readonly cache: Pick<SegmentCache, 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;
   readonly catalog: FileCatalog;
-  readonly copier: Copier;
+  readonly copier: SegmentCopier;
   readonly tallies: JobTallies;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly changes: ChangesInForce;

@@ -12,7 +12,7 @@ import type { Logger } from '../../../../../base/logger.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { localSockets } from '../../../../../base/net/io/local-socket.ts';
 import {
-  type Extent,
+  type BlockRange,
   LineJoiner,
   PLACE_LIMITS,
   type PlaceRequest,
@@ -170,7 +170,7 @@ function extentsOf(
   return { places, paths: [...regions.keys()] };
 }
 
-function extentOf({ range, entry }: FoundPlace, region: number): Extent {
+function extentOf({ range, entry }: FoundPlace, region: number): BlockRange {
   const { from, length, offset, segmentBytes, blocks } = range;
   const skipBytes = from % CHECKSUM_BLOCK_BYTES;
   const count = Math.ceil((skipBytes + length) / CHECKSUM_BLOCK_BYTES);

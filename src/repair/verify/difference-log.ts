@@ -8,7 +8,7 @@ import type { CopySums } from '../../base/model/copy-sums.ts';
 /** Maximum number of differences that are named. It keeps the report small. */
 export const NAMED_MAX_COUNT = 1000;
 
-export class Findings {
+export class DifferenceLog {
   readonly counts: Record<DifferenceKind, number>;
   readonly differences: Difference[] = [];
   readonly repaired = { fromPeer: 0, fromUfs: 0, failed: 0 };
@@ -48,7 +48,7 @@ export class Findings {
   }
 
   /** Adds the results of another instance. */
-  addAll(other: Findings): void {
+  addAll(other: DifferenceLog): void {
     for (const kind of DIFFERENCE_KINDS) this.counts[kind] += other.counts[kind];
     for (const name of ['fromPeer', 'fromUfs', 'failed'] as const) {
       this.repaired[name] += other.repaired[name];

@@ -11,7 +11,7 @@ import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
 import { retried } from '../../client/retried.ts';
 
-export interface KeptVersionsOptions {
+export interface OpenVersionsOptions {
   readonly peers: Pick<LocalPeers, 'read' | 'readFiles'>;
   readonly client: Pick<RingloadClient, 'snapshots'>;
   readonly logger: Logger;
@@ -22,13 +22,13 @@ export interface KeptVersionsOptions {
 const REMEMBERED_MAX_COUNT = 4096;
 const GONE: readonly ErrorCode[] = ['ufs_changed', 'ufs_not_found', 'snapshot_lost'];
 
-export class KeptVersions implements Pick<LocalPeers, 'read' | 'readFiles'> {
-  readonly #options: KeptVersionsOptions;
+export class OpenVersions implements Pick<LocalPeers, 'read' | 'readFiles'> {
+  readonly #options: OpenVersionsOptions;
   /** By version and path: the path of the file in a snapshot. */
   readonly #keptAt = new BoundedMap<string, string>(REMEMBERED_MAX_COUNT);
   readonly #searches = new Map<string, Promise<string[]>>();
 
-  constructor(options: KeptVersionsOptions) {
+  constructor(options: OpenVersionsOptions) {
     this.#options = options;
   }
 

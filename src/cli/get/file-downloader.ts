@@ -10,12 +10,12 @@ import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
 import { saveFile } from './target.ts';
 
-export interface Copy {
+export interface FileDownload {
   readonly node: PlacedFile;
   readonly file: string;
 }
 
-export interface CopierOptions {
+export interface FileDownloaderOptions {
   readonly client: RingloadClient;
   readonly peers: Pick<Peers, 'read' | 'readFiles'>;
   readonly signal: AbortSignal;
@@ -35,22 +35,22 @@ const TASK_MAX_COUNT = 8;
 const SAVES_MAX_COUNT = 4;
 const RANGE_DEADLINE_MS = 30_000;
 
-export class Copier {
-  readonly #options: CopierOptions;
+export class FileDownloader {
+  readonly #options: FileDownloaderOptions;
   readonly #free = Array.from({ length: BUFFER_COUNT }, (): Buffer =>
     Buffer.allocUnsafeSlow(BUFFER_BYTES),
   );
   readonly #waiting: ((buffer: Buffer) => void)[] = [];
   readonly #tasks = new Set<Promise<void>>();
-  #batch: Copy[] = [];
+  #batch: FileDownload[] = [];
   #batchBytes = 0;
 
-  constructor(options: CopierOptions) {
+  constructor(options: FileDownloaderOptions) {
     this.#options = options;
   }
 
   /** Resolves when there is room for the next file. */
-  async add(copy: Copy): Promise<void> {
+  async add(copy: FileDownload): Promise<void> {
     const { sizeBytes } = copy.node;
     if (sizeBytes > SMALL_MAX_BYTES) this.#start(this.#copyLarge(copy));
     else {
@@ -79,7 +79,7 @@ export class Copier {
     this.#start(this.#withBuffer((buffer) => this.#copySmall(batch, buffer)));
   }
 
-  async #copySmall(batch: readonly Copy[], buffer: Buffer): Promise<void> {
+  async #copySmall(batch: readonly FileDownload[], buffer: Buffer): Promise<void> {
     const { peers, signal, onBytes, onSaved, onFailed } = this.#options;
     let end = 0;
     const wanted = batch.map((copy) => {
@@ -107,7 +107,7 @@ export class Copier {
     });
   }
 
-  async #copyLarge(copy: Copy): Promise<void> {
+  async #copyLarge(copy: FileDownload): Promise<void> {
     const { peers, signal, onBytes, onSaved, onFailed } = this.#options;
     const { node } = copy;
     const ranges = rangesOf(node);
@@ -137,7 +137,7 @@ export class Copier {
     }
   }
 
-  async #copyAlone({ node, file }: Copy): Promise<void> {
+  async #copyAlone({ node, file }: FileDownload): Promise<void> {
     const { client, onBytes, onSaved } = this.#options;
     const sizeBytes = await downloadFile(client, node.path, file, node);
     onBytes(sizeBytes);
