@@ -165,8 +165,23 @@ async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
     return got === expected ? [] : `${name} (${cell}): ${got}, and not ${expected}`;
   });
   t.deepEqual(wrong, []);
-  t.regex(folder.log(), /is not replaced.*ringload load \S+\/hidden\/snapshot --snapshot/);
-  t.regex(folder.log(), /is not deleted.*ringload load \S+\/hidden\/load\/\S+\/f/);
+
+  // The log has one refusal a second, so it lacks those of most cells.
+  for (const [keeper, script, line] of [
+    [
+      'snapshot',
+      'sed -i s/^/x/',
+      /is not replaced.*ringload load \S+\/hidden\/snapshot --snapshot/,
+    ],
+    ['load', 'rm', /is not deleted.*ringload load \S+\/hidden\/load\/\S+\/f/],
+  ] as const) {
+    const file = `"$M/${keeper}/${names.indexOf('DELETE')}-older/f"`;
+    const isLogged = async () => {
+      t.not((await folder.try(`cat ${file} && ${script} ${file}`)).code, 0);
+      return line.test(folder.log());
+    };
+    await waitFor(isLogged, { what: `a line ${line}`, context: () => folder.log() });
+  }
 }
 
 withFuse('hidden versions: the table of all changes, on S3', (t) =>
