@@ -42,7 +42,7 @@ class OneSegment implements LogFiles {
     return Promise.reject(new Error('not expected'));
   }
   syncDirectory(): Promise<void> {
-    return Promise.reject(new Error('not expected'));
+    return Promise.resolve();
   }
 }
 

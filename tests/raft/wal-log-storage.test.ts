@@ -10,6 +10,8 @@ import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
 import type { LogFile, LogFiles, LogImage } from '../../src/raft/log/log-storage.ts';
 import { HEADER_BYTES, encodeRecord, scanSegment } from '../../src/raft/log/wal-format.ts';
 import { WalLogStorage } from '../../src/raft/log/wal-log-storage.ts';
+import { Chance } from '../sim/raft/chance.ts';
+import { SimDisk } from '../sim/raft/sim-disk.ts';
 import { SEGMENT, load } from './one-segment.ts';
 import { entry, image, temporaryFolder } from './support.ts';
 
@@ -197,4 +199,29 @@ test('wal: after a failed sync nothing is written any more', async (t) => {
   await t.throwsAsync(storage.replaceWith(image({ snapshotIndex: 2 })), { message: /broken/ });
   await storage.close();
   t.is(appended, 2);
+});
+
+test('wal: a segment that a killed process has renamed outlasts a later power cut', async (t) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const disk = new SimDisk();
+    const files = disk.access({
+      complete: (_kind, complete) => complete(),
+      isDead: () => false,
+      shouldFailSync: () => false,
+      liesAboutSync: false,
+    });
+    await new WalLogStorage(files, silentLogger).replaceWith(image({ snapshotIndex: 1 }));
+    const dying = { ...files };
+    const killed = new WalLogStorage(dying, silentLogger);
+    await killed.load();
+    dying.syncDirectory = () => Promise.reject(new Error('killed'));
+    await t.throwsAsync(killed.replaceWith(image({ snapshotIndex: 3, commit: 3 })));
+
+    const next = new WalLogStorage(files, silentLogger);
+    await next.load();
+    const hardState = { term: term(3), vote: undefined, commit: logIndex(3) };
+    await next.persist({ hardState, entries: [entry(4, 3)], mustSync: true });
+    disk.crash(new Chance(seed, 1));
+    t.like(await new WalLogStorage(files, silentLogger).load(), { entries: [{ index: 4 }] });
+  }
 });

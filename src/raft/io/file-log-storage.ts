@@ -51,10 +51,9 @@ export class DirectoryLogFiles implements LogFiles {
     const handle = await withDescriptor(() => open(this.#path(name), constants.O_RDWR));
     try {
       const { size } = await handle.stat();
-      if (size > sizeBytes) {
-        await handle.truncate(sizeBytes);
-        await handle.sync();
-      }
+      if (size > sizeBytes) await handle.truncate(sizeBytes);
+      // A process that was killed may have left its last record in the page cache alone.
+      await handle.sync();
       return new HandleLogFile(handle, sizeBytes);
     } catch (error) {
       await handle.close();

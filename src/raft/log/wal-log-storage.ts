@@ -75,6 +75,8 @@ export class WalLogStorage implements LogStorage {
       const newest = segments.pop();
       if (newest === undefined) return undefined;
       const image = await this.#openSegment(newest);
+      // A process that was killed may have renamed the segment, and not synced its name.
+      await this.#files.syncDirectory();
       for (const name of segments) await this.#files.remove(name);
       return image;
     });
