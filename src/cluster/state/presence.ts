@@ -96,8 +96,9 @@ function whyPlain(state: ClusterState, path: string): string | undefined {
   if (others.some(({ snapshot }) => snapshot))
     return 'another load is to make the snapshots of its files';
   // The files of a scattered load may lie anywhere within its paths, unless it knows no paths at all.
-  const hasFilesIn = ({ paths, fileCount }: PathRecord): boolean =>
-    fileCount > 0 && paths[0] !== '' && touches(paths, path);
+  // A run whose filters have taken no file leaves those of earlier runs loaded.
+  const hasFilesIn = ({ paths, fileCount, state: end }: PathRecord): boolean =>
+    (fileCount > 0 || end === 'SUCCEEDED') && paths[0] !== '' && touches(paths, path);
   return others.length > 0 || loadedPathsOf(state).some(hasFilesIn)
     ? 'its files are loaded without snapshots'
     : undefined;
