@@ -65,7 +65,7 @@ export interface MendReply {
   /** A file with bytes in no cache, and one with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
-  /** A file whose version only a load of metadata has brought. */
+  /** A file that lacks bytes, and whose version only a load of metadata may have brought. */
   readonly unasked?: string | undefined;
   readonly refusal?: Refusal | undefined;
   readonly testimony?: Testimony | undefined;
@@ -83,8 +83,10 @@ export interface PathMenderOptions {
   readonly clock: Clock;
 }
 
-interface Page extends Pick<MendReply, 'next' | 'unasked'> {
+interface Page extends Pick<MendReply, 'next'> {
   readonly records: readonly FileRecord[];
+  /** Those of them whose bytes are only counted. */
+  readonly unasked?: ReadonlySet<FileRecord>;
 }
 
 /** Of records, of their segments, and of shelves. */
@@ -98,7 +100,7 @@ export async function mendPath(
   request: MendRequest,
 ): Promise<MendReply> {
   const { state, clock, witnesses, witnessed, loop } = options;
-  const { self, placement } = options.pages;
+  const { placement } = options.pages;
   const { root, span, jobId, space, task, epoch, facts } = request;
   const loadOf = (): PathRecord | undefined =>
     loadedPathsOf(state.current).findLast((load) => load.jobId === jobId);
@@ -123,27 +125,27 @@ export async function mendPath(
     const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, asLoaded);
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
-  const { records, ...page } = cut(
+  const { records, unasked, next } = cut(
     await (load ? plainPage(options, request, load) : snapshotPage(options, request)),
   );
-  const round = {
-    ring: placement(),
+  const asked = records.filter((record) => !unasked?.has(record));
+  const others = task === 'count' ? records.filter((record) => unasked?.has(record)) : [];
+  const found = await careFor(options.pages, asked, task);
+  return { ...found, next, unasked: (await careFor(options.pages, others, 'count')).missing };
+}
+
+async function careFor(
+  pages: PageOptions,
+  records: readonly FileRecord[],
+  care: 'count' | 'fetch',
+): Promise<Pick<MendReply, 'missing' | 'thin' | 'refusal'>> {
+  const { missingCounts, thin, refusal } = await new PageRepair(relyingOnCopies(pages), care, {
+    ring: pages.placement(),
     signal: new StopController(),
     progress: new RepairProgress(),
-    fullPeers: new Set<typeof self>(),
-  };
-  const tasks = records.map((record) => ({ record, targets: [], plans: true }));
-  const { missingCounts, thin, refusal } = await new PageRepair(
-    relyingOnCopies(options.pages),
-    task,
-    round,
-  ).run(tasks);
-  return {
-    ...page,
-    refusal,
-    thin,
-    missing: [...missingCounts].find(([, count]) => count > 0)?.[0].path,
-  };
+    fullPeers: new Set(),
+  }).run(records.map((record) => ({ record, targets: [], plans: true })));
+  return { refusal, thin, missing: [...missingCounts].find(([, count]) => count > 0)?.[0].path };
 }
 
 /** A witness does not know the job of a record. It matters below a pin, where the data of others is not kept. */
@@ -179,7 +181,7 @@ async function plainPage(
     sums.kindOf(record).isInForce &&
     (!isKept || isPinned(record));
   const records: FileRecord[] = [];
-  let unasked: string | undefined;
+  const unasked = new Set<FileRecord>();
   let [shelfCount, readCount] = [0, 0];
   const shelves =
     span.to === nameAfter(root) ? [await sums.shelves.at(root)] : sums.shelves.within(root, span);
@@ -188,7 +190,10 @@ async function plainPage(
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
         if (wantsBytes(record)) records.push(asLoaded(record));
-        else if (load.filters) unasked ??= record.path;
+        else if (load.filters) {
+          records.push(record);
+          unasked.add(record);
+        }
       }
       readCount += page.length;
     }
