@@ -3,7 +3,16 @@ import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
 import { REPEAT_ADVICE, riskText, type NextSnapshot } from '../base/model/snapshot-risk.ts';
 import type { CheckResult, ClusterView, MemberView } from '../contract/values.ts';
-import { CLUSTER, hint, note, ok, startOrRemove, wrong, AFTER_FAILURE } from './check.ts';
+import {
+  CLUSTER,
+  hint,
+  note,
+  ok,
+  startOrRemove,
+  wrong,
+  AFTER_FAILURE,
+  MORE_ROOM,
+} from './check.ts';
 import { kindOf } from '../stores/table.ts';
 import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
@@ -112,10 +121,7 @@ function checkMembers(view: ClusterView): readonly CheckResult[] {
   const gone: MemberView[] = [];
   for (const member of members) {
     const { address, state, role, reachable } = member;
-    if (state === 'draining')
-      results.push(
-        hint(CLUSTER, `peer ${address} is leaving`, 'let it run until it ends by itself'),
-      );
+    if (state === 'draining') results.push(checkLeaving(member, view));
     if (state === 'up' || state === 'draining') continue;
     const isAway = !stale && reachable !== true;
     if (isAway && isReplaced(member, members)) {
@@ -126,6 +132,16 @@ function checkMembers(view: ClusterView): readonly CheckResult[] {
     else results.push(wrong(CLUSTER, `peer ${address} is ${state}`, remedyFor(member, !stale)));
   }
   return [...results, ...checkGone(gone, view)];
+}
+
+function checkLeaving({ address }: MemberView, { repair }: ClusterView): CheckResult {
+  if (!repair.some((it) => it.waitsForRoom))
+    return hint(CLUSTER, `peer ${address} is leaving`, 'let it run until it ends by itself');
+  return wrong(
+    CLUSTER,
+    `peer ${address} cannot leave, because the others have no room for its data`,
+    `${MORE_ROOM}; to give up what only it has: ringload cluster remove ${address} --force`,
+  );
 }
 
 /** One result for all members that are down and have no vote. */
@@ -144,7 +160,7 @@ function checkGone(gone: readonly MemberView[], view: ClusterView): readonly Che
   const done = repair.filter((each) => each.epoch === epoch && each.leftSegments === 0);
   const repaired = new Set(done.map(({ id }) => id));
   if (members.some(({ id, state }) => state === 'up' && !repaired.has(id))) {
-    const remedy = 'wait until repair has ended';
+    const remedy = repair.some((it) => it.waitsForRoom) ? MORE_ROOM : 'wait until repair has ended';
     return [wrong(CLUSTER, `${down} down, and repair has not ended`, remedy)];
   }
   const remedy = `start the hosts that should run; the others may stay listed, or: ${removal}`;

@@ -79,6 +79,8 @@ export interface PageOutcome {
   readonly missingCounts: ReadonlyMap<FileRecord, number>;
   /** Further copies that owners have no room for. */
   readonly leftOutCount: number;
+  /** An owner has no room for a copy that is no further one, so its file is unfinished. */
+  readonly waitsForRoom: boolean;
   readonly handedOverCount: number;
   /** A file that was found without a further copy. */
   readonly thin: string | undefined;
@@ -125,6 +127,7 @@ export class PageRepair {
   readonly #movedTo = new Map<FileRecord, readonly PeerId[]>();
   readonly #missingCounts = new Map<FileRecord, number>();
   #leftOutCount = 0;
+  #waitsForRoom = false;
   #handedOverCount = 0;
   #thin: string | undefined;
   #refusal: Refusal | undefined;
@@ -161,6 +164,7 @@ export class PageRepair {
       unfinished: this.#unfinished,
       missingCounts: this.#missingCounts,
       leftOutCount: this.#leftOutCount,
+      waitsForRoom: this.#waitsForRoom,
       handedOverCount: this.#handedOverCount,
       thin: this.#thin,
       refusal: this.#refusal,
@@ -257,7 +261,10 @@ export class PageRepair {
         else if (isNews || (order.isFurther && result !== 'failed')) {
           this.#progress.leaveOut(amount);
           leftOutCount += 1;
-        } else this.#unfinished.add(nameOf(order.record));
+        } else {
+          this.#waitsForRoom ||= result === 'no-room' || result === 'disk-full';
+          this.#unfinished.add(nameOf(order.record));
+        }
       });
     };
     steps.sort((a, b) => a.wave - b.wave);

@@ -56,6 +56,8 @@ export interface RepairerOptions {
   readonly onCompared: (root: string) => void;
   /** Gives the room of the copies back that this has made spare. Until then repair is not idle. Never rejects. */
   readonly letGo: (root: string) => Promise<void>;
+  /** Called when it has seen to the records of a load that has succeeded. */
+  readonly onLoaded: (root: string) => void;
   /** Called when files that other peers have named lack segments everywhere. */
   readonly onMissing: () => void;
   /** Called when repair has done what it can for the moment. */
@@ -83,6 +85,8 @@ export interface RepairStatus extends RepairWork {
   readonly missingSegmentCount: number;
   /** Further copies that owners have no room for. */
   readonly leftOutCopyCount?: number;
+  /** In the last round, an owner had no room for an only copy. Repair does not end without that room. */
+  readonly waitsForRoom?: boolean;
   readonly handedOverFileCount: number;
 }
 
@@ -99,6 +103,7 @@ interface Round {
   readonly unfinished: WaitingNames;
   /** Each round finds them anew, since a disk may have room again. */
   readonly fullPeers: Set<PeerId>;
+  readonly found: { waitsForRoom: boolean };
 }
 
 /** A ring that never rests is repaired after so many settle delays. */
@@ -122,6 +127,7 @@ export class Repairer {
   #walkedEpoch: Epoch | undefined;
   readonly #progress = new RepairProgress();
   #lacks = new Lacks();
+  #waitsForRoom = false;
   #handedOverFileCount = 0;
   #lettingGoCount = 0;
 
@@ -139,6 +145,7 @@ export class Repairer {
       ...this.#progress.work(this.#options.clock.nowMs()),
       missingSegmentCount: this.#lacks.missingCount,
       leftOutCopyCount: this.#lacks.leftOutCount,
+      waitsForRoom: this.#waitsForRoom,
       handedOverFileCount: this.#handedOverFileCount,
     };
   }
@@ -209,7 +216,8 @@ export class Repairer {
     const missingBefore = (this.#missingBefore ??= this.#lacks.missingCount);
     await this.#settle(signal);
     const { epoch } = placement();
-    const round: Round = { epoch, signal, unfinished: new WaitingNames(), fullPeers: new Set() };
+    const [unfinished, found] = [new WaitingNames(), { waitsForRoom: false }];
+    const round: Round = { epoch, signal, unfinished, fullPeers: new Set(), found };
     let requests: Requests | undefined;
     try {
       await this.#move(round);
@@ -221,7 +229,8 @@ export class Repairer {
       if (mayCompare) onPause();
     } finally {
       if (requests) this.#requests.addAll(requests);
-      this.#requests.names.addAll(round.unfinished);
+      this.#requests.names.addAll(unfinished);
+      this.#waitsForRoom = found.waitsForRoom;
     }
     return !this.#isWanted() && this.#end(missingBefore);
   }
@@ -319,8 +328,10 @@ export class Repairer {
     if (requests.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
     if (this.#lacks.missingCount > missingCount) this.#options.onMissing();
-    for (const [root, pass] of passes)
+    for (const [root, pass] of passes) {
       await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
+      this.#options.onLoaded(root);
+    }
     if (isAll) {
       const isDone = mayCompare && (await this.#compare(round, '', 'restore', isLoss));
       if (mayCompare && this.#isCurrent(round)) this.#walkedEpoch = round.epoch;
@@ -398,6 +409,7 @@ export class Repairer {
         if (record.space ?? !this.#options.hasSnapshots(record.path))
           this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
       this.#lacks.leftOutCount += outcome.leftOutCount;
+      round.found.waitsForRoom ||= outcome.waitsForRoom;
       this.#handedOverFileCount += outcome.handedOverCount;
       for (const name of outcome.unfinished) round.unfinished.add(name);
       // The next walk begins with a page that the change has cut short.

@@ -178,6 +178,20 @@ test('cluster checks: hosts that are gone are one note once their data is repair
   );
 });
 
+test('cluster checks: nobody is told to wait for a repair that lacks room', (t) => {
+  const repair = [repairOf('a'), repairOf('b'), repairOf('c', { leftSegments: 1 })];
+  const stuck = repair.map((it) => ({ ...it, waitsForRoom: true }));
+  const withOther = (change: Partial<MemberView>) => [...view().members, member('d', change)];
+  const leaving = withOther({ state: 'draining', role: 'learner' });
+  t.regex(troublesOf({ members: leaving, repair }), /^note: peer d:19999 is leaving -> let it run/);
+  t.regex(
+    troublesOf({ members: leaving, repair: stuck }),
+    /^wrong: peer d:19999 cannot leave, .* -> add disks .*cluster remove d:19999 --force$/,
+  );
+  const down = withOther({ state: 'down', role: 'learner', reachable: false, share: 0 });
+  t.regex(troublesOf({ members: down, repair: stuck }), /has not ended -> add disks or peers/);
+});
+
 test('cluster checks: the former member of a host with a new disk is a note', (t) => {
   const former = member('d', { address: 'c:19999', state: 'suspect', role: 'learner' });
   const members = [...view().members, former];

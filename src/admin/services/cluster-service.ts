@@ -286,7 +286,7 @@ function risksOf(reports: readonly RepairReport[]): SnapshotRisk[] {
 
 function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
   const { epoch, idle, movedSegments, movedBytes, leftSegments, leftBytes } = report;
-  const { leftOutCopyCount = 0 } = report;
+  const { leftOutCopyCount = 0, waitsForRoom } = report;
   return {
     id,
     // Why not only undefined: over a link, an absent epoch arrives as null.
@@ -300,6 +300,7 @@ function viewOfRepair(id: PeerId, report: RepairReport): RepairView {
     bytesPerSecond: report.bytesPerSecond,
     missingSegments: report.missingSegmentCount,
     ...(leftOutCopyCount > 0 && { leftOutCopies: leftOutCopyCount }),
+    ...(waitsForRoom === true && { waitsForRoom }),
   };
 }
 

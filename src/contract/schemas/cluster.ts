@@ -98,6 +98,7 @@ const repair = object({
   /** Segments that no member has. The next read or load fetches them from the under store. */
   missingSegments: count,
   leftOutCopies: optional(count, 'copies that their owners have no room for; absent if none'),
+  waitsForRoom: optional(flag, 'an owner has no room for data that has no other copy'),
 });
 
 /** `repair` and the optional lists cover the members that responded. Older peers send no such lists. */

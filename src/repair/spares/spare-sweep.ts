@@ -4,7 +4,8 @@
  *
  * It walks the pinned segments of the cache, because the record of a file leaves with its first segment. It does
  * so after repair, for a new pin, after a start, and as a routine. Snapshots name the copies that they let go of.
- * What cannot be dropped yet waits by name, and too many names lead to another walk.
+ * What cannot be dropped yet waits by name, and too many names lead to another walk. What the owners still lack when
+ * repair has ended is looked at again after a load, which may have brought it to them.
  *
  * A spare copy is dropped, and not only unprotected. It would otherwise push out data that has no other copy, and a
  * restart would have to remember that its pin does not count.
@@ -43,6 +44,8 @@ export class SpareSweep {
   readonly #options: SpareSweepOptions;
   readonly #duty: Duty;
   readonly #waiting = new Map<string, Suspect>();
+  /** They have waited until repair ended. */
+  readonly #lacked = new Map<string, Suspect>();
   /** To walk. Empty text: all that is pinned. */
   readonly #roots = new Set<string>();
   #isRequested = false;
@@ -86,6 +89,16 @@ export class SpareSweep {
     if (pinned.length > 0) void this.#request();
   }
 
+  /** A load below the root has succeeded. Empty text: anywhere. */
+  loaded(root: string): void {
+    const meant = [...this.#lacked].filter(([, { key }]) => root === '' || isUnder(root, key.path));
+    for (const [name, suspect] of meant) {
+      this.#lacked.delete(name);
+      this.#wait(suspect);
+    }
+    if (meant.length > 0) void this.#request();
+  }
+
   #request(): Promise<void> {
     this.#isRequested = true;
     return this.#duty.run();
@@ -99,7 +112,10 @@ export class SpareSweep {
 
   async #round(failureCount: number, signal: StopSignal): Promise<boolean> {
     const { judge, wait, logger } = this.#options;
-    if (!this.#isRequested && failureCount === 0) this.#roots.add('');
+    if (!this.#isRequested && failureCount === 0) {
+      this.#roots.add('');
+      this.#lacked.clear();
+    }
     this.#isRequested = false;
     let [droppedCount, unknownCount] = [0, 0];
     const isOver = await wait.isOverAfter(async () => {
@@ -119,6 +135,8 @@ export class SpareSweep {
     if (this.#isRequested as boolean) return true;
     // A walk that had to be put off is still owed. One for too many names is not.
     if (this.#waiting.size < WAITING_MAX_COUNT && this.#roots.size > 0) return false;
+    for (const [name, suspect] of this.#waiting)
+      if (this.#lacked.size < WAITING_MAX_COUNT) this.#lacked.set(name, suspect);
     this.#waiting.clear();
     this.#roots.clear();
     return true;

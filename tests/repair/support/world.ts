@@ -94,6 +94,7 @@ export class RepairWorld {
       witnesses: { repair: async () => undefined },
       onCompared: () => undefined,
       letGo: async () => undefined,
+      onLoaded: () => undefined,
       onMissing: () => undefined,
       onPause: () => undefined,
       loop,

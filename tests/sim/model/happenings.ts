@@ -1,5 +1,6 @@
 /** What happens to the bucket and the hosts, on the stage and in the model. */
 import { isOnRing } from '../../../src/cluster/state/records/member.ts';
+import { checkCluster } from '../../../src/findings/cluster-checks.ts';
 import { REGION_BYTES } from '../cluster/sim-config.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
 import { BETWEEN_FILES_MS } from './declared.ts';
@@ -86,6 +87,31 @@ export class Happenings {
     const isVoter = ({ id }: SimPeer): boolean =>
       voters.some((it) => it === cluster!.state.current.members.get(id)?.raftId);
     return cluster !== undefined && 2 * left.filter(isVoter).length > voters.length;
+  }
+
+  /** The members of which `doctor` says that they cannot leave. */
+  async stuckMembers(): Promise<readonly string[]> {
+    const { members } = this.#stage.world.history.state;
+    if (![...members.values()].some(({ state }) => state === 'draining')) return [];
+    const view = await this.#stage.ask(ADMIN, 'GET /v1/cluster', {});
+    const remedies = checkCluster(view, new Map()).map(({ remedy = '' }) => remedy);
+    return view.members.flatMap(({ id, address, state }) =>
+      state === 'draining' && remedies.some((it) => it.endsWith(`remove ${address} --force`))
+        ? id
+        : [],
+    );
+  }
+
+  /** Follows the remedy that gives up their data. Resolves with whether there was such a member. */
+  async endStuckDrain(): Promise<boolean> {
+    const stuck = await this.stuckMembers();
+    for (const id of stuck) {
+      this.#stage.world.say(`${id} cannot leave, and is removed by force`);
+      this.#model.loseHost(true);
+      this.unsettle();
+      await this.#stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id, force: 'true' });
+    }
+    return stuck.length > 0;
   }
 
   #takeStoreAway(ms: number): void {

@@ -133,7 +133,9 @@ async function rest(
     [obstacle] = Object.entries(obstacles).find(([, isThere]) => isThere) ?? [];
     if (obstacle) return false;
     const touchCount = model.touches.length;
-    const looked = await look(stage, model.crowdedUntilMs > nowMs || model.rules.quotas.size > 0);
+    const mayLackRoom = model.crowdedUntilMs > nowMs || model.rules.quotas.size > 0;
+    if (mayLackRoom && (await happenings.endStuckDrain())) return false;
+    const looked = await look(stage, mayLackRoom);
     if (typeof looked === 'string') obstacle = looked;
     else if (model.touches.length === touchCount && model.passes.size === 0) seen = looked;
     return seen !== undefined;

@@ -1,6 +1,7 @@
 /** Stories of kept paths after other commands, played against the model. */
 import test from 'ava';
-import { BUCKET, filesIn, type Load, type Step } from './manual/steps.ts';
+import { BETWEEN_FILES_MS } from './declared.ts';
+import { BUCKET, BULK, filesIn, type Load, type Step } from './manual/steps.ts';
 import { play } from './play.ts';
 
 const path = `${BUCKET}/d/a`;
@@ -58,6 +59,44 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
         0,
       ),
       die(),
+    ],
+  },
+  'a path is whole if a load of metadata was followed by one of bytes': {
+    hostCount: 1,
+    steps: [
+      load({ keep: '3600s' }),
+      change([`${path}/x/4.bin`], 110),
+      load({ metadataOnly: true }),
+      load({ include: ['*.bin'] }),
+    ],
+  },
+  'a start leaves a path plain whose last load has taken no file': {
+    hostCount: 1,
+    steps: [
+      load({ modifiedBefore: BETWEEN_FILES_MS }),
+      change(filesIn(path), 102),
+      load({ modifiedBefore: BETWEEN_FILES_MS }),
+      load({ snapshot: true, ifMissing: true }),
+    ],
+  },
+  'a former owner drops what a read has left there, once a load has given it to the owners': {
+    hostCount: 2,
+    steps: [
+      load({ snapshot: true, keep: '3600s' }),
+      ...files
+        .slice(0, 3)
+        .map((it): Step => ({ ...admin, kind: 'put', path: it, content: 103, inParts: false })),
+      { ...admin, kind: 'read' },
+      { kind: 'join' },
+      { kind: 'wait', seconds: 10 },
+      load({ snapshot: true }),
+    ],
+  },
+  'a drain into caches that pins fill says so, and its remedy ends it': {
+    hostCount: 3,
+    steps: [
+      load({ path: `${BULK}/all`, segmentSize: 65_536, keep: '3600s', fit: 2 ** 30 }),
+      { ...admin, kind: 'drain' },
     ],
   },
   'a filtered snapshot comes back after a double loss': {

@@ -373,7 +373,9 @@ export class Requests {
       this.#model.hasLostHost = true;
       this.#happenings.unsettle();
       await stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: host.id });
-      return await stage.waitFor(() => host.isRetired && !host.isUp, 120_000);
+      const isOver = async (): Promise<boolean> =>
+        (host.isRetired && !host.isUp) || (await this.#happenings.stuckMembers()).length > 0;
+      return await stage.waitFor(isOver, 120_000, 1000);
     } finally {
       stage.away.delete(host);
       this.#happenings.unsettle();

@@ -21,6 +21,7 @@ import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
 import { PATH_STATES } from '../../../base/model/path-state.ts';
+import { MORE_ROOM } from '../../../findings/check.ts';
 import { findingsOf, isUrgent, type Facts } from '../../../findings/findings.ts';
 import { findingLines, workOf } from '../../findings.ts';
 
@@ -337,6 +338,7 @@ export function repairText({ repair, members, losses = [], lossesUncounted }: Cl
     ...(lossesUncounted === true ? ['not yet checked for lost files'] : []),
     ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
     ...(leftOut > 0 ? [`${plural(leftOut, 'copy', 'copies')} left out for lack of room`] : []),
+    ...(repair.some((it) => it.waitsForRoom) ? [`waiting for room (${MORE_ROOM})`] : []),
     ...(silentCount > 0 ? [`${plural(silentCount, 'member')} without an answer`] : []),
   ];
   return [progressText(repair) ?? (notes.length > 0 ? 'ended' : 'complete'), ...notes].join(', ');
@@ -372,7 +374,7 @@ function repairTable({ repair, members }: ClusterView): string[] {
   );
 }
 
-type Figure = Exclude<keyof RepairView, 'id' | 'epoch' | 'idle'>;
+type Figure = Exclude<keyof RepairView, 'id' | 'epoch' | 'idle' | 'waitsForRoom'>;
 
 function sumOf(views: readonly RepairView[], figure: Figure): number {
   return views.reduce((sum, view) => sum + (view[figure] ?? 0), 0);

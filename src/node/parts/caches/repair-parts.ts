@@ -143,6 +143,7 @@ export function openRepairParts(context: Context): RepairParts {
       if (root === '') await rescue.duty.run();
       await spares.walk(root);
     },
+    onLoaded: (root) => spares.loaded(root),
     onPause: () => void sums.readAhead(),
     hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
     onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),

@@ -141,11 +141,15 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
       : [...model.snapshots.get(snapshot)!.files];
   const mostOf = (path: string, { pass }: Held): number =>
     snapshot ? pass!.spec.replicaCount : model.files.get(path)!.mostCopies;
+  // A read brings the bytes of a lost file back, but it does not load the file again.
+  const isOnlyRead = ({ risk, deathCount, pass }: Held): boolean =>
+    !state.isKept && risk === 'name' && deathCount > 0 && model.readMs > (pass?.sinceMs ?? 0);
   const mayLack = ([path, held]: readonly [string, Held]): boolean =>
     [...held.versions].some(
       (it) =>
         it !== ABSENT &&
         (held.mayBeLost ||
+          isOnlyRead(held) ||
           !isIdentifiable(model, held) ||
           copiesOn(seen, path, it) < mostOf(path, held)),
     );

@@ -78,6 +78,8 @@ export interface Snapshot {
 const REMEMBERED_MS = 1200;
 /** The job of a schedule takes the listing that the run has made before. */
 const SCHEDULE_LEAD_MS = 10_000;
+/** Until all peers know that the store is back. */
+const OUTAGE_NOTICED_MS = 15_000;
 const NEVER = -Infinity;
 
 export const only = ({ versions }: Held): Content =>
@@ -108,6 +110,13 @@ function isSurelySame(a: Snapshot, b: Pick<Snapshot, 'pass' | 'files'>): boolean
       return held.versions.size === 1 && twin.versions.size === 1 && only(held) === only(twin);
     })
   );
+}
+
+/** A load that renews a snapshot gives it its own copies. */
+function takeCopies({ files }: Snapshot, pass: Pass): void {
+  const copiesOf = ({ spec }: Pass): string => String([spec.replicaCount, spec.on]);
+  for (const held of files.values())
+    if (held.pass && copiesOf(held.pass) !== copiesOf(pass)) held.pass = pass;
 }
 
 export class Model {
@@ -322,7 +331,18 @@ export class Model {
       file.mayBeLost ||
       file.isCompared;
     const remembered = stored(freshness ? NEVER : sinceMs - REMEMBERED_MS);
-    return [...loaded.filter((it) => it !== ABSENT), ...(asksStore ? remembered : [])];
+    const unknown = asksStore && this.#wasAbsentAtLoad(file, sinceMs) ? [ABSENT] : [];
+    return [...loaded.filter((it) => it !== ABSENT), ...(asksStore ? remembered : []), ...unknown];
+  }
+
+  /** Without the store, a name that the load of its directory has not seen gets 404. */
+  #wasAbsentAtLoad({ path, writtenMs }: File, readMs: number): boolean {
+    const lacks = ({ sinceMs }: Pass): boolean =>
+      this.bucket.since(path, Math.max(sinceMs, writtenMs)).some((it) => it.content === ABSENT);
+    return (
+      this.bucket.awayUntilMs + OUTAGE_NOTICED_MS >= readMs &&
+      this.touches.some((it) => it.pass && isWithin(it.path, path) && lacks(it.pass))
+    );
   }
 
   #forget(file: File, isSure: boolean): void {
@@ -425,7 +445,10 @@ export class Model {
       const { id, root, mayGo, holders } = snapshot;
       const entry = listed.find((it) => it.id === id);
       snapshot.current = entry?.current === true;
-      if (entry) continue;
+      if (entry) {
+        takeCopies(snapshot, this.#lastPasses.get(entry.jobId)!);
+        continue;
+      }
       const isAllowed = mayGo === 'now' || (mayGo && holders.size === 0);
       this.require(!!isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
       this.snapshots.delete(id);
