@@ -222,12 +222,12 @@ export class Stage extends SimCluster {
     const caches = this.hosts.flatMap(({ running }) => running?.cache ?? []);
     const cached = new Map<
       string,
-      { path: string; content: Content; segments: { bytes: number; copies: number }[] }
+      { path: string; content: Content; segments: { bytes: number; copies: number; retired: number }[] }
     >();
     const bulk: { path: string; bytes: number }[] = [];
     for (const cache of caches) {
       const seen = new Set<string>();
-      for await (const { key } of cache.segments()) {
+      for await (const { key, isRetired } of cache.segments()) {
         const { path, version, segmentSizeBytes: size, index } = key;
         const [name, content] = [[path, version, size].join(), contentOfEtag(version)];
         if (seen.has(`${name} ${index}`)) continue;
@@ -238,9 +238,12 @@ export class Stage extends SimCluster {
         const segments = Array.from({ length }, (_, at) => ({
           bytes: Math.min(size, sizeOf(content) - at * size),
           copies: 0,
+          retired: 0,
         }));
         if (!cached.has(name)) cached.set(name, { path, content, segments });
-        cached.get(name)!.segments[index]!.copies++;
+        const segment = cached.get(name)!.segments[index]!;
+        segment.copies++;
+        if (isRetired) segment.retired++;
       }
     }
     const sumOf = (field: 'pinnedBytes' | 'leasedBytes') =>

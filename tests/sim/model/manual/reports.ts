@@ -76,7 +76,12 @@ export interface Disks {
   readonly cached: readonly {
     readonly path: string;
     readonly content: Content;
-    readonly segments: readonly { readonly bytes: number; readonly copies: number }[];
+    readonly segments: readonly {
+      readonly bytes: number;
+      readonly copies: number;
+      /** Those of them whose version is replaced, so that their room is free. */
+      readonly retired: number;
+    }[];
   }[];
   /** Each cached segment of the bulk. */
   readonly bulk: readonly { readonly path: string; readonly bytes: number }[];

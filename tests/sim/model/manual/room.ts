@@ -10,7 +10,7 @@ const AHEAD_BYTES = sizeOf(3);
 
 export function bytesBelow({ cached, bulk }: Disks, root: string): number {
   const small = cached.flatMap(({ path, segments }) =>
-    segments.map(({ bytes, copies }) => ({ path, bytes: bytes * copies })),
+    segments.map(({ bytes, copies, retired }) => ({ path, bytes: bytes * (copies - retired) })),
   );
   return [...small, ...bulk].reduce((sum, it) => sum + (isWithin(root, it.path) ? it.bytes : 0), 0);
 }
