@@ -29,7 +29,6 @@ runs=(
   'read-peers --pairs 3 --tools "ringload,alluxio,juicefs,nginx cache" --count 4000'
 
   # Ringload by itself.
-  'day --counts 128000,1280000 --names flat,nested'
   'upkeep'
   'fuse-changes --rounds 20'
   'load-cluster --pairs 3 --count 512'
