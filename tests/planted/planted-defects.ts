@@ -505,7 +505,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'reads: threads go on to serve records that were deleted',
     breaks: 'S1',
     file: 'cache/index/shared-records.ts',
-    find: 'for (const name of names ?? []) this.forget(name);',
+    find: 'for (const name of names ?? []) this.#forgetPlain(name);',
     replace: '',
     tests: ['http/s3/known-objects.test.js'],
   },

@@ -345,6 +345,10 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Copies and renames of loaded files that the store may have replaced or dropped. The log names the paths.',
   },
+  main_thread_lookups_total: {
+    type: 'counter',
+    help: 'Lookups of files by the main thread. Serving threads find loaded files without it, so only their reads get faster with more cores.',
+  },
   unsure_responses_total: {
     type: 'counter',
     help: 'Lookups and pages of listings that got the state of the store, while members that may have another loaded version did not respond.',
@@ -419,6 +423,7 @@ export const COUNTED = [
   's3_cached_listings_total',
   'mixed_listings_total',
   'mixed_copies_total',
+  'main_thread_lookups_total',
   'unsure_responses_total',
   'reads_without_lease_total',
   'writes_unordered_total',

@@ -60,6 +60,11 @@ export function snapshotPlaceOf(path: string): SnapshotPlace | undefined {
   return undefined;
 }
 
+/** Whether the path is at or below an own path, or is the directory of such paths. */
+export function isAmongOwnPaths(path: string): boolean {
+  return snapshotPlaceOf(path) !== undefined || `${path}/`.endsWith(SNAPSHOT_DIRECTORY);
+}
+
 /** The path that decides about the rights, the owners and the segments of a file. */
 export function livePathOf(path: string): string {
   return snapshotPlaceOf(path)?.livePath ?? path;

@@ -81,6 +81,7 @@ export class RecordTable {
   /** The piece that is emptied next. */
   #hand = 0;
   #liveCount = 0;
+  #putWordCount = 0;
 
   /** @param from the memory of the writing thread, or the greatest size of a new one in bytes */
   constructor(from: RecordTableMemory | number) {
@@ -97,6 +98,11 @@ export class RecordTable {
     this.lock = new SequenceLock(this.#buckets, LOCK);
     this.shared = { buckets, pieces: this.#pieces.buffer };
     if (!known) this.#buckets[BUCKET_COUNT] = BUCKET_MIN_COUNT;
+  }
+
+  /** How often the memory would be full with all that was ever put. Only for the writing thread. */
+  get fillCount(): number {
+    return this.#putWordCount / (this.#pieceMaxCount * PIECE_WORDS);
   }
 
   /** For every thread, within `lock.read`. The entry may be of another path with this hash. */
@@ -138,6 +144,7 @@ export class RecordTable {
       words.set(firstHash, at + FIRST_HASH);
       this.#link(this.#piece, words, at);
       use.end += wordCount;
+      this.#putWordCount += wordCount;
       use.liveCount++;
       use.flags &= flags;
       use.paths.add(path);
@@ -146,10 +153,11 @@ export class RecordTable {
     this.lock.end();
   }
 
-  remove(hash: number): void {
+  /** @param sparedFlags an entry with one of them stays */
+  remove(hash: number, sparedFlags = 0): void {
     if (this.#buckets[this.#bucketOf(hash)] === NONE) return;
     this.lock.begin();
-    this.#unlink(hash);
+    this.#unlink(hash, sparedFlags);
     this.lock.end();
   }
 
@@ -217,7 +225,7 @@ export class RecordTable {
     this.#buckets[bucket] = piece * PIECE_WORDS + at;
   }
 
-  #unlink(hash: number): void {
+  #unlink(hash: number, sparedFlags = 0): void {
     // The word that has the address of the next entry.
     let links: Int32Array | Uint32Array = this.#buckets;
     let link = this.#bucketOf(hash);
@@ -226,6 +234,7 @@ export class RecordTable {
       const words = this.#wordsOf(piece);
       const at = address % PIECE_WORDS;
       if (words[at + HASH] === hash) {
+        if ((words[at + FLAGS] ?? 0) & sparedFlags) return;
         links[link] = words[at + NEXT] ?? NONE;
         words[at + FLAGS] = REMOVED;
         (this.#uses[piece] as PieceUse).liveCount--;

@@ -14,15 +14,18 @@
  * thread compares that deadline with the clock itself, so it also holds while the main thread stands still.
  * A cut-off peer has another deadline, for its own clients and the records that need no check with the store.
  *
+ * The record that a root shows also serves for the own path of its snapshot, so a current snapshot takes room once.
+ *
  * An entry also has what each read would have to compute: the hash of the first segment, and header lines.
  * `record-table.ts` has the layout.
  */
 import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/collections/change-marks.ts';
-import { SNAPSHOT_DIRECTORY, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { catalogRange, type DescribedFile, type FileCatalog } from '../file-catalog.ts';
+import { isAmongOwnPaths, snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { catalogRange, type DescribedFile, type FileCatalog, type FileRecord } from '../file-catalog.ts';
 import { segmentKeyOf } from '../segment-cache.ts';
 import { hashSegmentKey, type KeyHash } from './key-hash.ts';
+import { MissedPaths } from './missed-paths.ts';
 import { OpenReads } from './open-reads.ts';
 import { RecordTable, type RecordTableMemory } from './record-table.ts';
 import { decodeRecord, encodeRecord } from './record-text.ts';
@@ -34,6 +37,7 @@ export const SHARED_RECORDS_MIN_BYTES = 512 * 1024 * 1024;
 export interface SharedRecordMemory extends RecordTableMemory {
   readonly reads: SharedArrayBuffer;
   readonly marks: SharedArrayBuffer;
+  readonly missed: SharedArrayBuffer;
 }
 
 export interface FoundRecord {
@@ -69,18 +73,27 @@ const RESERVED_COUNT = 2 ** 14;
 /** Between the parts of an entry. None of them contains it. */
 const SEPARATOR = '\0';
 
+/** What was forgotten since a `putAll` has begun to read. */
+interface Forgotten {
+  readonly paths: Set<string>;
+  /** Only their plain records. */
+  readonly plainPaths: Set<string>;
+  readonly prefixes: string[];
+}
+
 export class SharedRecords {
   readonly shared: SharedRecordMemory;
   /** Raised for each path that is forgotten, found by the hash of the path. */
   readonly marks = new ChangeMarks();
   /** Of versions whose records may have been replaced since. */
   readonly reads: OpenReads;
+  /** Of snapshots, each as `ROOT/.snapshot/ID`. */
+  readonly missedOwnPaths: MissedPaths;
   readonly #nowMs: () => number;
   readonly #table: RecordTable;
   readonly #leaseEnds: Float64Array;
   readonly #words: Int32Array;
-  /** Since the running `putAll` has begun to read. */
-  #forgotten: { readonly paths: Set<string>; readonly prefixes: string[] } | undefined;
+  readonly #forgotten = new Set<Forgotten>();
 
   /**
    * @param from the memory of the main thread, or the greatest size of a new one in bytes
@@ -94,15 +107,22 @@ export class SharedRecords {
     this.#words = new Int32Array(marks);
     this.#table = new RecordTable(from);
     this.reads = new OpenReads(known?.reads);
+    this.missedOwnPaths = new MissedPaths(known?.missed);
     this.#nowMs = nowMs;
-    this.shared = { ...this.#table.shared, reads: this.reads.memory, marks };
+    const missed = this.missedOwnPaths.memory;
+    this.shared = { ...this.#table.shared, reads: this.reads.memory, marks, missed };
   }
 
-  /** Forgets each record of the catalogue before and after it changes. Only for the main thread. */
+  /** As `RecordTable` has it. Only for the main thread. */
+  get fillCount(): number {
+    return this.#table.fillCount;
+  }
+
+  /** Forgets each plain record of the catalogue before and after it changes. Only for the main thread. */
   follow(catalog: Pick<FileCatalog, 'onChange'>): void {
     catalog.onChange((names) => {
       if (!names) this.forgetAll();
-      for (const name of names ?? []) this.forget(name);
+      for (const name of names ?? []) this.#forgetPlain(name);
     });
   }
 
@@ -113,22 +133,13 @@ export class SharedRecords {
 
   /** @param view that of another peer, which finds nothing in any other view; absent: for this peer */
   findWhole(path: string, view?: string): FoundRecord | undefined {
+    const found = this.#found(path, view) ?? this.#foundAtRoot(path, view);
+    // Afterwards, so that the main thread wakes to what was missed.
     if (Atomics.load(this.#words, IS_USED) === 0) {
       Atomics.store(this.#words, IS_USED, 1);
       Atomics.notify(this.#words, IS_USED);
     }
-    const entry = this.#table.lock.read(() => {
-      if (view !== undefined && view !== this.#viewNow()) return undefined;
-      const found = this.#table.find(hashOfText(path));
-      return found && this.#counts(found.flags, view === undefined) ? found : undefined;
-    })?.value;
-    if (!entry) return undefined;
-    const end = entry.text.indexOf(SEPARATOR);
-    if (entry.text.slice(0, end) !== path) return undefined;
-    const linesAt = entry.text.indexOf(SEPARATOR, end + 1);
-    const text = entry.text.slice(end + 1, linesAt);
-    const lines = entry.text.slice(linesAt + 1);
-    return { record: decodeRecord(path, text), text, lines, firstHash: entry.firstHash };
+    return found;
   }
 
   /** For every thread. Empty: this peer does not know the cluster yet. */
@@ -211,25 +222,30 @@ export class SharedRecords {
 
   /**
    * Gives those of the records that `read` finds in the catalogue and that were not forgotten
-   * meanwhile to `put`. One call at a time. Only for the main thread.
+   * meanwhile to `put`. Only for the main thread.
    */
-  async putAll<T extends { readonly path: string }>(
+  async putAll<T extends Pick<FileRecord, 'path' | 'snapshot'>>(
     read: () => Promise<readonly T[]>,
     put: (record: T) => void,
   ): Promise<void> {
-    const forgotten = (this.#forgotten = { paths: new Set<string>(), prefixes: [] as string[] });
-    const records = await read();
-    this.#forgotten = undefined;
-    const isForgotten = (path: string): boolean =>
-      forgotten.paths.has(path) || forgotten.prefixes.some((prefix) => path.startsWith(prefix));
-    for (const record of records) if (!isForgotten(record.path)) put(record);
+    const forgotten: Forgotten = { paths: new Set(), plainPaths: new Set(), prefixes: [] };
+    const isForgotten = ({ path, snapshot }: T): boolean =>
+      forgotten.paths.has(path) ||
+      (snapshot === undefined && forgotten.plainPaths.has(path)) ||
+      forgotten.prefixes.some((prefix) => path.startsWith(prefix));
+    this.#forgotten.add(forgotten);
+    try {
+      for (const record of await read()) if (!isForgotten(record)) put(record);
+    } finally {
+      this.#forgotten.delete(forgotten);
+    }
   }
 
   /** Only for the main thread. Call it before a change, and again after it. */
   forget(path: string): void {
     const hash = hashOfText(path);
     this.marks.raise(hash);
-    this.#forgotten?.paths.add(path);
+    for (const { paths } of this.#forgotten) paths.add(path);
     this.#table.remove(hash);
   }
 
@@ -241,16 +257,50 @@ export class SharedRecords {
     const { exact, prefix } = catalogRange(root);
     if (exact !== undefined) this.forget(exact);
     this.marks.raiseAll();
-    this.#forgotten?.prefixes.push(prefix);
-    const isOfOwnPaths = snapshotPlaceOf(root) ?? prefix.endsWith(SNAPSHOT_DIRECTORY);
-    this.#table.removeBelow(prefix, isOfOwnPaths ? 0 : IN_OWN_PATH);
+    for (const { prefixes } of this.#forgotten) prefixes.push(prefix);
+    this.#table.removeBelow(prefix, isAmongOwnPaths(root) ? 0 : IN_OWN_PATH);
   }
 
   /** Only for the main thread. */
   forgetAll(): void {
     this.marks.raiseAll();
-    this.#forgotten?.prefixes.push('');
+    for (const { prefixes } of this.#forgotten) prefixes.push('');
     this.#table.clear();
+  }
+
+  /** A snapshot keeps its record whatever becomes of the plain one. */
+  #forgetPlain(path: string): void {
+    const hash = hashOfText(path);
+    this.marks.raise(hash);
+    for (const { plainPaths } of this.#forgotten) plainPaths.add(path);
+    this.#table.remove(hash, UNDER_ROOT);
+  }
+
+  /** For an own path that has no entry: that of the live path, if the root shows this snapshot there. */
+  #foundAtRoot(path: string, view: string | undefined): FoundRecord | undefined {
+    const place = snapshotPlaceOf(path);
+    if (!place) return undefined;
+    const found = this.#found(path, view, place.livePath);
+    if (found?.record.snapshot === place.id) return found;
+    this.missedOwnPaths.note(snapshotPathOf(place.root, place.id));
+    return undefined;
+  }
+
+  /** @param entryPath the path itself, or the live path for an own path, which needs no lease */
+  #found(path: string, view: string | undefined, entryPath = path): FoundRecord | undefined {
+    const entry = this.#table.lock.read(() => {
+      if (view !== undefined && view !== this.#viewNow()) return undefined;
+      const found = this.#table.find(hashOfText(entryPath));
+      const counts = found && (entryPath !== path || this.#counts(found.flags, view === undefined));
+      return counts ? found : undefined;
+    })?.value;
+    if (!entry) return undefined;
+    const end = entry.text.indexOf(SEPARATOR);
+    if (entry.text.slice(0, end) !== entryPath) return undefined;
+    const linesAt = entry.text.indexOf(SEPARATOR, end + 1);
+    const text = entry.text.slice(end + 1, linesAt);
+    const lines = entry.text.slice(linesAt + 1);
+    return { record: decodeRecord(path, text), text, lines, firstHash: entry.firstHash };
   }
 
   #viewNow(): string {

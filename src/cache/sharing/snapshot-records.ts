@@ -64,6 +64,12 @@ export interface SnapshotRecordsOptions {
   readonly clock: Pick<Clock, 'wallMs'>;
 }
 
+/** Is told when the view of a snapshot has got records. */
+interface GrowthListener {
+  handedOver(records: readonly FileRecord[]): void;
+  frozen(space: string): void;
+}
+
 export class SnapshotRecords {
   readonly notes: SegmentNotes;
   readonly #inner: FileCatalog;
@@ -81,6 +87,7 @@ export class SnapshotRecords {
   /** Writes that concern none, and have passed that queue. */
   readonly #passing = new Set<Promise<void>>();
   readonly #ordered = new Set<FreezeOrder>();
+  readonly #listeners: GrowthListener[] = [];
 
   constructor(inner: FileCatalog, options: SnapshotRecordsOptions) {
     this.#inner = inner;
@@ -94,6 +101,10 @@ export class SnapshotRecords {
   /** Entries that stand for no file. */
   get noteCount(): number {
     return this.#freezes.size + Number(this.#counter > 0);
+  }
+
+  onGrown(listener: GrowthListener): void {
+    this.#listeners.push(listener);
   }
 
   /** Must be called before a repaired database is read. */
@@ -201,6 +212,7 @@ export class SnapshotRecords {
     });
     if (entries.length > 0) await this.#inner.putAll(entries);
     this.#options.onCopiedOut(joints);
+    for (const listener of this.#listeners) listener.handedOver(handed);
     await write((record) => withCounter(record, counters.get(nameOf(record))));
   }
 
@@ -234,6 +246,7 @@ export class SnapshotRecords {
       throw thrown;
     }
     this.#freezes = this.#freezes.with(freeze);
+    for (const listener of this.#listeners) listener.frozen(space);
     if (era === this.#era) return true;
     this.doubt();
     return false;

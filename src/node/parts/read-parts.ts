@@ -26,7 +26,7 @@ import type { RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { openLostParts } from './lost-parts.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { ShownRecords } from '../../read/snapshots/shown-records.ts';
 import { shown } from '../../cache/sharing/sharing-catalog.ts';
 import { drainAwareCatalog } from '../../read/engine/records/draining.ts';
 import { ServedCurrency } from '../../read/engine/records/served-currency.ts';
@@ -230,7 +230,8 @@ export function openReadParts(context: Context): ReadParts {
     clock,
     changes,
     isServed: (record) => files.isServed(record),
-    snapshotRootOf: (path) => snapshotSetAt(cluster.state.current, path)?.root,
+    snapshots: new ShownRecords({
+ state: snapshots.state, catalog: local.catalog, writes: snapshots.writes }),
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     linesOf: usualLinesOf,
     takesWrites: (path) => lease.mountOf(path) !== undefined,
@@ -240,6 +241,7 @@ export function openReadParts(context: Context): ReadParts {
     lease.want();
     served.stored(shown(records).map((record) => catalog.judged(record)));
   });
+  local.snapshotRecords.onGrown(served);
   changes.keepCurrent(files);
   const currency = new ServedCurrency({
     shared,

@@ -68,6 +68,7 @@ import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
 import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 import { runsOfSets } from './set-runs.ts';
+import { shown } from './shown-records.ts';
 
 export interface SnapshotParts {
   readonly state: () => SnapshotState;
@@ -76,6 +77,8 @@ export interface SnapshotParts {
   /** `knownForMs` is positive while the lease covers the steps from one snapshot to another. */
   readonly steps: { readonly knownForMs: () => number };
   readonly currency: Pick<Currency, 'serve' | 'catchUp' | 'isCutOff'>;
+  /** Called for each file that the main thread looks up. */
+  readonly onFind: () => void;
 }
 
 interface ReadWays<T> {
@@ -119,6 +122,7 @@ export class SnapshotReader extends FileReader {
   }
 
   override find(path: string, by?: LookupBy): Promise<MarkedFile> {
+    this.#parts.onFind();
     return this.#read(path, {
       isPlain: () => !snapshotSetAt(this.#parts.state(), path),
       plain: () => super.find(path, by),
@@ -408,14 +412,6 @@ export class SnapshotReader extends FileReader {
       next = { ...request, after: run.end };
     }
   }
-}
-
-/** The record as readers get it. */
-function shown(
-  { space: _, afterChange: _change, ...record }: FileRecord,
-  { id }: SnapshotRecord,
-): FileRecord {
-  return { ...record, snapshot: id };
 }
 
 /** Only who lists the directory `.snapshot` of the root, one level deep, sees the own paths. */

@@ -29,6 +29,8 @@ import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { ringNews, SELF } from '../../support/ring-news.ts';
 import { FileReader } from '../../../src/read/engine/file-reader.ts';
 import { ServedRecords } from '../../../src/read/engine/records/served-records.ts';
+import { ShownRecords } from '../../../src/read/snapshots/shown-records.ts';
+import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../../src/base/model/placement.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
@@ -149,7 +151,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       },
     });
     this.served = new ServedRecords({
-      snapshotRootOf: () => undefined,
+      snapshots: new ShownRecords({ state: () => EMPTY_STATE, catalog, writes: { has: () => false } }),
       takesWrites: () => false,
       changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },

@@ -61,7 +61,7 @@ export function openNames(context: Context, files: () => FileReader): KnownNames
 
 export function openSnapshotParts(context: Context): SnapshotParts {
   const { readLink, order, repair } = context;
-  const { local, cluster } = context.wiring;
+  const { local, cluster, metrics } = context.wiring;
   const { clock, catalog } = local;
   const state = () => cluster.state.current;
   const placement = () => cluster.ring.readPlacement();
@@ -77,5 +77,6 @@ export function openSnapshotParts(context: Context): SnapshotParts {
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) names.noteAlive(peerId);
   });
-  return { state, names, writes: order.laterWrites, steps: order.steps, currency: order.currency };
+  return { state, names, writes: order.laterWrites, steps: order.steps, currency: order.currency,
+ onFind: () => metrics.count('main_thread_lookups_total', {}) };
 }

@@ -312,13 +312,14 @@ export abstract class FileFinder {
   }
 
   /**
-   * Whether every read of the file is served with this record, which is in the catalogue of this
-   * peer, until {@link SharedRecords} forgets it.
+   * Whether every read of the file is served with this record, until {@link SharedRecords} forgets it.
+   * @param record a plain one in the catalogue of this peer, or one that a snapshot shows at its path
    */
   isServed(record: FileRecord): boolean {
     const { missedWrites, stores } = this.#options;
     const { path } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
+    if (record.snapshot !== undefined) return true;
     if (record.space !== undefined || missedWrites.followsWrites(record)) return false;
     // The threads look at the lease themselves.
     const decision = this.decisionOf(path, record, { mayLackWrites: false });

@@ -5,13 +5,14 @@
 import { type Clock, type Timer, repeat } from '../../../base/clock.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import type { LaterWrite } from '../../../cluster/state/records/changes.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { Currency } from '../../../versions/leases/currency.ts';
 import type { ReadLease } from '../../../versions/leases/read-lease.ts';
 import type { ServedRecords } from './served-records.ts';
 import { ServedView } from './served-view.ts';
 
-/** Threads that read wake the main thread no more often than this to keep the lease. */
+/** Threads that read wake the main thread no more often than this, to keep the lease and to get records. */
 const WANT_PAUSE_MS = 1000;
 
 export interface ServedCurrencyOptions {
@@ -42,9 +43,13 @@ export class ServedCurrency {
 
   constructor(options: ServedCurrencyOptions) {
     this.#options = options;
-    const { shared, lease, clock } = options;
+    const { shared, served, lease, clock } = options;
     this.shareCurrency();
-    this.#wanting = repeat(clock, WANT_PAUSE_MS, () => shared.untilUsed().then(() => lease.want()));
+    this.#wanting = repeat(clock, WANT_PAUSE_MS, async () => {
+ await shared.untilUsed();
+ lease.want();
+ served.walkMissed();
+ });
     this.followChanges();
   }
 
@@ -83,8 +88,12 @@ export class ServedCurrency {
     follow();
     mounted.onChange(() => follow());
     let { snapshotSteps } = state.current;
+    let { laterTrees } = state.current.changes;
     state.onChange((current, { isSnapshot }) => {
       follow(isSnapshot);
+      // Readers get these directories from the store, although no change names their files.
+      for (const [path] of changedAmong(current.changes.laterTrees, laterTrees)) served.changedBelow(path);
+      ({ laterTrees } = current.changes);
       // Afterwards, so that the records of a step are gone before the threads serve its root again.
       if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
       ({ snapshotSteps } = current);
@@ -93,4 +102,10 @@ export class ServedCurrency {
       served.changed();
     };
   }
+}
+
+function changedAmong(trees: readonly LaterWrite[], before: readonly LaterWrite[]): LaterWrite[] {
+  if (trees === before) return [];
+  const known = new Set(before.map(String));
+  return trees.filter((tree) => !known.has(String(tree)));
 }

@@ -1,10 +1,19 @@
 /**
- * Puts records of the catalogue into the memory that serving threads share, so that they serve
- * a file from its first read on: when it was loaded, and for all files after a start, and for those
- * that a change has taken out.
+ * Puts records of the catalogue into the memory that serving threads share, so that they serve a file from its first
+ * read on: when it was loaded or published, and for all files after a start, and for those that a change has taken out.
+ *
+ * Snapshots that are not current would take the room of those that are. So their records are put only once a thread
+ * has looked for one of them, for a client or for another peer.
  */
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import {
+  isAmongOwnPaths,
+  isSpace,
+  snapshotPlaceOf,
+  type SnapshotPlace,
+} from '../../../base/model/snapshot-path.ts';
 import {
   nameOf,
   type DescribedFile,
@@ -15,14 +24,29 @@ import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { MarkedFile } from './file-finder.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { FIRST_PATH, spanBelow } from '../../../cache/sums/spans.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import { PAGE_COUNT, RecordWalks, type Pages } from './record-walks.ts';
+
+/** The records that the catalogue has of snapshots, each under the path at which readers get it. */
+export interface ShownSnapshots {
+  /** The snapshot directory that has the path, and so serves no plain record. */
+  rootOf(path: string): string | undefined;
+  /** The directory whose current snapshot has the space. */
+  rootShowing(space: string): string | undefined;
+  /** Of the current snapshots, at and below a path. Undefined: there are none. */
+  pagesBelow(root: string): Pages | undefined;
+  /** Undefined: the id means no snapshot, or it is that of the current one. */
+  pagesOfOwnPath(place: SnapshotPlace): Pages | undefined;
+  /** Those of current snapshots among records of any spaces. */
+  among(records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
+}
 
 export interface ServedRecordsOptions {
   readonly shared: SharedRecords;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   /** As `FileReader` has it. */
   readonly isServed: (record: FileRecord) => boolean;
-  /** The snapshot directory that has the path, and so serves no plain record. */
-  readonly snapshotRootOf: (path: string) => string | undefined;
+  readonly snapshots: ShownSnapshots;
   readonly changes: Pick<ChangesInForce, 'afterFrees'>;
   /** Whether the under store of a path keeps attributes of objects. */
   readonly hasAttributes: (path: string) => boolean;
@@ -33,11 +57,9 @@ export interface ServedRecordsOptions {
   readonly clock: Clock;
 }
 
-/** Takes a few milliseconds of the main thread. */
-const PAGE_COUNT = 200;
-const PAUSE_MS = 10;
-/** With more roots waiting, one walk through the whole catalogue takes their place. */
+/** With more walks waiting, those through the whole catalogue take the place of further ones. */
 const WALK_MAX_COUNT = 1000;
+const OWN_PATH_MAX_COUNT = 1000;
 /** With fewer small files, the first reads are over before a warm-up would pay. */
 const MANY_COUNT = 2000;
 const SMALL_MAX_BYTES = 256 * 1024;
@@ -46,10 +68,9 @@ const QUIET_MS = 200;
 
 export class ServedRecords {
   readonly #options: ServedRecordsOptions;
-  #timer: Timer | undefined;
-  /** By root, where the walks through the catalogue go on. They take turns. */
-  readonly #walks = new Map<string, { readonly after?: string }>();
-  #isClosed = false;
+  readonly #walks: RecordWalks;
+  /** Those whose walks have begun, and may have lost no record to a change since. */
+  readonly #ownPaths = new BoundedMap<string, true>(OWN_PATH_MAX_COUNT);
   #onMany: ((paths: readonly string[]) => void) | undefined;
   #smallCount = 0;
   readonly #samples: string[] = [];
@@ -57,6 +78,12 @@ export class ServedRecords {
 
   constructor(options: ServedRecordsOptions) {
     this.#options = options;
+    this.#walks = new RecordWalks({
+      shared: options.shared,
+      put: (record) => this.#putIfServed(record),
+      onPage: (page) => this.#count(page),
+      clock: options.clock,
+    });
   }
 
   /** Calls `listener` once, with some of them, when many small files have come and no more follow. */
@@ -68,6 +95,36 @@ export class ServedRecords {
   stored(records: readonly FileRecord[]): void {
     for (const record of records) this.#putIfServed(record);
     this.#count(records);
+    this.handedOver(records.filter(({ space }) => space !== undefined && isSpace(space)));
+  }
+
+  /** Snapshots have these records in the catalogue from now on. */
+  handedOver(records: readonly FileRecord[]): void {
+    const { shared, snapshots } = this.#options;
+    if (records.length === 0) return;
+    void shared.putAll(
+      () => snapshots.among(records).catch(() => []),
+      (record) => this.#putIfServed(record),
+    );
+  }
+
+  /** The snapshot of this space shares plain records from now on. At a guest it may be current already. */
+  frozen(space: string): void {
+    const root = this.#options.snapshots.rootShowing(space);
+    if (root !== undefined) this.#walk(root);
+  }
+
+  /** Walks the own paths in which threads have looked for a record in vain. */
+  walkMissed(): void {
+    const { shared, snapshots } = this.#options;
+    for (const path of shared.missedOwnPaths.take()) {
+      if (this.#ownPaths.use(path) || this.#walks.size >= WALK_MAX_COUNT) continue;
+      const place = snapshotPlaceOf(path);
+      const pages = place && snapshots.pagesOfOwnPath(place);
+      if (!pages) continue;
+      this.#ownPaths.set(path, true);
+      this.#walks.begin(path, pages);
+    }
   }
 
   /** A read found this file. @param learned attributes that its record may lack */
@@ -81,21 +138,25 @@ export class ServedRecords {
   /** Any record may be served in another way now. */
   changed(): void {
     this.#options.shared.forgetAll();
-    this.#walks.clear();
+    this.#walks.endAll();
+    this.#ownPaths.clear();
     this.#walk('');
   }
 
   /** The same for the records at and below a path. Empty: any path. */
   changedBelow(root: string): void {
     const { shared, changes } = this.#options;
-    const walk = (): void => this.#walk(this.#walks.size < WALK_MAX_COUNT ? root : '');
     shared.forgetBelow(root);
-    changes.afterFrees(root, walk);
+    for (const path of this.#ownPaths.keys()) {
+      if (root !== '' && !isAtOrBelow(root, path)) continue;
+      this.#ownPaths.delete(path);
+      this.#walks.end(path);
+    }
+    if (!isAmongOwnPaths(root)) changes.afterFrees(root, () => this.#walk(root));
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#walks.close();
     this.#quiet?.cancel();
   }
 
@@ -114,40 +175,25 @@ export class ServedRecords {
     });
   }
 
-  #walk(root: string): void {
-    this.#walks.set(root, root === '' ? { after: FIRST_PATH } : {});
-    this.#goOn();
+  #walk(wanted: string): void {
+    const { snapshots } = this.#options;
+    const root = this.#walks.size < WALK_MAX_COUNT ? wanted : '';
+    if (snapshots.rootOf(root) === undefined)
+      this.#walks.begin(`plain ${root}`, this.#plainPages(root));
+    const pages = snapshots.pagesBelow(root);
+    if (pages) this.#walks.begin(`shown ${root}`, pages);
   }
 
-  #goOn(): void {
-    const [next] = this.#walks;
-    if (!next || this.#isClosed) return;
-    this.#timer ??= this.#options.clock.setTimer(PAUSE_MS, () => {
-      void this.#page(...next).finally(() => {
-        this.#timer = undefined;
-        this.#goOn();
-      });
-    });
-  }
-
-  async #page(root: string, place: { readonly after?: string }): Promise<void> {
-    const { catalog, shared } = this.#options;
-    const request = { root, limit: PAGE_COUNT, ...place };
-    let page: readonly FileRecord[] = [];
-    // Without this walk the main thread finds the record for the first read of each file.
-    await shared.putAll(
-      async () => (page = await catalog.scan(request).catch(() => [])),
-      (record) => this.#putIfServed(record),
-    );
-    if (this.#walks.get(root) !== place || this.#isClosed) return;
-    this.#walks.delete(root);
-    this.#count(page);
-    const last = page[PAGE_COUNT - 1];
-    if (!last) return;
-    const isSampling = this.#onMany !== undefined && this.#smallCount < MANY_COUNT;
-    const passed = isSampling ? undefined : this.#options.snapshotRootOf(last.path);
-    const isInside = passed !== undefined && passed !== last.path;
-    this.#walks.set(root, { after: isInside ? spanBelow(passed).to : nameOf(last) });
+  async *#plainPages(root: string): Pages {
+    const { catalog, snapshots } = this.#options;
+    for (let after = root === '' ? FIRST_PATH : undefined; ;) {
+      const page = await catalog.scan({ root, after, limit: PAGE_COUNT });
+      const last = page[PAGE_COUNT - 1];
+      if (!last) return page;
+      yield page;
+      const passed = snapshots.rootOf(last.path);
+      after = passed !== undefined && passed !== last.path ? spanBelow(passed).to : nameOf(last);
+    }
   }
 
   #putIfServed(record: FileRecord): void {

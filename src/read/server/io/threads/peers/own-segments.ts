@@ -6,7 +6,7 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../../base/http/byte-range.ts';
-import type { HeldSegment, SegmentKey } from '../../../../../cache/segment-cache.ts';
+import { segmentKeyOf, type HeldSegment, type SegmentKey } from '../../../../../cache/segment-cache.ts';
 import {
   BATCHED_MAX_BYTES,
   parseBatchRequest,
@@ -130,7 +130,7 @@ export class OwnSegments {
     const isOneSegment = from + within.length <= segmentSizeBytes;
     // The asking thread waits for the whole response.
     if (!isOneSegment || within.length > REMOTE_MAX_BYTES) return refusal;
-    const key = { path: asked.path, version, segmentSizeBytes, index };
+    const key = segmentKeyOf({ path: asked.path, version, segmentSizeBytes }, index);
     const held = openSegment(key);
     return (held && this.#rangeOf(key, held, { from, length: within.length, headers })) ?? refusal;
   }
