@@ -13,6 +13,7 @@ import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
 import { BUCKET, overlaps, type Load, type Run, type Step } from '../sim/model/manual/steps.ts';
 import { play } from '../sim/model/play.ts';
+import { plantStaleThreads } from '../sim/model/stale-threads.ts';
 
 /** A search ends at the first seed that meets the fault. */
 const SEED_MAX_COUNT = 1000;
@@ -131,6 +132,11 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
     breaks: /^1 /,
     needs: [loadHas('snapshot'), near('put'), near('read')],
     plant: replaced(SnapshotWrites.prototype, 'has', () => () => false),
+  },
+  'threads keep serving the previous snapshot': {
+    breaks: /^1 /,
+    needs: [loadHas('snapshot'), near('change'), loadHas('snapshot'), near('read')],
+    plant: plantStaleThreads,
   },
   'every delete is admitted': {
     breaks: /^2 /,

@@ -3,7 +3,7 @@ import { createCipheriv, createHash } from 'node:crypto';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashOf } from '../../src/auth/access-list.ts';
-import type { SegmentPlacement } from '../../src/contract/values.ts';
+import type { SegmentPlacement, SnapshotStatus } from '../../src/contract/values.ts';
 import { dataToken } from '../../src/load/fill/io/data-endpoint.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
@@ -187,12 +187,12 @@ export async function openDoorStage(more: More = {}) {
     load: async (path: string, replicas: number): Promise<void> => {
       await cluster.waitForState(await cluster.submit({ path, replicas }), 'SUCCEEDED');
     },
-    /** Makes the first snapshot of a path. @returns its own path */
+    /** Makes a snapshot of a path. @returns its own path */
     snapshot: async (path: string): Promise<string> => {
       await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
       const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
-      const { snapshots } = await first.api.json<{ snapshots: { path: string }[] }>('GET', target);
-      return snapshots[0]?.path ?? '';
+      const { snapshots } = await first.api.json<{ snapshots: SnapshotStatus[] }>('GET', target);
+      return snapshots.find(({ current }) => current)?.path ?? '';
     },
     /** The owners of each segment of a file, the first one first. */
     ownersOf: async ({ path }: WantedFile): Promise<Peer[][]> => {

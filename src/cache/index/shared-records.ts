@@ -21,8 +21,17 @@
  */
 import { createHash } from 'node:crypto';
 import { ChangeMarks, hashOfText } from '../../base/collections/change-marks.ts';
-import { isAmongOwnPaths, snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { catalogRange, type DescribedFile, type FileCatalog, type FileRecord } from '../file-catalog.ts';
+import {
+  isAmongOwnPaths,
+  snapshotPathOf,
+  snapshotPlaceOf,
+} from '../../base/model/snapshot-path.ts';
+import {
+  catalogRange,
+  type DescribedFile,
+  type FileCatalog,
+  type FileRecord,
+} from '../file-catalog.ts';
 import { segmentKeyOf } from '../segment-cache.ts';
 import { hashSegmentKey, type KeyHash } from './key-hash.ts';
 import { MissedPaths } from './missed-paths.ts';

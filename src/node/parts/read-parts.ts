@@ -231,7 +231,10 @@ export function openReadParts(context: Context): ReadParts {
     changes,
     isServed: (record) => files.isServed(record),
     snapshots: new ShownRecords({
- state: snapshots.state, catalog: local.catalog, writes: snapshots.writes }),
+      state: snapshots.state,
+      catalog: local.catalog,
+      writes: snapshots.writes,
+    }),
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     linesOf: usualLinesOf,
     takesWrites: (path) => lease.mountOf(path) !== undefined,

@@ -6,7 +6,9 @@ import { inSteps } from '../../support/shared.ts';
 import { expectBytes, expectBytesFromCache } from '../../fault/expect.ts';
 import { type FileSet, SEGMENT_BYTES } from '../../fault/stage.ts';
 import { member, ringload, probe, untilHas, copiedBytesOf } from '../../fault/guest-probes.ts';
-import { hub, stage, writable } from './cluster.ts';
+import { untilReadInThreads } from '../../fault/first-reads.ts';
+import { SUITE_HEADERS } from '../../support/suite-token.ts';
+import { hub, stage, world, writable } from './cluster.ts';
 
 let model: FileSet;
 let first: Peer;
@@ -91,6 +93,33 @@ step('guests: one serves a loaded model by the protocol of the hub, which is awa
   for (const revision of ['main', sha]) {
     const response = await fetch(`${first.restUrl}/hf/team/model/resolve/${revision}/weights`);
     t.true(Buffer.from(await response.arrayBuffer()).equals(weights));
+  }
+});
+
+step('guests: their threads answer the first read of a snapshot, at both paths', async (t) => {
+  async function* unread() {
+    for (;;) {
+      const { path, keys } = stage.addFiles({ count: 20, sizeBytes: 100 });
+      const { id } = await world.publish(path, { on: ['pool=a'] });
+      for (const key of keys.slice(0, 20))
+        yield { key, own: key.replace('/', `/.snapshot/${id}/`) };
+    }
+  }
+  const files = unread();
+  const doors = [`${first.s3Url}/origin/`, `${first.restUrl}/v1/files/content?path=s3://origin/`];
+  for (const door of doors) {
+    for (const kind of ['key', 'own'] as const) {
+      await untilReadInThreads(`${door} by the ${kind} path`, [first], async () => {
+        const file = (await files.next()).value!;
+        const response = await fetch(door + file[kind], {
+          headers: door.includes('?') ? SUITE_HEADERS : {},
+        });
+        t.deepEqual(
+          Buffer.from(await response.arrayBuffer()),
+          stage.origin.expectedBytes(file.key),
+        );
+      });
+    }
   }
 });
 

@@ -151,7 +151,11 @@ export class KnownObjectsWorld implements AsyncDisposable {
       },
     });
     this.served = new ServedRecords({
-      snapshots: new ShownRecords({ state: () => EMPTY_STATE, catalog, writes: { has: () => false } }),
+      snapshots: new ShownRecords({
+        state: () => EMPTY_STATE,
+        catalog,
+        writes: { has: () => false },
+      }),
       takesWrites: () => false,
       changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },

@@ -189,6 +189,8 @@ test('snapshot costs: while files move to a new member, its listing waits for no
   const story = await Story.open(t, 1);
   const { fleet } = story;
   await story.restart(story.followers[0]);
+  // The paced walk that refills the memory of the serving threads is no part of the listing.
+  for (const { services } of fleet.running) services!.records.putAll = () => Promise.resolve();
   const joiner = fleet.add();
   joiner.start([fleet.leader!.address]);
   await fleet.until(

@@ -77,6 +77,12 @@ export function openSnapshotParts(context: Context): SnapshotParts {
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) names.noteAlive(peerId);
   });
-  return { state, names, writes: order.laterWrites, steps: order.steps, currency: order.currency,
- onFind: () => metrics.count('main_thread_lookups_total', {}) };
+  return {
+    state,
+    names,
+    writes: order.laterWrites,
+    steps: order.steps,
+    currency: order.currency,
+    onFind: () => metrics.count('main_thread_lookups_total', {}),
+  };
 }

@@ -83,8 +83,9 @@ export class RecordWalks {
     const [name, walk] = next;
     walk.fillCount ??= shared.fillCount;
     // The main thread finds each record that a failed walk leaves out, at the first read of its file.
-    let page: Awaited<ReturnType<Pages['next']>> = { done: true, value: [] };
-    await shared.putAll(async () => (page = await walk.pages.next().catch(() => page)).value, put);
+    const read = () => walk.pages.next().catch(() => ({ done: true, value: [] }));
+    const page: { done: boolean; value: readonly FileRecord[] } = { done: true, value: [] };
+    await shared.putAll(async () => Object.assign(page, await read()).value, put);
     if (this.#walks.get(name) !== walk || this.#isClosed) return;
     this.#walks.delete(name);
     onPage(page.value);

@@ -46,10 +46,10 @@ export class ServedCurrency {
     const { shared, served, lease, clock } = options;
     this.shareCurrency();
     this.#wanting = repeat(clock, WANT_PAUSE_MS, async () => {
- await shared.untilUsed();
- lease.want();
- served.walkMissed();
- });
+      await shared.untilUsed();
+      lease.want();
+      served.walkMissed();
+    });
     this.followChanges();
   }
 
@@ -92,7 +92,8 @@ export class ServedCurrency {
     state.onChange((current, { isSnapshot }) => {
       follow(isSnapshot);
       // Readers get these directories from the store, although no change names their files.
-      for (const [path] of changedAmong(current.changes.laterTrees, laterTrees)) served.changedBelow(path);
+      for (const [path] of changedAmong(current.changes.laterTrees, laterTrees))
+        served.changedBelow(path);
       ({ laterTrees } = current.changes);
       // Afterwards, so that the records of a step are gone before the threads serve its root again.
       if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);

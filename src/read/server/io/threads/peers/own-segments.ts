@@ -6,7 +6,11 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../../base/http/byte-range.ts';
-import { segmentKeyOf, type HeldSegment, type SegmentKey } from '../../../../../cache/segment-cache.ts';
+import {
+  segmentKeyOf,
+  type HeldSegment,
+  type SegmentKey,
+} from '../../../../../cache/segment-cache.ts';
 import {
   BATCHED_MAX_BYTES,
   parseBatchRequest,
