@@ -80,6 +80,10 @@ export async function lackOf(load: PathRecord, facts: PathFacts): Promise<Reason
       ? state.jobs.has(load.jobId)
       : (await facts.conditionOf(load))?.pathState === 'short';
   if (!isOpen || lastLoadOf(state, directory) !== load) return undefined;
+  // What a rule further in lets expire, or keeps out of the caches, no load brings for good.
+  const isRuledOut = ({ path }: { readonly path: string }): boolean =>
+    isWithin(directory, path) && !!ruleReason({ ...facts, directory: path, of: 'bytes', load });
+  if (load.state !== 'FAILED' && facts.rules.rules.some(isRuledOut)) return undefined;
   const reason = await pathCauseOf({ directory, of: 'bytes' }, facts);
   return reason[0] === 'loading' || reason[0] === 'rule' ? undefined : reason;
 }

@@ -65,7 +65,8 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
   const [, root, id] = /ringload snapshot remove (\S+) (\S+)/.exec(remedy) ?? [];
   // The others wait for the writer of the store.
   if (loaded) return (loaded['when'] ?? loaded.every) ? undefined : load(loaded);
-  if (root && id) return { ...request, kind: 'remove', path: root, which: id, force: false };
+  if (root && id)
+    return { ...request, kind: 'remove', path: root, which: id.replace('--', ''), force: false };
   if (/ringload job unschedule/.test(remedy)) return { ...request, kind: 'unschedule' };
   if (/ringload cluster remove \S+ --force/.test(remedy))
     return { ...request, path: BUCKET, kind: 'forget' };

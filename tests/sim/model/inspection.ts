@@ -169,7 +169,8 @@ async function look(stage: Stage, mayLackRoom: boolean): Promise<AtRest | string
   )
     return 'members change';
   // Repair keeps offering what its owner has no room for.
-  if (repair.some((it) => it.epoch !== epoch || !(it.idle || (mayLackRoom && !it.bytesPerSecond))))
+  const isStuck = (it: (typeof repair)[number]) => it.waitsForRoom ?? it.bytesPerSecond === 0;
+  if (repair.some((it) => it.epoch !== epoch || !(it.idle || (mayLackRoom && isStuck(it)))))
     return `repair works: ${JSON.stringify(repair)}`;
   const busy = keptPaths.find(
     ({ pathState, reason = '' }) =>

@@ -92,6 +92,10 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       load({ snapshot: true }),
     ],
   },
+  'no load is advised for files that a rule further in lets expire': {
+    hostCount: 1,
+    steps: [load(), { ...admin, kind: 'rule', path: `${path}/x`, change: { ttl: '2s' } }],
+  },
   'a drain into caches that pins fill says so, and its remedy ends it': {
     hostCount: 3,
     steps: [

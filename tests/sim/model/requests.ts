@@ -172,7 +172,14 @@ export class Requests {
     await stage.sleep(100);
     const disks = await stage.disks();
     const isAlone = model.passes.size === 0 && model.isCalm(sinceMs);
-    if (job.state === 'SUCCEEDED' && isAlone) checkLoaded(model, job, sinceMs, job.counters, disks);
+    if (job.state === 'SUCCEEDED' && isAlone)
+      checkLoaded(
+        model,
+        { ...job, isResumed: outcome === 'resumed' },
+        sinceMs,
+        job.counters,
+        disks,
+      );
   }
 
   async #start(request: StepOf<'load'>): Promise<void> {

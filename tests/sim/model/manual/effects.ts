@@ -139,13 +139,14 @@ export function checkEnd(
 /** Of a load that has just succeeded, and was alone on its files. */
 export function checkLoaded(
   model: Model,
-  { spec }: Pick<Job, 'spec'>,
+  { spec, isResumed }: Pick<Job, 'spec'> & { readonly isResumed: boolean },
   sinceMs: number,
   counters: Readonly<Record<string, number | undefined>>,
   disks: Disks,
 ): void {
   const { path } = spec;
-  if (spec.metadataOnly)
+  // A job counts the bytes of all its runs.
+  if (spec.metadataOnly && !isResumed)
     model.require(
       counters['ufsBytes'] === 0,
       '3 a load has its option metadataOnly',
