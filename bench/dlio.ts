@@ -32,6 +32,7 @@ const OPTIONS = {
   rounds: { type: 'string', default: '3' },
   readers: { type: 'string', default: '2' },
   from: { type: 'string', default: 'disk' },
+  plain: { type: 'boolean', default: false },
   folder: { type: 'string' },
   dlio: { type: 'string', default: '.cache/dlio' },
 } as const;
@@ -77,6 +78,7 @@ export async function run(args: readonly string[]): Promise<void> {
     largeMib: 0,
     processCount: 1,
     python: 'python3',
+    isPlain: values.plain,
     home,
   };
   const dlio = async (folder: string, output: string, trains: boolean): Promise<void> => {
@@ -124,7 +126,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const firstRate = (metric?: Metric): number => (metric && ratesOf(metric)[0]) ?? Number.NaN;
   const ratios = metrics.ringload.map((own, at) => firstRate(own) / firstRate(metrics.local[at]));
   console.log(
-    `\n${hostLine()}\n${count} files, first read from ${from} by ${values.readers} processes`,
+    `\n${hostLine()}\n${count} files of a ${values.plain ? 'plain load' : 'snapshot'}, first read from ${from} by ${values.readers} processes`,
   );
   console.log(`dlio ratio=${median(ratios).toFixed(3)} cpu_ratio=- limit=none`);
 }

@@ -25,7 +25,15 @@ import { threadSeconds } from '../src/base/io/thread-times.ts';
 import type { Counters } from '../src/fuse/settings.ts';
 import { memoryGroupMissing } from '../tests/extended/support/memory-group.ts';
 import { readBeyondMemory } from './support/fuse/beyond-memory.ts';
-import { FETCHED_AIM, isLarge, type Name, type Row, ROWS } from './support/fuse/rows.ts';
+import {
+  FETCHED_AIM,
+  isFor,
+  isLarge,
+  type Name,
+  type Row,
+  ROW_NAMES,
+  ROWS,
+} from './support/fuse/rows.ts';
 
 export const question = 'How fast does unchanged training code read a mounted folder?';
 
@@ -49,9 +57,10 @@ const OPTIONS = {
   'size-kib': { type: 'string', default: '64' },
   'large-mib': { type: 'string', default: '1024' },
   processes: { type: 'string', default: '8' },
-  rows: { type: 'string', default: ROWS.map(({ name }) => name).join() },
+  rows: { type: 'string', default: ROW_NAMES.join() },
   only: { type: 'string', default: Object.keys(SYSTEMS).join() },
   from: { type: 'string', default: 'memory' },
+  plain: { type: 'boolean', default: false },
   pairs: { type: 'string', default: '1' },
   folder: { type: 'string' },
   python: { type: 'string', default: '.cache/model-servers/bin/python' },
@@ -73,18 +82,19 @@ export async function run(args: readonly string[]): Promise<void> {
   const notes = wanted
     .filter((name) => !names.includes(name))
     .map((name) => `left out: ${name}, which bench/install-tools.sh installs`);
-  const rowNames = chosen(
-    'rows',
-    values.rows,
-    ROWS.map(({ name }) => name),
-  );
-  const rows = ROWS.filter(({ name, needs, isBeyondMemory }) => {
+  const rowNames = chosen('rows', values.rows, ROW_NAMES);
+  const rows = ROWS.filter((row) => {
+    const { name, title, needs, beyondMemory, only } = row;
     if (!rowNames.includes(name)) return false;
+    if (only && !names.some((each) => isFor(row, each))) {
+      notes.push(`left out: ${title}, which is only for ${only.join(', ')}`);
+      return false;
+    }
     const isSmall = Number(values.count) * Number(values['size-kib']) < 2 ** 21;
     const missing =
-      isBeyondMemory && (isSmall ? 'small files of 2 GiB together' : memoryGroupMissing());
+      beyondMemory && (isSmall ? 'small files of 2 GiB together' : memoryGroupMissing());
     if (missing) {
-      notes.push(`left out: ${name}, which needs ${missing}`);
+      notes.push(`left out: ${title}, which needs ${missing}`);
       return false;
     }
     if (needs === undefined || hasModule(values.python, needs)) return true;
@@ -105,6 +115,7 @@ export async function run(args: readonly string[]): Promise<void> {
     largeMib,
     processCount: Number(values.processes),
     python: rows.some(({ needs }) => needs) ? values.python : 'python3',
+    isPlain: values.plain,
     mountFlags: values['read-ahead'] === undefined ? [] : ['--read-ahead', values['read-ahead']],
     coreCount: Number(values.cores ?? 0),
     against: values.against && join(resolve(values.against), 'cli/main.js'),
@@ -116,13 +127,14 @@ export async function run(args: readonly string[]): Promise<void> {
   const systems = new Map<Name, System>();
   const busyCount = Number(values.busy);
   try {
-    for (const name of names) {
+    for (const name of names.filter((each) => rows.some((row) => isFor(row, each)))) {
       console.error(`filling the cache of ${SYSTEMS[name].title}`);
       systems.set(name, await SYSTEMS[name].start(set));
     }
     for (let pair = 0; pair < Number(values.pairs); pair++) {
       for (const [name, system] of systems) {
-        samples.push(...(await measureRows(set, rows, name, system, { from, busyCount })));
+        const own = rows.filter((row) => isFor(row, name));
+        samples.push(...(await measureRows(set, own, name, system, { from, busyCount })));
       }
     }
   } finally {
@@ -130,6 +142,7 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   report(set, rows, samples, [
     `${count} files of ${sizeBytes / 1024} KiB by ${set.processCount} processes; large files of ${largeMib} MiB`,
+    `Ringload reads a ${set.isPlain ? 'plain load' : 'snapshot'}`,
     `each mount is new; the caches and the local directory are read from ${from}`,
     ...(busyCount > 0 ? [`${busyCount} other processes compute all the time`] : []),
     ...notes,
@@ -163,18 +176,20 @@ async function measureRows(
   const samples: Sample[] = [];
   let cached: Medium | undefined;
   for (const group of groups.filter(({ length }) => length > 0)) {
-    const medium = group[0]?.isBeyondMemory ? 'disk' : from;
+    const medium = group[0]?.beyondMemory ? 'disk' : from;
     if (medium === 'disk' || cached !== medium)
       for (const folder of system.cacheDirs) await readNextFrom(medium, folder);
     cached = medium;
     await using mount = await system.mount();
     for (const row of group) {
       const work = () =>
-        row.isBeyondMemory
-          ? readBeyondMemory(set, system, mount)
+        row.beyondMemory
+          ? readBeyondMemory(row.beyondMemory, set, system, mount)
           : read(set, row.action, mount.path);
-      // The second peer may be killed.
-      const peerPids = mount.peerPids.filter((_pid, at) => at !== 1 || !row.isBeyondMemory);
+      // It is the second peer that is killed.
+      const peerPids = mount.peerPids.filter(
+        (_pid, at) => at !== 1 || row.beyondMemory !== 'owner killed',
+      );
       const sample = {
         row,
         system: name,
@@ -270,6 +285,7 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
       ...names.map((name) => [SYSTEMS[name].title, ...cells(name)]),
     ]);
 
+    if (!row.aim) continue;
     const secondsOf = (name: Name): number => median(samplesOf(name).map(({ seconds }) => seconds));
     const [best] = row.aim.over
       .filter((name) => names.includes(name))

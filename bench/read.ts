@@ -4,7 +4,7 @@
  *
  * Each request is for `--size-kib` of one of `--count` objects: all of it, unless `--file-mib` is more.
  * `--memory` is `cache.memoryBytes` of the peers: with 0, every block has to be checked. `--copy` switches
- * `sendfile` off.
+ * `sendfile` off. The objects are a snapshot with one copy, or with `--plain` a plain load.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -67,6 +67,7 @@ export async function run(args: readonly string[]): Promise<void> {
       profile: { type: 'string' },
       copy: { type: 'boolean', default: false },
       tls: { type: 'boolean', default: false },
+      plain: { type: 'boolean', default: false },
     },
   });
   if (!isNginxInstalled() || !isWrkInstalled()) {
@@ -92,14 +93,19 @@ export async function run(args: readonly string[]): Promise<void> {
     ...(values.copy && { RINGLOAD_CACHE_SENDFILE: 'off' }),
   };
   const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
-  await using cluster = await loadedCluster(origin, program, settings, values.profile);
+  await using cluster = await startCluster(origin, program, settings, values.profile);
+  const load = (at: Cluster, path = `s3://${ORIGIN_BUCKET}`) => loadAt(at, path, !values.plain);
+  await load(cluster);
   const wantsHub = values.only?.split(',').includes('hub') ?? true;
-  const hub = wantsHub ? [await hubContender(cluster, origin, rangeBytes, folder.path)] : [];
+  const repository = join(folder.path, 'org/model');
+  const hub = wantsHub ? [await hubContender(cluster, origin, rangeBytes, repository)] : [];
+  if (wantsHub) await load(cluster, `file://${repository}`);
   const { against } = values;
   await using other =
     against === undefined
       ? undefined
-      : await loadedCluster(origin, join(resolve(against), 'cli/main.js'), settings);
+      : await startCluster(origin, join(resolve(against), 'cli/main.js'), settings);
+  if (other) await load(other);
   const found = [...(await contendersOf(cluster, origin, rangeBytes)), ...hub];
   if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
   const all = found.map((contender) => {
@@ -126,7 +132,7 @@ export async function run(args: readonly string[]): Promise<void> {
   report(
     samples,
     [
-      `${options.connectionCount} connections, ${options.seconds} s each after ${values['warm-seconds']} s that are not measured, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes`,
+      `${options.connectionCount} connections, ${options.seconds} s each after ${values['warm-seconds']} s that are not measured, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes in a ${values.plain ? 'plain load' : 'snapshot'}`,
       `medians of ${values.pairs} rounds; nginx: ${WORKERS_AS_PEER} workers, sendfile; the ratios at the end are of S3 to nginx`,
       'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
     ],
@@ -143,13 +149,13 @@ async function secured(origin: Origin, folder: string): Promise<Readonly<Record<
 }
 
 /** Two peers, the first of which owns everything. */
-async function loadedCluster(
+function startCluster(
   origin: Origin,
   program: string,
   settings: Readonly<Record<string, string>>,
   profileFolder?: string,
 ): Promise<Cluster> {
-  const cluster = await Cluster.start({
+  return Cluster.start({
     timers: 'default',
     peers: 2,
     program,
@@ -163,13 +169,11 @@ async function loadedCluster(
     envOf: (index) => ({ RINGLOAD_PEER_WEIGHT: WEIGHTS[index] ?? '1' }),
     cacheCapacity: '4GiB',
   });
-  await load(cluster, `s3://${ORIGIN_BUCKET}`);
-  return cluster;
 }
 
-async function load(cluster: Cluster, path: string): Promise<void> {
+async function loadAt(cluster: Cluster, path: string, snapshot: boolean): Promise<void> {
   const { api } = cluster.peers[0] as Peer;
-  const { jobId } = await api.submit({ path, segmentSize: SEGMENT_BYTES });
+  const { jobId } = await api.submit({ path, segmentSize: SEGMENT_BYTES, replicas: 1, snapshot });
   await waitFor(async () => (await api.job(jobId)).state === 'SUCCEEDED', {
     what: 'the load to succeed',
     deadlineMs: 120_000,
@@ -177,15 +181,14 @@ async function load(cluster: Cluster, path: string): Promise<void> {
   });
 }
 
-/** A repository with as many files of the same size. */
+/** Writes a repository with as many files of the same size, which is yet to be loaded. */
 async function hubContender(
   cluster: Cluster,
   origin: Origin,
   rangeBytes: number,
-  folder: string,
+  repository: string,
 ): Promise<Contender> {
   const [holder] = cluster.peers as [Peer];
-  const repository = join(folder, 'org/model');
   await mkdir(repository, { recursive: true });
   const bytes = Buffer.alloc(origin.sizeBytes, 'weights');
   const targets: Target[] = [];
@@ -193,7 +196,6 @@ async function hubContender(
     await writeFile(join(repository, String(number)), bytes);
     targets.push({ ...object, path: `/hf/org/model/resolve/main/${number}` });
   }
-  await load(cluster, `file://${repository}`);
   const reads = { endpoint: holder.restUrl, targets, byHeader: true };
   return { name: 'hub', pids: [holder.pid], reads };
 }

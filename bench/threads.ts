@@ -2,20 +2,29 @@
  * What bounds each path of data on a large host: the CPU time of a thread of which there is only one, and
  * the bytes in flight. Needs root, nginx and FUSE.
  *
- * `--rows` names paths of `data-paths.ts`, or `disk` and `link`. These two delay every byte by 100 ms, so what
- * passes in that time is in flight. `--files` and `--mib` size the data, `--cores` is what the processes are
- * told of, and `--against` names another build, which takes turns with this one.
+ * `--rows` names paths of `data-paths.ts`, ways of `small-files.ts`, or `disk` and `link`. These two delay every byte
+ * by 100 ms, so what passes in that time is in flight. bench/README.md has the other flags.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { groupBy } from '../src/base/collections/group-by.ts';
 import { threadSeconds } from '../src/base/io/thread-times.ts';
 import { MIB } from '../src/base/units.ts';
 import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { numberOf } from './support/flags.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { type Build, startBed } from './support/threads/bed.ts';
 import { DATA_PATHS, type DataPath, type Transfer } from './support/threads/data-paths.ts';
 import { againstDisk, againstLink, DELAY_MS } from './support/threads/in-flight.ts';
+import {
+  CONNECTION_COUNT,
+  FILE_BYTES,
+  type FileCost,
+  fileCostsOf,
+  SMALL_WAYS,
+  type SmallWay,
+} from './support/threads/small-files.ts';
 import { startStores, type Stores } from './support/threads/stores.ts';
 import { residentBytes } from './support/usage.ts';
 
@@ -47,7 +56,7 @@ interface Cost {
 }
 
 export async function run(args: readonly string[]): Promise<void> {
-  const known = Object.keys({ ...DATA_PATHS, ...DELAYED });
+  const known = Object.keys({ ...DATA_PATHS, ...SMALL_WAYS, ...DELAYED });
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -55,6 +64,7 @@ export async function run(args: readonly string[]): Promise<void> {
       tls: { type: 'string', default: 'off,on' },
       files: { type: 'string', default: '8' },
       mib: { type: 'string', default: '128' },
+      count: { type: 'string', default: '20000' },
       rounds: { type: 'string', default: '3' },
       cores: { type: 'string', default: '64' },
       against: { type: 'string' },
@@ -86,6 +96,14 @@ export async function run(args: readonly string[]): Promise<void> {
     console.log(`\nµs of CPU time for a MiB, ${tls === 'on' ? 'with' : 'without'} TLS`);
     printTable(lines);
   }
+  if (chosen(SMALL_WAYS).length > 0) {
+    const count = numberOf('count', values.count);
+    const lines = await smallLinesOf(chosen(SMALL_WAYS), builds, count, Number(values.rounds));
+    console.log(
+      `\nµs of CPU time for each of ${count} files of ${FILE_BYTES} bytes, read on ${CONNECTION_COUNT} connections`,
+    );
+    printTable(lines);
+  }
   for (const delayed of chosen(DELAYED)) {
     await using stores = await storesWith(false);
     const lines = [['', 'mean', 'peak']];
@@ -100,9 +118,42 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   console.log(`\n${hostLine()}`);
   console.log(
-    `${values.files} × ${values.mib} MiB; the processes are told of ${coreCount} cores. GB/s are computed limits, not rates.`,
+    `Large files: ${values.files} × ${values.mib} MiB. The processes are told of ${coreCount} cores. What a thread allows is a computed limit, not a rate.`,
   );
   console.log('threads ratio=none cpu_ratio=none limit=none');
+}
+
+async function smallLinesOf(
+  ways: readonly SmallWay[],
+  builds: readonly Build[],
+  count: number,
+  roundCount: number,
+): Promise<string[][]> {
+  const all: FileCost[] = [];
+  for (let round = 1; round <= roundCount; round++)
+    for (const way of ways)
+      for (const build of builds)
+        for (const cost of await fileCostsOf(way, build, count)) {
+          const title = cost.title + build.name;
+          console.error(`round ${round}: ${title}: ${(1e6 * cost.mainSeconds).toFixed(0)} µs`);
+          all.push({ ...cost, title });
+        }
+  const lines = [
+    ['', 'main thread', 'allows files/s', 'all threads', 'requests to the store', 'files/s'],
+  ];
+  for (const [title, costs] of groupBy(all, (cost) => [cost.title])) {
+    const cell = (figure: (cost: FileCost) => number, digits = 0): string =>
+      spread(costs.map(figure), digits);
+    lines.push([
+      title,
+      cell(({ mainSeconds }) => 1e6 * mainSeconds),
+      median(costs.map(({ mainSeconds }) => 1 / mainSeconds)).toFixed(0),
+      cell(({ peerSeconds }) => 1e6 * peerSeconds),
+      cell(({ requestCount }) => requestCount, 2),
+      cell(({ seconds }) => 1 / seconds),
+    ]);
+  }
+  return lines;
 }
 
 interface Opened {

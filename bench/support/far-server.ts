@@ -32,6 +32,8 @@ export interface FarStoreOptions {
 export interface FarTotals {
   /** Bytes of objects that were written to sockets. */
   sentBytes: number;
+  /** For objects. */
+  requestCount: number;
   /** Most requests for objects under way at the same time. */
   atOnceCount: number;
   /** Bad connections that were asked for bytes. */
@@ -59,7 +61,13 @@ export class FarServer implements AsyncDisposable {
   readonly #server = createServer({ noDelay: true }, (socket) => {
     this.#accept(socket);
   });
-  #totals: FarTotals = { sentBytes: 0, atOnceCount: 0, badCount: 0, cpuSeconds: 0 };
+  #totals: FarTotals = {
+    sentBytes: 0,
+    requestCount: 0,
+    atOnceCount: 0,
+    badCount: 0,
+    cpuSeconds: 0,
+  };
   #cpuBefore = process.cpuUsage();
   #connectionCount = 0;
   #runningCount = 0;
@@ -118,6 +126,7 @@ export class FarServer implements AsyncDisposable {
       } else {
         ended();
         isRunning = true;
+        this.#totals.requestCount++;
         this.#totals.atOnceCount = Math.max(this.#totals.atOnceCount, ++this.#runningCount);
         if (isBad && !isMet && request.operation === 'get') {
           isMet = true;
@@ -131,7 +140,7 @@ export class FarServer implements AsyncDisposable {
   #takeTotals(): string {
     const { user, system } = process.cpuUsage(this.#cpuBefore);
     const body = JSON.stringify({ ...this.#totals, cpuSeconds: (user + system) / 1e6 });
-    this.#totals = { sentBytes: 0, atOnceCount: 0, badCount: 0, cpuSeconds: 0 };
+    this.#totals = { sentBytes: 0, requestCount: 0, atOnceCount: 0, badCount: 0, cpuSeconds: 0 };
     this.#cpuBefore = process.cpuUsage();
     this.#connectionCount = 0;
     const headers = { connection: 'close', 'content-length': String(body.length) };

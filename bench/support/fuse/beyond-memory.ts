@@ -5,24 +5,30 @@ import { type DataSet, read, type Reading } from './data-set.ts';
 import type { Mount, System } from './mounts.ts';
 
 /**
- * The group has the readers and the mount, which stand for a training host. A cluster loses an owner after a third
- * of the files. @throws if a byte differs
+ * The group stands for a training host, and has the readers and the mount.
+ * - `one host`: it has the peer too, so all that anybody reads from the disk counts as its memory.
+ * - `owner killed`: the peers are elsewhere, and one is killed after a third of the files.
  */
+export type BeyondMemory = 'one host' | 'owner killed';
+
+/** @throws if a byte differs */
 export async function readBeyondMemory(
+  way: BeyondMemory,
   set: DataSet,
   { killOwner }: System,
   mount: Mount,
 ): Promise<Reading> {
   const dataBytes = set.count * set.sizeBytes;
   await using group = await MemoryGroup.create(Math.floor(dataBytes / 5));
-  for (const pid of mount.pids) await group.add(pid);
+  for (const pid of [...mount.pids, ...(way === 'one host' ? mount.peerPids : [])])
+    await group.add(pid);
   const isDue = async (): Promise<boolean> =>
     ((await mount.status?.())?.counters.readBytes ?? 0) > dataBytes / 3;
   const waiting = { what: 'a third of the epoch', intervalMs: 250, deadlineMs: 600_000 };
   try {
     const [reading, restart] = await Promise.all([
       read(set, 'epoch', mount.path, group.prefix),
-      killOwner && waitFor(isDue, waiting).then(killOwner),
+      way === 'owner killed' ? waitFor(isDue, waiting).then(killOwner) : undefined,
     ]);
     if ((await group.killedCount()) > 0) throw new Error('a process was killed for want of memory');
     await restart?.();

@@ -16,6 +16,8 @@ export interface DataSet {
   /** Readers of an epoch. */
   readonly processCount: number;
   readonly python: string;
+  /** Ringload has the files by a plain load, and not as a snapshot. */
+  readonly isPlain: boolean;
   /** Further flags of Ringload's `fuse mount`. */
   readonly mountFlags?: readonly string[];
   /** Ringload's mounts are told that the host has so many cores. */

@@ -59,7 +59,10 @@ export const SYSTEMS = {
   local: { title: 'local directory', start: (set) => Promise.resolve(localDirectory(set)) },
 } satisfies Record<string, SystemKind>;
 
-/** The data has one copy. The mount is told the first peer, and finds the others by the ring. */
+/**
+ * The data has the copies that such a load has by default: two as a snapshot, and else one. The mount is told the
+ * first peer, and finds the others by the ring.
+ */
 async function startRingload(
   set: DataSet,
   peers: number,
@@ -90,7 +93,7 @@ async function startRingload(
     await rm(home, { recursive: true, force: true });
   };
   try {
-    const jobId = await cluster.submit({ path, replicas: 1 });
+    const jobId = await cluster.submit({ path, snapshot: !set.isPlain });
     await cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
   } catch (thrown) {
     await stop();

@@ -1,4 +1,5 @@
 /** What `bench/fuse.ts` measures, and the aim of each row. */
+import type { BeyondMemory } from './beyond-memory.ts';
 import type { Action } from './data-set.ts';
 import type { SYSTEMS } from './mounts.ts';
 
@@ -9,7 +10,7 @@ export interface Row {
   readonly title: string;
   readonly action: Action;
   /** Ringload's rate is to be `rate` times the best of these, at `cpu` times its processor time. */
-  readonly aim: {
+  readonly aim?: {
     readonly over: readonly Name[];
     readonly rate: number;
     readonly cpu?: number;
@@ -18,7 +19,9 @@ export interface Row {
   };
   readonly hasOwnMount?: true;
   /** See `beyond-memory.ts`. */
-  readonly isBeyondMemory?: true;
+  readonly beyondMemory?: BeyondMemory;
+  /** The contenders that can meet its conditions. Default: all. */
+  readonly only?: readonly Name[];
   /** The row that has to run before it on the same mount, whether it is shown or not. */
   readonly after?: string;
   /** The module of Python that it needs. */
@@ -56,11 +59,20 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'beyond',
-    title: 'an epoch beyond the memory',
+    title: 'an epoch beyond the memory, from a local disk',
     action: 'epoch',
     hasOwnMount: true,
-    isBeyondMemory: true,
-    aim: { over: ['juicefs'], rate: 1, remoteRate: 1 },
+    beyondMemory: 'one host',
+    only: ['ringload', 'against', 'juicefs', 'rclone', 'local'],
+    aim: { over: ['juicefs'], rate: 1.3 },
+  },
+  {
+    name: 'beyond',
+    title: 'an epoch beyond the memory, while an owner is killed',
+    action: 'epoch',
+    hasOwnMount: true,
+    beyondMemory: 'owner killed',
+    only: ['remote-cluster'],
   },
   { name: 'large', title: 'a large file in order', action: 'in-order', aim: OVER_JUICEFS },
   modelRow('model', 'safe_open', 'safetensors'),
@@ -68,6 +80,12 @@ export const ROWS: readonly Row[] = [
   modelRow('streamer-direct', 'Run:ai with io_uring', 'runai_model_streamer'),
   modelRow('fastsafetensors', 'fastsafetensors', 'fastsafetensors'),
 ];
+
+export const ROW_NAMES = [...new Set(ROWS.map(({ name }) => name))];
+
+export function isFor({ only }: Row, name: Name): boolean {
+  return only?.includes(name) ?? true;
+}
 
 export function isLarge({ action }: Row): boolean {
   return action !== 'walk' && action !== 'epoch';
