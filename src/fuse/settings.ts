@@ -125,7 +125,7 @@ export class Counters {
   failedRequests = 0;
   lookups = 0;
   listedPages = 0;
-  /** Pages of loaded files that were fetched for lookups. */
+  /** Pages that span directories, which were fetched for lookups and walks. */
   namePages = 0;
   reads = 0;
   readBytes = 0;

@@ -30,6 +30,7 @@ from ringload.paths import full_path, short_path
 from ringload.patience import Patience
 from ringload.peers import Peers
 from ringload.read_ahead import LEAST_BYTES, ReadAhead
+from ringload.walks import Walk
 
 _GONE = ("ufs_not_found", "snapshot_lost")
 
@@ -110,22 +111,13 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
         """The files and directories of a directory, or the file itself."""
         path = self._strip_protocol(path)
-        found = self._children(path, options)
+        found = _in_order(Walk(self.peers, path, self._is_cached_only(options)).children(path))
         if not found and (info := self.info(path, **options))["type"] == "file":
             found = [info]
         return found if detail else [each["name"] for each in found]
 
     def _is_cached_only(self, options: dict[str, Any]) -> bool:
         return bool(options.get("cached_only", self.cached_only))
-
-    def _children(self, path: str, options: dict[str, Any]) -> list[Info]:
-        if self._is_cached_only(options):
-            found = listing.cached(self.peers, path, False)
-        else:
-            found = listing.children(self.peers, path)
-        # A store with an order of its own may list an entry twice.
-        by_name = {(each["name"], each["type"]): each for each in found}
-        return [by_name[key] for key in sorted(by_name)]
 
     def walk(
         self,
@@ -139,10 +131,12 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         """As ``os.walk``, but a directory that cannot be listed raises, unless ``on_error`` is
         ``"omit"`` or a function. A path that does not exist has nothing in it."""
         _check_depth(maxdepth)
+        top = self._strip_protocol(path)
+        walk = Walk(self.peers, top, self._is_cached_only(options))
 
         def visit(name: str, depth: int) -> Iterator[tuple[str, Any, Any]]:
             try:
-                found = self._children(name, options)
+                found = _in_order(walk.children(name))
                 if not found and depth == 1:
                     if (kind := self._type_of(name, options)) is None:
                         return
@@ -166,7 +160,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             if not topdown:
                 yield level
 
-        return visit(self._strip_protocol(path), 1)
+        return visit(top, 1)
 
     def find(
         self,
@@ -478,6 +472,12 @@ class RingloadFile(AbstractBufferedFile):  # type: ignore[misc]
                 if self._source == name:
                     raise
                 self._holds = holds_on(self.fs.peers, [self._source])
+
+
+def _in_order(found: list[Info]) -> list[Info]:
+    """A store with an order of its own may list an entry twice."""
+    by_name = {(each["name"], each["type"]): each for each in found}
+    return [by_name[key] for key in sorted(by_name)]
 
 
 def _entity_tag(version: str) -> str:

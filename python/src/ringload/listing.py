@@ -7,7 +7,7 @@ unreachable and they are complete. Paths are those of :func:`ringload.paths.shor
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ringload.errors import NotFoundError, RingloadError
@@ -16,6 +16,8 @@ from ringload.peers import Peers
 
 #: A file or directory as fsspec describes it.
 Info = dict[str, Any]
+#: Gets each page as the peer has sent it.
+OnPage = Callable[[dict[str, Any]], None]
 
 #: Sorts behind every other character.
 LAST = "\U0010ffff"
@@ -58,12 +60,12 @@ def info(peers: Peers, path: str) -> Info:
         raise
 
 
-def children(peers: Peers, path: str) -> list[Info]:
+def children(peers: Peers, path: str, on_page: OnPage | None = None) -> list[Info]:
     """What lies directly in a directory. Empty for a file, and for a path that does not exist."""
     if path == "":
         return _toward(_mounts_at(peers, path), path)
     try:
-        return _listed(peers, path)
+        return _listed(peers, path, on_page)
     except RingloadError as error:
         mounts = _mounts_at(peers, path) if error.code in ABOVE_MOUNTS else []
         if not mounts or path in mounts:
@@ -78,11 +80,28 @@ def descendants(peers: Peers, path: str) -> list[Info] | None:
     paths of the principal, or the peer is of a release without recursive listings.
     """
     try:
-        return _listed(peers, path, recursive="true")
+        return _listed(peers, path, None, recursive="true")
     except RingloadError as error:
         if error.code in ABOVE_MOUNTS or error.code == "forbidden":
             return None
         raise
+
+
+def spanning_page(
+    peers: Peers, path: str, after: str, is_cached_only: bool
+) -> dict[str, Any] | None:
+    """The next files at every depth behind a full path, as the peer has sent them.
+
+    ``None``: the listing of each directory may have other names, or tells what has failed.
+    """
+    try:
+        if not is_cached_only:
+            page = _page(peers, path, recursive="true", after=after)
+            return page if "walkRoot" in page else None
+        page = peers.call("GET", "/v1/files/list", {"root": full_path(f"{path}/"), "after": after})
+        return None if page.get("unanswered") else page
+    except RingloadError:
+        return None
 
 
 def has_cached(peers: Peers, path: str) -> bool:
@@ -134,18 +153,21 @@ def _file(file: dict[str, Any]) -> Info:
     }
 
 
-def _listed(peers: Peers, path: str, **query: object) -> list[Info]:
-    entries: list[Info] = []
+def _listed(peers: Peers, path: str, on_page: OnPage | None, **query: object) -> list[Info]:
+    found: list[Info] = []
     marks: set[str] = set()
     for page in _pages(peers, path, **query):
-        entries += _entries(page)
+        if on_page:
+            on_page(page)
+        found += entries(page)
         marks.update(mark for mark in CAVEATS if page.get(mark))
     for mark in sorted(marks):
         warnings.warn(f"{full_path(path)}: {CAVEATS[mark]}", RuntimeWarning, stacklevel=3)
-    return entries
+    return found
 
 
-def _entries(page: dict[str, Any]) -> list[Info]:
+def entries(page: dict[str, Any]) -> list[Info]:
+    """The directories and files of a page."""
     return [
         *(directory(short_path(each)) for each in page["directories"]),
         *map(_file, page["files"]),
@@ -184,7 +206,7 @@ def _is_directory(peers: Peers, path: str) -> bool:
         raise
     if page is None:
         return False
-    if _entries(page) or "next" in page or "/" not in path:
+    if entries(page) or "next" in page or "/" not in path:
         return True
     # An empty directory shows only in the listing of its parent, right behind "name." and the like.
     full = full_path(path)

@@ -137,6 +137,10 @@ export const children = named('Children', {
     text,
     'a loaded path whose names have changed in the store, so that earlier listings below it may not fit this one',
   ),
+  walkRoot: optional(
+    text,
+    'in a snapshot: the highest directory that you may list there. Its `recursive` pages with this field have exactly the names of each directory below it',
+  ),
   next: optional(text),
 });
 

@@ -6,7 +6,7 @@
  */
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { NameIndex } from './name-index.ts';
-import { NamePager } from './name-pager.ts';
+import { NamePager, PAGE_COUNT } from './name-pager.ts';
 import { type Node, directoryFacts, nameOf, type NodeTable } from './node-table.ts';
 import type { ChildrenPage } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
@@ -48,8 +48,6 @@ interface Entries {
   entryValidMs(entry: Entry, stamp: AskedAt): number;
   limitedMs(node: Node, validMs: number): number;
 }
-
-const PAGE_COUNT = 1000;
 
 export class LoadedNames {
   readonly index: NameIndex;

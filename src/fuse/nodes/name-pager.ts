@@ -1,9 +1,10 @@
 /**
- * Decides which pages of loaded names are fetched for programs that open files without a listing.
+ * Decides which pages of names are fetched: for programs that open files without a listing (`loaded-names.ts`), and
+ * for walks through small directories (`walked-names.ts`).
  *
- * A *miss* is a loaded file that a peer had to be asked for. Misses pay for pages, so a program that opens few
- * files fetches few names. No lookup waits for a page. Most pages go on where an earlier one ends, so that they do
- * not overlap. Some begin at a miss, which finds a reader in the middle of a large directory.
+ * A *miss* is a name that a peer had to be asked for. Misses pay for pages, so a program that wants few names
+ * fetches few. No lookup waits for a page. Most pages go on where an earlier one ends, so that they do not overlap.
+ * Some begin at a miss, which finds a reader in the middle of a large directory, and all do while the misses ascend.
  */
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { commonDirectory } from '../../base/waits/activity.ts';
@@ -16,11 +17,12 @@ interface Span {
   readonly changeCount: number;
 }
 
-/** Takes in the next loaded files at any depth of a directory. @returns the last path, if there are more */
+/** Takes in the next files at any depth of a directory. @returns the last path, if there are more */
 export type FetchNames = (directory: string, after: string) => Promise<string | undefined>;
 
+export const PAGE_COUNT = 1000;
 /** Misses that pay for one page. */
-const PRICE = 16;
+export const PRICE = 16;
 /** After a page has failed. */
 const FAILED_PRICE = 4096;
 const JUMP_INTERVAL = 4;
@@ -35,32 +37,54 @@ export class NamePager {
   #misses: string[] = [];
   #credit = 0;
   #pageCount = 0;
-  #isFetching = false;
+  #fetching: Promise<void> | undefined;
 
   constructor(changed: ChangedPaths, fetch: FetchNames) {
     this.#changed = changed;
     this.#fetch = fetch;
   }
 
+  /** A peer was asked for the path. */
   missed(path: string): void {
-    const span = this.#spans[this.#countBefore(path) - 1];
-    if (span && covers(span, path)) {
+    const span = this.#spanWith(path);
+    if (span) {
       if (!this.#changed.hasAfter(span.changeCount, path)) return;
       this.#spans = this.#spans.filter(
         (each) => each !== span && !this.#changed.hasAfter(each.changeCount, each.end),
       );
     }
     if (this.#misses.includes(path)) return;
+    this.#credit++;
+    this.#note(path);
+  }
+
+  /**
+   * A miss that pays by {@link earn}, of a caller that has no valid page with the paths behind this one.
+   * @returns when the page that is under way has come or failed
+   */
+  async wanted(path: string): Promise<void> {
+    const span = this.#spanWith(path);
+    if (span) this.#spans = this.#spans.filter((each) => each !== span);
+    this.#misses = this.#misses.filter((each) => each !== path);
+    this.#note(path);
+    await this.#fetching;
+  }
+
+  /** Pays as so many misses would, but for no more than the next page. */
+  earn(missCount: number): void {
+    this.#credit = Math.min(PRICE, this.#credit + missCount);
+  }
+
+  #note(path: string): void {
     if (this.#misses.push(path) > PRICE) this.#misses.shift();
-    if (++this.#credit >= PRICE && !this.#isFetching) void this.#fetchPaid();
+    if (this.#credit >= PRICE) this.#fetching ??= this.#fetchPaid();
   }
 
   async #fetchPaid(): Promise<void> {
-    this.#isFetching = true;
     for (; this.#credit >= PRICE && this.#misses.length > 0; this.#credit -= PRICE)
       await this.#fetchNext().catch(() => (this.#credit = -FAILED_PRICE));
     this.#credit = Math.min(this.#credit, PRICE / 2);
-    this.#isFetching = false;
+    this.#fetching = undefined;
   }
 
   async #fetchNext(): Promise<void> {
@@ -68,7 +92,8 @@ export class NamePager {
     const directory = this.#misses.reduce(commonDirectory, miss.slice(0, miss.lastIndexOf('/')));
     const earlier = this.#spans[this.#countBefore(miss) - 1]?.end ?? '';
     const onward = earlier.startsWith(`${directory}/`) ? earlier : `${directory}/`;
-    const after = ++this.#pageCount % JUMP_INTERVAL === 0 ? miss : onward;
+    const ascends = this.#misses.every((path, at, all) => compareUtf8(all[at - 1] ?? '', path) < 0);
+    const after = ++this.#pageCount % JUMP_INTERVAL === 0 || ascends ? miss : onward;
     const changeCount = this.#changed.count;
     const end = (await this.#fetch(directory, after)) ?? `${directory}/\u{10ffff}`;
     const span = { after, end, changeCount };
@@ -79,16 +104,29 @@ export class NamePager {
     this.#misses = this.#misses.filter((path) => path !== after && !covers(span, path));
   }
 
+  #spanWith(path: string): Span | undefined {
+    const span = this.#spans[this.#countBefore(path) - 1];
+    return span && covers(span, path) ? span : undefined;
+  }
+
   /** How many spans begin before the path. */
   #countBefore(path: string): number {
-    let low = 0;
-    for (let high = this.#spans.length; low < high;) {
-      const middle = (low + high) >>> 1;
-      if (compareUtf8(this.#spans[middle]?.after ?? '', path) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countLeading(this.#spans, ({ after }) => compareUtf8(after, path) < 0);
   }
+}
+
+/** @param isLeading holds for all items up to some place, and for none behind it */
+export function countLeading<Item>(
+  items: readonly Item[],
+  isLeading: (item: Item) => boolean,
+): number {
+  let low = 0;
+  for (let high = items.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (isLeading(items[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 function covers({ after, end }: Span, path: string): boolean {

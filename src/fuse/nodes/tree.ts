@@ -40,8 +40,10 @@ import {
   type ListedFile,
   type LoadedNamesOptions,
 } from './loaded-names.ts';
+import { PAGE_COUNT } from './name-pager.ts';
 import { findName, MISSING } from './name-search.ts';
 import { WalkAhead } from './walk-ahead.ts';
+import { WalkedNames } from './walked-names.ts';
 
 export interface TreeOptions extends LoadedNamesOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;
@@ -74,7 +76,6 @@ interface KeptPage extends Page {
   following?: Promise<KeptPage> | undefined;
 }
 
-const PAGE_COUNT = 1000;
 const KEPT_MAX_COUNT = 16 * PAGE_COUNT;
 const CHANGE_MAX_COUNT = 256;
 /** A name that is missing may appear through a load, which has to show within a second. */
@@ -103,12 +104,14 @@ export class Tree {
   readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
   readonly #walks: WalkAhead<KeptPage>;
+  readonly #walked: WalkedNames;
   readonly #isKernelOld: boolean;
 
   constructor(options: TreeOptions) {
     this.#options = options;
     this.refetched = new Refetched(options.table);
     this.names = new LoadedNames(this, options);
+    this.#walked = new WalkedNames(this, options);
     this.#walks = new WalkAhead(options.table, async (directory) => {
       const page = await this.#fetchPage(directory, undefined, performance.now());
       this.#fetchFollowing(directory, page);
@@ -176,6 +179,12 @@ export class Tree {
     const isKept =
       isLoaded && !isCached && !isChanged && this.#options.settings.refreshesLoaded !== true;
     return this.#validMs(directory.path, isKept, stamp);
+  }
+
+  /** Writers on several hosts expect each other's files at once, so a mount that writes always asks. */
+  mayListFrom(directory: string, stamp: AskedAt): boolean {
+    const { settings, isCurrent } = this.#options;
+    return !settings.write && isCurrent() && this.#validMs(directory, false, stamp) > 0;
   }
 
   /** Undefined: there is no such name. @throws what peers and connections report */
@@ -307,7 +316,7 @@ export class Tree {
       const asked = this.#asked.get(key);
       if (asked && this.#validMs(directory.path, false, asked.stamp) > 0) return asked.page;
       const stamp = this.stamp();
-      const page = this.#askForPage(directory, after, stamp).finally(() => {
+      const page = this.#askForPage(directory, after).finally(() => {
         if (this.#asked.get(key)?.page === page) this.#asked.delete(key);
       });
       this.#asked.set(key, { page, stamp });
@@ -315,9 +324,9 @@ export class Tree {
     });
   }
 
-  async #askForPage(directory: Node, after: string | undefined, stamp: AskedAt): Promise<KeptPage> {
-    const { client, table, counters } = this.#options;
-    const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
+  async #askForPage(directory: Node, after: string | undefined): Promise<KeptPage> {
+    const { table } = this.#options;
+    const { listed, stamp } = await this.#walked.levelOf(directory.path, after);
     const { files, next, isCached, changedPath } = listed;
     if (changedPath !== undefined && !this.#changedPaths.use(changedPath)) {
       this.#changedPaths.set(changedPath, true);
@@ -341,7 +350,6 @@ export class Tree {
       this.#remember(entry, stamp);
       this.names.listed(entry, stamp);
     }
-    counters.listedPages++;
     logCaveats(this.#options.logger, directory.path, listed);
     this.#options.onListed?.(entries.map(({ node }) => node));
     const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));

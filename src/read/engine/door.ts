@@ -185,6 +185,11 @@ export function caveatsOf({ isCached, isMixed, isUnsure, changedPath }: Caveats)
 
 export interface NameLevel extends BrowsePage, Caveats {
   readonly objects: readonly ShownObject[];
+  /**
+   * The snapshot directory or versioned path that the page is from. At and below it, pages without a delimiter
+   * have exactly the names of the levels.
+   */
+  readonly walkRoot?: string;
 }
 
 export function parsedLevel(page: NameLevel | string): NameLevel {

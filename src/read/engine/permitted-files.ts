@@ -12,7 +12,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
-import { comparePaths, isAmong } from '../../stores/path.ts';
+import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { BrowseRequest, ListingGap, UfsObject } from '../../stores/under-store.ts';
 import type {
   FilePage,
@@ -57,6 +57,8 @@ export interface ChildrenPage extends Caveats {
   readonly mtimeMs?: number;
   /** Only of a recursive listing: where it may lack files. */
   readonly gaps?: readonly ListingGap[];
+  /** As a `NameLevel` has it, or the principal's own path below that. */
+  readonly walkRoot?: string;
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -158,6 +160,12 @@ export class PermittedNames {
     });
     const marker = page.objects.find((object) => object.path === prefix);
     const mtimeMs = isRecursive ? (marker ?? page).mtimeMs : undefined;
+    // A file that is left out may be the only one of its directory, which a level would show.
+    const isShownWhole = !isRecursive || !page.objects.some((object) => isOwnFile(object.path));
+    const walkRoot =
+      page.walkRoot !== undefined && isShownWhole
+        ? partsOf(this.principal, page.walkRoot).find((part) => isAtOrBelow(part, path))
+        : undefined;
     return {
       directories: page.groups.map((group) => group.slice(0, -1)),
       files: page.objects
@@ -167,6 +175,7 @@ export class PermittedNames {
       ...(mtimeMs !== undefined && { mtimeMs }),
       ...(page.gaps && { gaps: page.gaps }),
       ...caveatsOf(page),
+      ...(walkRoot !== undefined && { walkRoot }),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }

@@ -390,7 +390,10 @@ export class SnapshotReader extends FileReader {
     const { limit, mount } = request;
     this.#options.stores.storeOf(mount ?? directory);
     const place = snapshotPlaceOf(directory);
-    if (place) return levelOf(await levelRunOf((scan) => this.#ownRun(place, scan), request));
+    if (place) {
+      const run = await levelRunOf((scan) => this.#ownRun(place, scan), request);
+      return { ...levelOf(run), walkRoot: snapshotPathOf(place.root, place.id) };
+    }
     const sets = this.#parts.state().snapshots;
     const own = sets.at(directory);
     const written = new WrittenFiles(this.#written.sourceFor(request));
@@ -408,7 +411,12 @@ export class SnapshotReader extends FileReader {
       const ids = own ? [idsOf(own, next)] : [];
       const run = mergeRuns([storeRunOf(page, sets), ...runs, ...ids], limit);
       if (run.items.length > 0 || run.end === undefined)
-        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }), ...caveats };
+        return {
+          ...levelOf(run),
+          ...(gaps.length > 0 && { gaps }),
+          ...(own && { walkRoot: own.root }),
+          ...caveats,
+        };
       next = { ...request, after: run.end };
     }
   }

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { PermittedNames } from '../../../src/read/engine/permitted-files.ts';
 import { ReadWorld } from './support.ts';
@@ -49,5 +50,23 @@ test('directories: the engine refuses a level outside the paths, whichever door 
   t.like((await browse('s3://b/own/')).objects, [{ path: 's3://b/own/1' }]);
   for (const prefix of ['s3://b/', 's3://b/own', 's3://b/owner/']) {
     await t.throwsAsync(browse(prefix), { code: 'forbidden' });
+  }
+});
+
+test('directories: a walk is offered no more of a snapshot than its principal may list', async (t) => {
+  const root = 's3://b/set';
+  const page = { objects: [], groups: [], done: true };
+  for (const walkRoot of [root, snapshotPathOf(root, snapshotIdOf(root, 1, 'job'))]) {
+    const source = {
+      list: () => Promise.resolve({ files: [] }),
+      browse: () => Promise.resolve({ ...page, walkRoot }),
+    };
+    const offered = async (...paths: string[]): Promise<string | undefined> => {
+      const principal = { name: 'a', role: 'read', paths } as const;
+      const names = new PermittedNames(source, principal, (path) => Promise.resolve(path));
+      return (await names.children({ path: `${walkRoot}/own/sub`, limit: 1 })).walkRoot;
+    };
+    t.is(await offered('s3://b'), walkRoot);
+    t.is(await offered(`${root}/other`, `${root}/own`), `${walkRoot}/own`);
   }
 });

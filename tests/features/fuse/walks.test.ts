@@ -1,0 +1,59 @@
+/** A walk through a snapshot takes pages that span its directories. */
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Folder, ringload } from '../../fuse/folder.ts';
+import { cluster, disk, peer, withFuse } from './cluster.ts';
+
+const COUNT = 60;
+const SIZES = String.raw`find . -type f -printf '%P %s\n' | sort`;
+const SORTED_SCAN = `
+import os
+for name in sorted(each.name for each in os.scandir() if each.is_dir()):
+    for root, _, files in sorted(os.walk(name)):
+        print(root, sorted(files))`;
+
+withFuse('a walk through a snapshot costs few requests, and shows each change', async (t) => {
+  const directory = join(disk.path, 'walked');
+  const root = `file://${directory}`;
+  const publish = async (): Promise<void> => {
+    await cluster.waitForState(await cluster.submit({ path: root, snapshot: true }), 'SUCCEEDED');
+  };
+  for (let at = 0; at < COUNT; at++) {
+    await mkdir(join(directory, `c${at}`), { recursive: true });
+    await writeFile(join(directory, `c${at}/f`), String(at));
+  }
+  await publish();
+  await using live = await Folder.mount(peer(), root);
+  await using fixed = await Folder.mount(peer(), root, ['--snapshot', 'current']);
+  const inStore = (script: string) => live.sh(`cd "${directory}"; ${script}`);
+  for (const [folder, script] of [
+    [live, `ls c1 c2 c3 c4 c5`],
+    [fixed, `python3 -c '${SORTED_SCAN}'`],
+  ] as const)
+    t.is(await folder.sh(`cd "$M"; ${script}`), await inStore(script));
+  const { listedPages, namePages } = (await fixed.status()).counters;
+  t.true(listedPages + namePages < COUNT / 3, `${listedPages} listings and ${namePages} pages`);
+
+  // The live mount has a page with these directories, and the kernel has listed none of them.
+  const first = await inStore(SIZES);
+  const write = (method: string, key: string, body?: string) =>
+    fetch(`${cluster.peers[1]!.s3Url}/disk/walked/${key}`, { method, ...(body && { body }) });
+  await write('PUT', 'c7/written/f', 'on top');
+  await write('DELETE', 'c8/f');
+  const shows = async (expected: string): Promise<void> => {
+    await writeFile(join(live.scratch, 'expected'), expected);
+    await live.until(`cd "$M"; ${SIZES} | cmp - "$T/expected"`);
+    t.is(await live.sh('find "$M" -type d -empty'), '');
+  };
+  await shows(await inStore(SIZES));
+  await publish();
+  const second = await inStore(SIZES);
+  await rm(join(directory, 'c9'), { recursive: true });
+  await mkdir(join(directory, 'c6/empty'));
+  await writeFile(join(directory, 'c6/f'), 'another version');
+  await publish();
+  await shows(await inStore(SIZES));
+  t.is((await ringload(['snapshot', 'rollback', root, '--peer', peer()])).code, 0);
+  await shows(second);
+  t.is(await fixed.sh(`cd "$M"; ${SIZES}`), first);
+});
