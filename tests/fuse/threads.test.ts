@@ -88,7 +88,7 @@ withFuse('threads serve granted bytes, and leave all else to the request thread'
     writeSync(kernelFd, request);
     await until(`the READ at ${from} to be ${way}`, () => {
       counters.requests++;
-      lending.noteRead(NODE, 0, 0);
+      lending.noteRead(NODE, { from: 0, to: 0, flags: 0 });
       const length = system().read(kernelFd, response, response.length);
       if (length < 0 || response.readUInt32LE(8) !== unique)
         return way !== 'served' && handed.has(unique);

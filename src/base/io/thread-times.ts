@@ -1,5 +1,5 @@
 /** The CPU time of single threads, as Linux counts it. The busiest thread bounds a rate. */
-import { openSync, readSync } from 'node:fs';
+import { openSync, readFileSync, readSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import type { ProcessorTimes } from '../stall-watch.ts';
 
@@ -44,6 +44,15 @@ export async function watchProcess(
     const diskBytes = bytes - first.bytes;
     return { ...(busyShare >= 0 && { busyShare }), ...(diskBytes >= 0 && { diskBytes }) };
   };
+}
+
+/** For how long the calling thread has waited for a CPU so far. 0 where the system does not tell. */
+export function ownCpuWaitMs(): number {
+  try {
+    return Number(readFileSync('/proc/thread-self/schedstat', 'latin1').split(' ')[1]) / 1e6;
+  } catch {
+    return 0;
+  }
 }
 
 let hasProcessorTimes = true;

@@ -4,13 +4,25 @@
  *
  * A grant may be withdrawn at any time, and the request thread then serves its range. It keeps its descriptors or
  * its memory until no ticket holds it.
+ *
+ * The kernel caches what it reads of a mount, so the pages of a region would be a second copy. A grant tells at its
+ * end which of them it has brought in itself. Others may have readers, and a READ with `O_DIRECT` leaves no copy.
  */
+import { constants } from 'node:fs';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { system } from '../kernel/system.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { COPY_LIMITS, IN_MEMORY, PIECE } from '../places/copier.ts';
 import { type Piece, writePiece } from '../places/copies.ts';
-import { CONTROL, FACT_COUNT, FIRST, GRANT, JOB_COUNT, STATE } from '../places/copy-queue.ts';
+import {
+  CONTROL,
+  FACT_COUNT,
+  factOf,
+  FIRST,
+  GRANT,
+  JOB_COUNT,
+  STATE,
+} from '../places/copy-queue.ts';
 import type { CopyThreads } from '../places/copy-threads.ts';
 
 export interface GrantOrder {
@@ -23,8 +35,22 @@ export interface GrantOrder {
   readonly wakes: boolean;
   /** Threads have served these bytes. */
   readonly onRead: (from: number, to: number) => void;
-  /** No thread uses the source any more. */
-  readonly release: () => void;
+  /**
+   * No thread uses the source any more.
+   * @param doubled bytes that the grant has brought into the page cache, and that the mount's own has too
+   */
+  readonly release: (doubled: FileRange | undefined) => void;
+}
+
+export interface FileRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The bytes of a READ. */
+export interface ReadRange extends FileRange {
+  /** With which the file was opened. */
+  readonly flags: number;
 }
 
 export interface Grant {
@@ -32,11 +58,15 @@ export interface Grant {
   readonly job: number;
   readonly untilMs: number;
   unreadBytes: number;
+  /** Around the bytes that the kernel has read into its cache. */
+  readonly cached: { from: number; to: number };
   isWithdrawn: boolean;
 }
 
 /** A grant keeps a region open, and a deleted region has to give its room back. */
 const LIFE_MS = 10_000;
+/** Less is not worth a job, and may lie inside one large page, which would stay. */
+const DOUBLED_MIN_BYTES = 256 * 1024;
 
 export class Grants {
   /** A grant was made. */
@@ -85,11 +115,13 @@ export class Grants {
     facts[first + GRANT.to] = to;
     facts[first + GRANT.sizeBytes] = node.sizeBytes;
     facts[first + GRANT.wakes] = Number(order.wakes);
+    facts[first + GRANT.broughtTo] = 0;
     Atomics.store(control, CONTROL.states + job, isPlace ? STATE.open : STATE.parked);
     if (job >= (control[CONTROL.grantsEnd] ?? 0))
       Atomics.store(control, CONTROL.grantsEnd, job + 1);
     const untilMs = performance.now() + LIFE_MS;
-    const grant = { order, job, untilMs, unreadBytes: to - from, isWithdrawn: false };
+    const cached = { from: to, to: from };
+    const grant = { order, job, untilMs, unreadBytes: to - from, cached, isWithdrawn: false };
     this.#freeJobs.pop();
     this.#byJob.set(job, grant);
     if (known) known.grants.push(grant);
@@ -112,7 +144,7 @@ export class Grants {
   }
 
   /** The kernel gets these bytes. @returns whether all of them were granted */
-  consume(node: Node, from: number, to: number): boolean {
+  consume(node: Node, { from, to, flags }: ReadRange): boolean {
     const grants = this.#byNode.get(node.id)?.grants;
     let grantedBytes = 0;
     for (
@@ -123,6 +155,10 @@ export class Grants {
       const byteCount = Math.min(to, grant.order.to) - Math.max(from, grant.order.from);
       if (byteCount <= 0) continue;
       grantedBytes += byteCount;
+      if ((flags & constants.O_DIRECT) === 0) {
+        grant.cached.from = Math.min(grant.cached.from, from);
+        grant.cached.to = Math.max(grant.cached.to, to);
+      }
       if ((grant.unreadBytes -= byteCount) <= 0) this.withdraw(grant);
     }
     return grantedBytes >= to - from;
@@ -153,11 +189,14 @@ export class Grants {
     for (const grant of this.#held) if (this.#free(grant)) this.#held.delete(grant);
   }
 
-  #free({ job, order }: Grant): boolean {
-    if (Atomics.load(this.#threads.queue.control, CONTROL.holds + job) > 0) return false;
+  #free({ job, order, cached }: Grant): boolean {
+    const { queue } = this.#threads;
+    if (Atomics.load(queue.control, CONTROL.holds + job) > 0) return false;
+    const to = Math.min(order.to, cached.to, factOf(queue, job, GRANT.broughtTo));
+    const from = Math.max(order.from, cached.from, factOf(queue, job, GRANT.broughtFrom));
     this.#byJob.delete(job);
     this.#freeJobs.push(job);
-    order.release();
+    order.release(to - from >= DOUBLED_MIN_BYTES ? { from, to } : undefined);
     return true;
   }
 }

@@ -11,6 +11,7 @@
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import { CHECK_MS } from '../../client/retried.ts';
 import type { Channel } from '../kernel/channel.ts';
+import { IN_HEAD_BYTES, wantedBytesIn } from '../kernel/protocol.ts';
 import { watch } from '../kernel/waiting.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { OUTCOME } from '../places/copier.ts';
@@ -18,7 +19,7 @@ import { CONTROL, type CopyQueue, DEVICE, factOf, FIRST } from '../places/copy-q
 import { READ_REQUEST_BYTES, readinessOf, STATE, TICKET, ticketOf } from '../places/copy-queue.ts';
 import type { CopyThreads } from '../places/copy-threads.ts';
 import type { Counters } from '../settings.ts';
-import type { Grant, Grants } from './grants.ts';
+import type { Grant, Grants, ReadRange } from './grants.ts';
 
 export interface LendingOptions {
   readonly channel: Pick<Channel, 'pause' | 'resume' | 'accept'>;
@@ -36,9 +37,8 @@ interface Ticket {
 }
 
 /** Bytes of a grant that threads have served. */
-interface Span {
+interface Span extends ReadRange {
   readonly grant: Grant;
-  readonly from: number;
   to: number;
 }
 
@@ -49,6 +49,7 @@ const SLOW_CHECK_COUNT = 2;
 export class Lending {
   readonly #options: LendingOptions;
   readonly #queue: CopyQueue;
+  readonly #reads: Buffer;
   #tickets: Ticket[] = [];
   #ticketCount = 0;
   #checkedCount = 0;
@@ -63,6 +64,7 @@ export class Lending {
     const { threads, grants } = options;
     this.#options = options;
     this.#queue = threads.queue;
+    this.#reads = Buffer.from(threads.queue.reads.buffer);
     threads.on('news', () => this.collect());
     threads.on('ended', (number) => this.#recall(DEVICE.thread + number));
     grants.onFilled = () => this.collect();
@@ -70,9 +72,9 @@ export class Lending {
   }
 
   /** The request thread serves a READ of a large file. */
-  noteRead(node: Node, from: number, to: number): void {
+  noteRead(node: Node, read: ReadRange): void {
     const { grants, threads } = this.#options;
-    this.#earn(1, grants.consume(node, from, to) ? 1 : -CREDIT.missed);
+    this.#earn(1, grants.consume(node, read) ? 1 : -CREDIT.missed);
     if (this.#isLent || this.#isStopped || this.#credit < CREDIT.lent) return;
     if (threads.isRunning) this.#lend();
     else threads.prepare();
@@ -158,10 +160,11 @@ export class Lending {
     const { requests } = counters;
     this.#tickets = this.#tickets.filter((ticket) => this.#advance(ticket, spans, handed));
     this.#earn(counters.requests - requests, counters.requests - requests);
-    for (const { grant, from, to } of spans) {
+    for (const span of spans) {
+      const { grant, from, to } = span;
       counters.readBytes += to - from;
       counters.grantedBytes += to - from;
-      grants.consume(grant.order.node, from, to);
+      grants.consume(grant.order.node, span);
       grant.order.onRead(from, to);
     }
     grants.sweep();
@@ -189,8 +192,7 @@ export class Lending {
     for (let fact: number = TICKET.grant; fact <= TICKET.nextGrant; fact++) {
       const grant = grants.numbered(factOf(queue, job, fact));
       if (!grant) break;
-      if (isServed && !ticket.isSettled)
-        extend(spans, grant, factOf(queue, job, TICKET.from), factOf(queue, job, TICKET.to));
+      if (isServed && !ticket.isSettled) extend(spans, grant, this.#readOf(job));
       if (state === OUTCOME.failed || state === OUTCOME.lost) grants.withdraw(grant);
       if (isOver) Atomics.sub(queue.control, CONTROL.holds + grant.job, 1);
     }
@@ -207,6 +209,12 @@ export class Lending {
     return !isOver;
   }
 
+  #readOf(job: number): ReadRange {
+    const at = (job - FIRST.ticket) * READ_REQUEST_BYTES + IN_HEAD_BYTES;
+    const { offset, flags } = wantedBytesIn(this.#reads, at);
+    return { from: offset, to: factOf(this.#queue, job, TICKET.to), flags };
+  }
+
   #count(job: number, arrivedAtMs: number): void {
     const { grants, counters, meter } = this.#options;
     const queue = this.#queue;
@@ -220,14 +228,14 @@ export class Lending {
 }
 
 /** Adds the part of a READ that lies in the grant. */
-function extend(spans: Span[], grant: Grant, readFrom: number, readTo: number): void {
-  const from = Math.max(readFrom, grant.order.from);
-  const to = Math.min(readTo, grant.order.to);
+function extend(spans: Span[], grant: Grant, read: ReadRange): void {
+  const from = Math.max(read.from, grant.order.from);
+  const to = Math.min(read.to, grant.order.to);
   for (let index = spans.length - 1; index >= 0; index--) {
     const span = spans[index];
-    if (span?.grant !== grant || span.to !== from) continue;
+    if (span?.grant !== grant || span.to !== from || span.flags !== read.flags) continue;
     span.to = to;
     return;
   }
-  spans.push({ grant, from, to });
+  spans.push({ grant, from, to, flags: read.flags });
 }

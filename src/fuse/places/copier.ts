@@ -2,7 +2,7 @@
  * Carries out copies from a peer's regions, in any thread. A copy is a row of numbers in shared memory: a head,
  * and for each piece its fields, the stamp of its region and its checksums.
  *
- * The bytes are read into memory of this thread and checked there. No region is mapped, so a disk error is no
+ * The bytes are read into memory of this thread and checked there. None is read by a mapping, so a disk error is no
  * signal, and the bytes that were checked are the bytes that leave. The stamp is checked after the read: if the
  * region has its stamp still, and the peer that gave it still runs, nothing was written over the piece. So no
  * pause of the daemon mixes versions or holds up an eviction.
@@ -15,10 +15,10 @@ import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import { OUT_HEAD_BYTES, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import { system } from '../kernel/system.ts';
 import { newSlabMemory } from '../reading/slab-memory.ts';
-import { pageCacheCheck } from '../../base/io/page-cache.ts';
+import { pageCacheCheck, pageCacheGaps } from '../../base/io/page-cache.ts';
 
-/** The bytes are the response to a READ, or go to an address of each piece. */
-export const KIND = { respond: 0, fill: 1 } as const;
+/** The bytes are the response to a READ, go to an address of each piece, or leave the page cache. */
+export const KIND = { respond: 0, fill: 1, drop: 2 } as const;
 export const OUTCOME = { good: 1, failed: 2, lost: 3, wouldWait: 4 } as const;
 export type Outcome = (typeof OUTCOME)[keyof typeof OUTCOME];
 
@@ -47,19 +47,25 @@ export const COPY_LIMITS = {
 
 /** Pieces with no more between them are one read. */
 const GAP_MAX_BYTES = 4096;
+/** A shorter read tells more of a disk's latency than of its rate. */
+const LONG_MIN_BYTES = 128 * 1024;
 /** One huge page. It has room for the gaps too. */
 const BUFFER_BYTES = 2 * 1024 * 1024;
 /** Of one advice the kernel follows no more than a request to the disk takes. */
 const ADVICE_BYTES = 256 * 1024;
-const [RWF_NOWAIT, POSIX_FADV_WILLNEED] = [8, 3];
+const [RWF_NOWAIT, POSIX_FADV_WILLNEED, POSIX_FADV_DONTNEED] = [8, 3, 4];
 
 export class PlaceCopier {
   /** Whether the last copy has had to wait for a disk. */
   hasWaited = false;
+  /** Of the long reads of the last copy: their bytes, and for how long they have waited. */
+  longBytes = 0;
+  longWaitMs = 0;
   #words: Float64Array = new Float64Array();
   readonly #deviceFd: number;
   readonly #calls = system();
   readonly #lacksPages: ReturnType<typeof pageCacheCheck> | undefined;
+  readonly #gapIn = pageCacheGaps();
   readonly #sockets = localSockets();
   readonly #bytes = newSlabMemory(BUFFER_BYTES);
   readonly #address = Number(this.#calls.address(this.#bytes));
@@ -83,7 +89,7 @@ export class PlaceCopier {
     this.#words = words;
     const end = this.#at(row + HEAD.end);
     this.#parts.length = 0;
-    this.hasWaited = false;
+    this.#resetWaits();
     for (let piece = row + HEAD.pieces, usedBytes = 0; piece < end;) {
       const [fd, position] = [this.#at(piece + PIECE.fd), this.#at(piece + PIECE.position)];
       if (fd === IN_MEMORY) {
@@ -133,6 +139,13 @@ export class PlaceCopier {
     this.#calls.writeParts(this.#deviceFd, this.#vectors, 1 + parts.length / 3);
   }
 
+  /** The longest part of the piece at that word that the page cache lacks, as offsets from its first wanted byte. */
+  gapIn(words: Float64Array, piece: number): readonly [from: number, to: number] {
+    this.#words = words;
+    const [fd, length] = [this.#at(piece + PIECE.fd), this.#at(piece + PIECE.wanted)];
+    return this.#gapIn(fd, this.#wantedPosition(piece), length);
+  }
+
   /** Has the piece at that word read into the page cache. It does no harm if the piece has changed. */
   advise(words: Float64Array, piece: number): void {
     this.#words = words;
@@ -145,6 +158,31 @@ export class PlaceCopier {
         Math.min(ADVICE_BYTES, length - at),
         POSIX_FADV_WILLNEED,
       );
+  }
+
+  /**
+   * Takes the wanted bytes of the copy at that word out of the page cache. Its pieces lie side by side in one region.
+   * Pages that reach beyond them stay.
+   */
+  drop(words: Float64Array, row: number): Outcome {
+    this.#words = words;
+    this.#resetWaits();
+    const [first, end] = [row + HEAD.pieces, this.#at(row + HEAD.end)];
+    let length = 0;
+    for (let piece = first; piece < end; piece = this.#after(piece))
+      length += this.#at(piece + PIECE.wanted);
+    const fd = this.#at(first + PIECE.fd);
+    this.#calls.advise(fd, this.#wantedPosition(first), length, POSIX_FADV_DONTNEED);
+    return OUTCOME.good;
+  }
+
+  #wantedPosition(piece: number): number {
+    return this.#at(piece + PIECE.position) + this.#at(piece + PIECE.skip);
+  }
+
+  #resetWaits(): void {
+    this.hasWaited = false;
+    this.longBytes = this.longWaitMs = 0;
   }
 
   #setVector(index: number, address: number, length: number): void {
@@ -175,13 +213,16 @@ export class PlaceCopier {
     if (!mayWait && this.#lacksPages?.(fd, position, length)) return OUTCOME.wouldWait;
     this.#setVector(0, address, length);
     let count = this.#calls.readWith(fd, this.#vectors, 1, position, RWF_NOWAIT);
+    if (length >= LONG_MIN_BYTES) this.longBytes += length;
     if (count === length) return OUTCOME.good;
     this.hasWaited ||= count !== -constants.errno.EOPNOTSUPP;
     if (!mayWait) return OUTCOME.wouldWait;
+    const beganMs = performance.now();
     for (let done = Math.max(0, count); done < length; done += count) {
       count = this.#calls.readAt(fd, address + done, length - done, position + done);
       if (count <= 0) return OUTCOME.failed;
     }
+    if (length >= LONG_MIN_BYTES) this.longWaitMs += performance.now() - beganMs;
     return OUTCOME.good;
   }
 

@@ -28,6 +28,7 @@ export const CONTROL = {
   device: 6,
   ticketCount: 7,
   grantsEnd: 8,
+  advisedCount: 9,
   states: 16,
   holds: 16 + 3 * JOB_COUNT,
   ring: 16 + 6 * JOB_COUNT,
@@ -38,8 +39,19 @@ export const STATE = { unused: 0, open: -1, abandoned: -2, delivering: -3, parke
 /** Who may read the device: the request thread, any copying thread, nobody, or `thread` + its number. */
 export const DEVICE = { main: 0, free: 1, changing: 2, thread: 3 } as const;
 
-/** The facts of a grant, whose row has one piece. The first READ of a grant that `wakes` is reported at once. */
-export const GRANT = { nodeId: 0, from: 1, to: 2, sizeBytes: 3, wakes: 4 } as const;
+/**
+ * The facts of a grant, whose row has one piece. The first READ of a grant that `wakes` is reported at once. Before
+ * it was read, the page cache lacked the bytes of the file from `broughtFrom` up to `broughtTo`.
+ */
+export const GRANT = {
+  nodeId: 0,
+  from: 1,
+  to: 2,
+  sizeBytes: 3,
+  wakes: 4,
+  broughtFrom: 5,
+  broughtTo: 6,
+} as const;
 /** The facts of a ticket, which needs one grant or two. A copy has the first fact. */
 export const TICKET = {
   endedAtMs: 0,

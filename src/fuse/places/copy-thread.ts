@@ -1,10 +1,12 @@
 /** A thread of the daemon that reads regions, checks the bytes and gives them to the kernel. */
 import { parentPort, workerData } from 'node:worker_threads';
+import { ownCpuWaitMs } from '../../base/io/thread-times.ts';
 import { ReadTaker } from '../grants/read-taker.ts';
 import { takeRing, waitAt } from '../kernel/waiting.ts';
-import { PlaceCopier, COPY_LIMITS, HEAD, KIND, OUTCOME } from './copier.ts';
+import { PlaceCopier, COPY_LIMITS, HEAD, KIND, OUTCOME, type Outcome } from './copier.ts';
 import { CONTROL, type CopyThreadData, FACT_COUNT, FIRST, LAYOUT } from './copy-queue.ts';
-import { OWN, ringWordOf, STATE, TICKET } from './copy-queue.ts';
+import { factOf, GRANT, OWN, ringWordOf, STATE, TICKET } from './copy-queue.ts';
+import { DiskPace } from './disk-pace.ts';
 
 /** How long a thread may take to see that it is retired. */
 const WAIT_MAX_MS = 30_000;
@@ -13,6 +15,7 @@ const queue = workerData as CopyThreadData;
 const { layout, control, words, facts, own } = queue;
 if (layout !== LAYOUT) throw new Error('the program has changed since the daemon started');
 const copier = new PlaceCopier(queue.deviceFd);
+const pace = new DiskPace(control, ownCpuWaitMs);
 const aheadMs = performance.timeOrigin - queue.timeOrigin;
 const nowMs = (): number => performance.now() + aheadMs;
 const taker = new ReadTaker(queue, wake, nowMs);
@@ -24,6 +27,7 @@ function wake(): void {
 function noteEnd(job: number): void {
   facts[job * FACT_COUNT + TICKET.endedAtMs] = nowMs();
   if (copier.hasWaited) Atomics.add(control, CONTROL.waited, 1);
+  pace.noteRead(copier.longBytes, copier.longWaitMs);
 }
 
 function end(job: number, outcome: number): void {
@@ -35,8 +39,9 @@ function end(job: number, outcome: number): void {
 function copy(row: number): void {
   const [at, state] = [row * COPY_LIMITS.wordCount, CONTROL.states + row];
   const kind = words[at + HEAD.kind] ?? 0;
-  let outcome =
-    Atomics.load(control, state) === STATE.open ? copier.read(words, at, true) : OUTCOME.failed;
+  let outcome: Outcome = OUTCOME.failed;
+  if (Atomics.load(control, state) === STATE.open)
+    outcome = kind === KIND.drop ? copier.drop(words, at) : copier.read(words, at, true);
   const isWanted =
     Atomics.compareExchange(control, state, STATE.open, STATE.delivering) === STATE.open;
   if (!isWanted) outcome = OUTCOME.failed;
@@ -63,6 +68,18 @@ function serve(ticket: number): void {
   if (wakes || outcome !== OUTCOME.good) wake();
 }
 
+function prepare(grant: number): void {
+  const [nodeId, from] = [factOf(queue, grant, GRANT.nodeId), factOf(queue, grant, GRANT.from)];
+  const [begin, end] = copier.gapIn(words, grant * COPY_LIMITS.wordCount);
+  if (pace.takesAdvice()) copier.advise(words, grant * COPY_LIMITS.wordCount);
+  // Its number may have been used again: meanwhile, or before, so that its piece comes here twice.
+  const isSame =
+    factOf(queue, grant, GRANT.nodeId) === nodeId && factOf(queue, grant, GRANT.from) === from;
+  if (!isSame || factOf(queue, grant, GRANT.broughtTo) > 0) return;
+  facts[grant * FACT_COUNT + GRANT.broughtFrom] = from + begin;
+  facts[grant * FACT_COUNT + GRANT.broughtTo] = from + end;
+}
+
 function takeQueued(): number | undefined {
   const isEmpty = Atomics.load(control, CONTROL.taken) === Atomics.load(control, CONTROL.put);
   if (isEmpty || !takeRing(queue.bellFd)) return undefined;
@@ -74,7 +91,7 @@ function takeQueued(): number | undefined {
 function work(job: number): void {
   Atomics.store(own, OWN.job, job);
   if (job >= FIRST.ticket) serve(job);
-  else if (job >= FIRST.grant) copier.advise(words, job * COPY_LIMITS.wordCount);
+  else if (job >= FIRST.grant) prepare(job);
   else copy(job);
   Atomics.store(own, OWN.job, -1);
   Atomics.add(own, OWN.jobCount, 1);

@@ -83,7 +83,7 @@ export class CopyThreads extends EventEmitter<{ news: []; unusable: []; ended: [
     this.noteWork();
   }
 
-  /** Has the bytes of a grant read into the page cache, unless the threads are far behind. */
+  /** Has a thread see what the page cache lacks of a grant, and ask a slow disk for it, unless they are far behind. */
   advise(grant: number): void {
     if (this.#queuedCount < JOB_COUNT) this.put(grant);
   }

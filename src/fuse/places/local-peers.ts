@@ -7,11 +7,12 @@
  * reads that it reports count as hits. No place is kept below a bound on freshness: there each read asks.
  * While a read of a region hangs, all further reads go by the network.
  */
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { WantedFile } from '../../client/batch-body.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { RingPeer } from '../../contract/values.ts';
-import type { Grants } from '../grants/grants.ts';
+import type { FileRange, Grants } from '../grants/grants.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import type { Node } from '../nodes/node-table.ts';
@@ -53,6 +54,9 @@ interface AheadRange {
 /** For less, a reader would wait longer for another thread than for the copy. */
 const HANDED_MIN_BYTES = 128 * 1024;
 const SEEK_GUEST_MS = 5000;
+const LARGE_PAGE_BYTES = 2 * 1024 * 1024;
+/** One for each reader. */
+const DROPPED_END_MAX_COUNT = 256;
 
 export class LocalPeers {
   readonly locator: Locator;
@@ -60,6 +64,8 @@ export class LocalPeers {
   readonly copies: PlaceCopies;
   readonly #options: LocalPeersOptions;
   readonly #neighbours: Neighbours;
+  /** By region and position behind them, the last bytes of the pieces that were dropped last. */
+  readonly #droppedEnds = new BoundedMap<string, Piece>(DROPPED_END_MAX_COUNT);
   #members: readonly RingPeer[] = [];
 
   constructor(options: LocalPeersOptions) {
@@ -130,7 +136,7 @@ export class LocalPeers {
     return this.#options.threads.isUsable && this.locator.keeps(node, offset);
   }
 
-  /** Grants a range that {@link isNear}, and has it read into the page cache of the peer's disk. */
+  /** Grants a range that {@link isNear}, which a slow disk is asked to read ahead. */
   readAhead(range: AheadRange, mayAsk = true): void {
     const { node, offset, length } = range;
     const found = this.locator.find(node, offset, length);
@@ -193,8 +199,24 @@ export class LocalPeers {
       this.#count([{ path, place, from: begin, to: end }]);
       range.onRead(begin, end);
     };
-    const release = (): void => files?.release();
+    const release = (doubled: FileRange | undefined): void => {
+      if (doubled) this.#drop({ path, place, from: doubled.from, to: doubled.to });
+      files?.release();
+    };
     if (this.#options.grants.add({ node, from, to, source, wakes, onRead, release })) files?.hold();
+  }
+
+  /** Takes a piece out of the page cache, with a large page that it shares with the piece before it. */
+  #drop(piece: Piece): void {
+    const { path, place, from, to } = piece;
+    const keyAt = (offset: number): string =>
+      `${place.region.number} ${place.position + offset - place.offset}`;
+    const before = this.#droppedEnds.get(keyAt(from));
+    this.#droppedEnds.delete(keyAt(from));
+    const end = { path, place, from: Math.max(from, to - LARGE_PAGE_BYTES), to };
+    this.#droppedEnds.set(keyAt(to), end);
+    const pieces = before ? [before, piece] : [piece];
+    this.copies.run({ kind: KIND.drop, pieces, done: () => undefined });
   }
 
   #fill(pieces: readonly Piece[]): Promise<boolean> {

@@ -14,7 +14,7 @@
  * kernel asks for what it was given. A failure ahead of a reader is dropped: its own read reports the error.
  *
  * A block that a reader is on its way to is not dropped for another one, so many threads share the memory and
- * nothing is fetched twice. The next blocks of a peer on this host take no memory: its disk is told to read them.
+ * nothing is fetched twice. The next blocks of a peer on this host take no memory: the kernel reads them ahead.
  * A window is as wide as the link needs (`link-window.ts`), and its blocks are granted to the copying threads.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';

@@ -79,7 +79,8 @@ export class Reader {
       this.#large.countRead();
       const files = isSmallFile(node) ? this.#small : this.#large;
       files.readAhead(node, offset, end - offset, this.#mayStore(wanted));
-      if (files === this.#large) this.#options.lending.noteRead(node, offset, end);
+      if (files === this.#large)
+        this.#options.lending.noteRead(node, { from: offset, to: end, flags: wanted.flags });
     }
     const isHeld =
       this.#blocks.has(node, blockIndexOf(offset)) || this.#blocks.has(node, blockIndexOf(end - 1));
