@@ -144,14 +144,14 @@ async function lostIn(
 
 /** False if a load has passed over the file without its owner: it would have a record if the store had it. */
 function isMissed(
-  { changes }: WitnessedNamesOptions,
+  { changes, state }: WitnessedNamesOptions,
   { facts }: WitnessedPage,
   { record, heldAt }: Lost,
 ): boolean {
   return (
     facts?.missed.includes(heldAt) === true &&
     !facts.renewed.some((root) => isAtOrBelow(root, record.path)) &&
-    !changes.loadMarks.isBehind(heldAt, record)
+    !changes.loadMarks.isPassedOver(state.current, heldAt, record)
   );
 }
 

@@ -7,7 +7,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadedState, PathRecord } from '../../cluster/state/records/loaded-paths.ts';
-import type { LoadFilters } from '../../base/model/load-filters.ts';
+import { hasAllFiles, type LoadFilters } from '../../base/model/load-filters.ts';
 import { rulesOfMark, type LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 
@@ -61,6 +61,18 @@ export class MarkTable {
     return this.over(peer, record).length > 0;
   }
 
+  /**
+   * Whether such a pass has given the file another record, unless the store has deleted it. One that has chosen its
+   * files by size, by time or by an index file, or has not come to its end, may have left it out.
+   */
+  isPassedOver({ jobs }: LoadedState, peer: PeerId, record: FileRecord): boolean {
+    return this.over(peer, record).some(({ job, filters }) => {
+      const { state, spec } = jobs.get(job) ?? {};
+      const isComplete = state !== 'STOPPED' && state !== 'FAILED' && spec?.index === undefined;
+      return isComplete && hasAllFiles(filters, namesOf(filters));
+    });
+  }
+
   /** Whether the pass takes a file with this name, size and time. */
   takes(mark: Pick<LoadMark, 'filters'>, file: Parameters<Filter>[0]): boolean {
     return this.#filtersOf(mark).all(file);
@@ -72,13 +84,7 @@ export class MarkTable {
   } {
     let known = compiled.get(filters);
     if (!known) {
-      const { fileFilterRegex, include, exclude } = filters;
-      const names = {
-        ...(fileFilterRegex !== undefined && { fileFilterRegex }),
-        ...(include && { include }),
-        ...(exclude && { exclude }),
-      };
-      known = { all: this.#compile(filters), ofNames: this.#compile(names) };
+      known = { all: this.#compile(filters), ofNames: this.#compile(namesOf(filters)) };
       compiled.set(filters, known);
     }
     return known;
@@ -93,6 +99,15 @@ export function scopeOfRun(
   const { paths, filters = {} } = run;
   const spec = run.isScattered ? undefined : jobs.get(run.jobId)?.spec;
   return { paths, ...(spec ? rulesOfMark(spec) : { filters, keeps: 'pinned' }) };
+}
+
+/** Those of the filters that look at nothing but the name. */
+function namesOf({ fileFilterRegex, include, exclude }: LoadFilters): LoadFilters {
+  return {
+    ...(fileFilterRegex !== undefined && { fileFilterRegex }),
+    ...(include && { include }),
+    ...(exclude && { exclude }),
+  };
 }
 
 function isOver({ paths }: Pick<LoadMark, 'paths'>, path: string): boolean {

@@ -152,10 +152,10 @@ export class Witnesses {
     const { isReachable } = this.#options.ring.readPlacement();
     const loads = witnessed.length > 0 ? loadedPathsOf(state.current) : [];
     const missed = new Set(loads.flatMap((it) => (it.held ? missedBy(it, state.current) : [])));
+    const isEnded = ({ space: _, heldAt, ...record }: WitnessedRecord): boolean =>
+      isChanged(changes, record) || changes.loadMarks.isPassedOver(state.current, heldAt, record);
     const useless = witnessed
-      .filter(
-        (it) => !(owners.includes(it.heldAt) || missed.has(it.heldAt)) || !isStillHeld(changes, it),
-      )
+      .filter((it) => !(owners.includes(it.heldAt) || missed.has(it.heldAt)) || isEnded(it))
       .filter(
         ({ heldAt, path }) =>
           (state.current.members.has(heldAt) && isReachable(heldAt)) || !this.isKept(path),
@@ -268,11 +268,11 @@ function needsWitness(record: FileRecord): boolean {
 
 function isStillHeld(changes: WitnessSearch['changes'], witnessed: WitnessedRecord): boolean {
   const { space: _, heldAt, ...record } = witnessed;
-  return !(
-    changes.doubts(record) ||
-    changes.isFreed(record) ||
-    changes.loadMarks.isBehind(heldAt, record)
-  );
+  return !isChanged(changes, record) && !changes.loadMarks.isBehind(heldAt, record);
+}
+
+function isChanged(changes: WitnessSearch['changes'], record: FileRecord): boolean {
+  return changes.doubts(record) || changes.isFreed(record);
 }
 
 function candidatesOf(

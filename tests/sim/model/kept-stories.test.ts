@@ -96,6 +96,16 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
     hostCount: 1,
     steps: [load(), { ...admin, kind: 'rule', path: `${path}/x`, change: { ttl: '2s' } }],
   },
+  'a load by size that misses a dead host hides none of its lost files': {
+    hostCount: 3,
+    steps: [
+      load({ keep: '3600s' }),
+      change(files, 104),
+      change([`${path}/4.bin`], 103),
+      die(),
+      load({ minSize: 1000 }),
+    ],
+  },
   'a drain into caches that pins fill says so, and its remedy ends it': {
     hostCount: 3,
     steps: [
