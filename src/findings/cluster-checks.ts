@@ -18,7 +18,7 @@ import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
 import { isReplaced } from '../cluster/state/records/member.ts';
 import { formatSize } from '../base/units.ts';
-import { pathStateText, MAY_HAVE_LOST, type KeptPath } from '../base/model/path-state.ts';
+import { pathStateText, MAY_HAVE_LOST, NO_ROOM, type KeptPath } from '../base/model/path-state.ts';
 import { shortageText } from '../base/model/disk-shortage.ts';
 import { lossText } from '../base/model/lost-files.ts';
 import { shellWord } from '../base/text/shell-word.ts';
@@ -299,6 +299,11 @@ function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
     if (pathState !== 'short') return [];
+    if (Object.values(NO_ROOM).some((it) => kept.reason?.includes(it)))
+      return {
+        ...wrong('loads', text, `${MORE_ROOM}, or raise the limit; it then comes back`),
+        path,
+      };
     const { command, obstacle = REPEAT_ADVICE } = replacementOf(view, path, snapshot);
     const remedy = command
       ? `remove the cause, or take the files that the store has now, and run: ${command}`

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch, peerId, term } from '../../src/base/ids.ts';
+import { NO_ROOM } from '../../src/base/model/path-state.ts';
 import type { NextSnapshot } from '../../src/base/model/snapshot-risk.ts';
 import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { checkCluster, leastOffset } from '../../src/findings/cluster-checks.ts';
@@ -190,6 +191,12 @@ test('cluster checks: nobody is told to wait for a repair that lacks room', (t) 
   );
   const down = withOther({ state: 'down', role: 'learner', reachable: false, share: 0 });
   t.regex(troublesOf({ members: down, repair: stuck }), /has not ended -> add disks or peers/);
+});
+
+test('cluster checks: a kept path that lacks room is not advised another load', (t) => {
+  const reason = `files such as s3://b/d/0 have too few copies; ${NO_ROOM.inCaches} s3://b/d/0`;
+  const keptPaths = [{ path: 's3://b/d', pathState: 'short', reason, hasAllBytes: true }] as const;
+  t.regex(troublesOf({ keptPaths }), /^wrong: .* -> add disks or peers, .*it then comes back$/);
 });
 
 test('cluster checks: the former member of a host with a new disk is a note', (t) => {

@@ -17,6 +17,13 @@ export interface KeptPath extends PathCondition {
 
 export const MAY_HAVE_LOST = 'members have gone, and its files cannot be counted exactly';
 
+/** The words of the reasons for which a kept path stays short until it gets room. */
+export const NO_ROOM = {
+  inCaches: 'pins, snapshots or a quota leave no room for',
+  onDisks: 'the disks are too full for',
+  ofTeam: 'the loads below its pin exceed the maxKept of its owner',
+} as const;
+
 export function unproved(reason: string): PathCondition {
   return { pathState: 'unproved', reason, hasAllBytes: false };
 }

@@ -49,6 +49,11 @@ export class Risks {
     this.duty.wake();
   }
 
+  /** The store has sent segments again, so a known risk may be over. */
+  restored(): void {
+    if (this.#risks.size > 0) this.duty.wake();
+  }
+
   async count(snapshot: KeptSnapshot): Promise<CopyCount> {
     return (await countCopies(this.#options, [snapshot]))[0] as CopyCount;
   }

@@ -40,7 +40,7 @@ import type { Refusal } from '../../repair/repair-network.ts';
 import { type CopyCountParts, countCopies } from '../../repair/snapshots/copy-counts.ts';
 import { ringNamesOf } from '../../repair/verify/ring-names.ts';
 import { countNames, wholenessOf, type NameHolders } from '../../versions/loads/whole-names.ts';
-import { MAY_HAVE_LOST } from '../../base/model/path-state.ts';
+import { MAY_HAVE_LOST, NO_ROOM } from '../../base/model/path-state.ts';
 import { lackingRightAt, lackingRightText } from '../../stores/store-versions.ts';
 
 export interface PathCareOptions
@@ -84,8 +84,8 @@ interface JudgedNames {
 const REFUSALS: Readonly<Record<Refusal['result'], string>> = {
   gone: 'the store does not have the loaded version of',
   'store-failed': 'the store fails to send',
-  'no-room': 'pins, snapshots or a quota leave no room for',
-  'disk-full': 'the disks are too full for',
+  'no-room': NO_ROOM.inCaches,
+  'disk-full': NO_ROOM.onDisks,
   failed: 'a member fails to store',
 };
 

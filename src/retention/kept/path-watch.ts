@@ -14,6 +14,7 @@ import type { JobId, PeerId } from '../../base/ids.ts';
 import type { LostFiles } from '../../base/model/lost-files.ts';
 import {
   type KeptPath,
+  NO_ROOM,
   type PathCondition,
   unproved,
   pathStateText,
@@ -341,7 +342,7 @@ export class PathWatch {
     const { watched, stop } = entry;
     const { load, path } = watched;
     if (load && isLacking(entry) && exceedsLimits(state.current, path, proposer.limitsOf))
-      return 'the loads below its pin exceed the maxKept of its owner';
+      return NO_ROOM.ofTeam;
     const care = new PathCare(this.#options, watched, stop);
     const isUncounted = load?.state === 'FAILED' && !entry.hasAskedWitnesses;
     let failure: string | undefined;

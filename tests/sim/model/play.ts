@@ -28,6 +28,7 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
   const stage = new Stage(run, log);
   const { world } = stage;
   const model = new Model(() => stage.nowMs(), run.isVersioned, LOAD_OPTIONS);
+  model.hostCount = run.hostCount;
   const commands: string[] = [];
   let isOver = false;
   await stage.formed();

@@ -378,6 +378,7 @@ export class Requests {
     stage.away.add(host);
     try {
       this.#model.hasLostHost = true;
+      this.#model.hostCount = Math.min(this.#model.hostCount, stage.hosts.length - 1);
       this.#happenings.unsettle();
       await stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: host.id });
       const isOver = async (): Promise<boolean> =>

@@ -206,7 +206,10 @@ export function openRepairParts(context: Context): RepairParts {
   calls.pathMend.handle((request) => mendPath(mending, request));
   calls.pathDoubt.handle(() => paths.doubt());
   calls.pathStates.handle((jobIds) => paths.conditionsOf(jobIds));
-  calls.pathRestored.handle(() => repairer.recount());
+  calls.pathRestored.handle(() => {
+    repairer.recount();
+    risks.restored();
+  });
   const report = (): RepairReport => ({
     ...repairer.status,
     ...(start?.isTold === false && { idle: false }),

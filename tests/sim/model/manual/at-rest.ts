@@ -20,7 +20,7 @@ export function checkAtRest(model: Model, seen: AtRest): void {
 
 /** What is whole on the disks is no longer at risk. */
 export function noteRest(model: Model, seen: AtRest): void {
-  model.faultCount = 0;
+  [model.faultCount, model.hostCount] = [0, seen.hostCount];
   const inSnapshots = [...model.snapshots.values()].flatMap(({ files }) => [...files]);
   for (const [path, held] of [...model.files, ...inSnapshots]) {
     const isKept = held !== model.files.get(path) || isPinned(model, model.files.get(path)!);

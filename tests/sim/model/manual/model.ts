@@ -149,6 +149,8 @@ export class Model {
   /** The hosts that have failed since the last rest, and the last time at which the members were not settled. */
   faultCount = 0;
   unsettledUntilMs = NEVER;
+  /** The fewest members since the last rest, with those that have failed. A file may have no more copies. */
+  hostCount = Infinity;
   hasLostHost = false;
   failedCount = 0;
   /** The job that somebody asks to retry. */
@@ -274,7 +276,8 @@ export class Model {
     this.hasLostHost ||= isForGood;
     for (const [, held] of this.#allHeld()) {
       if (isForGood) held.deathCount++;
-      if (held.risk || (held.pass?.spec.replicaCount ?? 1) <= this.faultCount) held.risk = 'name';
+      const copyCount = Math.min(held.pass?.spec.replicaCount ?? 1, this.hostCount);
+      if (held.risk || copyCount <= this.faultCount) held.risk = 'name';
     }
     this.weigh();
   }
