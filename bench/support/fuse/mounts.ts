@@ -60,8 +60,8 @@ export const SYSTEMS = {
 } satisfies Record<string, SystemKind>;
 
 /**
- * The data has the copies that such a load has by default: two as a snapshot, and else one. The mount is told the
- * first peer, and finds the others by the ring.
+ * The data has one copy, or two as a snapshot in a cluster: the store cannot stand in for a killed owner of its names.
+ * The mount is told the first peer, and finds the others by the ring.
  */
 async function startRingload(
   set: DataSet,
@@ -93,7 +93,8 @@ async function startRingload(
     await rm(home, { recursive: true, force: true });
   };
   try {
-    const jobId = await cluster.submit({ path, snapshot: !set.isPlain });
+    const replicas = set.isPlain ? 1 : Math.min(2, peers);
+    const jobId = await cluster.submit({ path, replicas, snapshot: !set.isPlain });
     await cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
   } catch (thrown) {
     await stop();
