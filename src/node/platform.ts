@@ -44,6 +44,7 @@ import type { OpenStoreRange } from '../load/fill/pieces.ts';
 import type { SegmentLoader } from '../load/fill/segment-loader.ts';
 import type { FailureSink } from '../load/job/leader/effects/effect-context.ts';
 import type { LogStorage } from '../raft/log/log-storage.ts';
+import type { FileFinderOptions } from '../read/engine/records/file-finder.ts';
 import type { ListerParts } from '../read/engine/listing/lister.ts';
 import type { CachedVersions } from '../read/snapshots/cached-versions.ts';
 import type { SnapshotReader } from '../read/snapshots/snapshot-reader.ts';
@@ -252,6 +253,7 @@ export interface DataMovers {
   readonly hashThreadCount: number;
   readonly scan: ScanSegment;
   readonly browse: NonNullable<ListerParts['inThread']>;
+  readonly stat: FileFinderOptions['stat'];
   /** For renames. */
   readonly byteWork: ByteWork;
   readonly openWrites: (parts: WriteParts) => Writes;

@@ -10,7 +10,7 @@ import { RingloadError } from '../../src/base/errors.ts';
 import { ByteRoom } from '../../src/base/limits/byte-room.ts';
 import { ThreadDoors, type NamedByRoute } from '../../src/http/rest/doors/thread-doors.ts';
 import type { CallName } from '../../src/load/fill/io/store-thread/thread-calls.ts';
-import { openThreadRange } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
+import { StorePorts } from '../../src/load/fill/io/store-thread/store-ports.ts';
 import type { SegmentRequest } from '../../src/load/fill/peers/segment-request.ts';
 import type { Piece, PieceFlow, Pieces } from '../../src/load/fill/pieces.ts';
 import { threadRanges } from '../../src/node/ports/source-calls.ts';
@@ -53,7 +53,9 @@ const options = workerData as ClientThreadOptions & ClientThreadData;
 const { s3 } = options;
 const nothing = (): undefined => undefined;
 const nowMs = (): number => performance.now();
+const stores = new StorePorts(mainThreadCalls, systemClock);
 const ranges = threadRanges(mainThreadCalls, {
+  ...{ stores, onRead: nothing, openSegment: nothing },
   waits: new WaitMeter(() => performance.now()),
   ...{ clock: systemClock, logger: silentLogger, ahead: new ByteRoom(0) },
   ...{ endpointOf: nothing, token: nothing, lacks: () => true, server: () => dispatcher },
@@ -101,7 +103,7 @@ async function open(
   }
   if ('path' in source) {
     const range = { ...source, version: '', sizeBytes: 0, offset, length };
-    return openThreadRange(mainThreadCalls, range, signal);
+    return stores.openRange(range, signal);
   }
   const { fill, ...peer } = source;
   const request = { key: KEY, offset, length, ...(fill && { fill }) };

@@ -3,6 +3,7 @@ import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { ThreadCalls } from '../../src/load/fill/io/store-thread/thread-calls.ts';
+import { acceptPorts } from '../../src/load/fill/io/store-thread/store-ports.ts';
 import { handleRanges } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
 import type { PortRole } from '../../src/http/rest/context.ts';
 import { fileHandlers } from '../../src/node/ports/file-calls.ts';
@@ -42,6 +43,7 @@ export function handleReads(
   open: MainSources['cache']['open'] = unused,
 ): void {
   const stores = { storeOf: () => ({ readRange }) } as unknown as UnderStores;
+  acceptPorts(thread);
   handleRanges(
     thread,
     () => Promise.resolve(stores),

@@ -79,6 +79,19 @@ export async function beginPiece(
   };
 }
 
+/** A piece whose chunks have all arrived. One that has broken gives what it has, and then its error. */
+export function pieceInMemory(
+  length: number,
+  chunks: readonly Uint8Array[],
+  failure: RingloadError | undefined,
+): Piece {
+  async function* again(): AsyncGenerator<Uint8Array> {
+    for (const chunk of chunks) yield await Promise.resolve(chunk);
+    if (failure) throw failure;
+  }
+  return { length, chunks: again, close: () => undefined };
+}
+
 async function* withFirst(
   first: IteratorResult<Uint8Array>,
   rest: AsyncIterator<Uint8Array>,

@@ -8,10 +8,8 @@ import { DirectChoice, probeDirectory } from '../../load/fill/io/lanes/direct-ch
 import { SegmentClient } from '../../load/fill/io/segment-client.ts';
 import { scansOver } from '../../load/fill/io/store-thread/region-reads.ts';
 import type { StoreThreads } from '../../load/fill/io/store-thread/store-threads.ts';
-import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { hashInThread } from '../../load/fill/io/store-thread/thread-hashes.ts';
 import { openThreadRange } from '../../load/fill/io/store-thread/thread-ranges.ts';
-import type { ListerParts } from '../../read/engine/listing/lister.ts';
 import { startSegmentServer } from '../../read/server/io/segment-server.ts';
 import { newRunningSum } from '../../write/objects/io/running-sums.ts';
 import { handleKeeping } from '../../write/objects/io/thread-keeper.ts';
@@ -25,7 +23,7 @@ import { threadCounts } from '../ports/thread-counts.ts';
 import { systemClock } from '../system.ts';
 import type { HotMemories } from './hot-memories.ts';
 import { openDataPlane } from './open-data-plane.ts';
-import { BROWSE, OPEN } from './store-calls.ts';
+import { ThreadLookups } from './thread-lookups.ts';
 import { openSegment } from '../../load/fill/peers/open-segment.ts';
 
 interface HostDataOptions extends HostOptions {
@@ -76,6 +74,7 @@ export class HostData implements DataPaths {
     });
     closer.own('data plane', plane);
     closer.own('client of peers', client);
+    const lookups = new ThreadLookups(storeThreads, parts.stores, loaded.config.ufs.listTimeoutMs);
     return {
       plane,
       client,
@@ -85,7 +84,8 @@ export class HostData implements DataPaths {
         hashInThread({ thread: storeThreads, cache, token, isDirect }, order, isOwn),
       hashThreadCount: storeThreads.maxCount,
       scan: this.scan,
-      browse: browseInThread(storeThreads),
+      browse: (mount, request) => lookups.browse(mount, request),
+      stat: (path, statHere) => lookups.stat(path, statHere),
       byteWork: byteWorkOver(storeThreads),
       openWrites: ({ stores, notices, kept, files, endpointsOf }) => {
         handleKeeping(storeThreads, kept);
@@ -134,24 +134,4 @@ export class HostData implements DataPaths {
     closer.addPort('data endpoint', () => server.close());
     return `http://${hostAndPort(advertisedHost(config.peer), server.port)}`;
   }
-}
-
-/**
- * Lets the store thread request and parse the pages of stores, once a listing has had more than one. Until
- * it is ready the main thread does so: its start must not look like a slow store, and a peer whose clients
- * list little needs no further thread.
- */
-function browseInThread(thread: ThreadCalls): NonNullable<ListerParts['inThread']> {
-  let state: 'closed' | 'opening' | 'open' = 'closed';
-  return (mount, request) => {
-    if (state === 'open') return thread.call(BROWSE, { mount, request }).result;
-    if (state === 'closed' && request.after !== undefined) {
-      state = 'opening';
-      thread.call(OPEN, undefined).result.then(
-        () => (state = 'open'),
-        () => (state = 'closed'),
-      );
-    }
-    return undefined;
-  };
 }

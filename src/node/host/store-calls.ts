@@ -13,7 +13,7 @@ import type { UfsRequest } from '../../admin/obs/metrics.ts';
 import type { StoreMemory } from '../../stores/dependencies.ts';
 import { IoSlots } from '../../base/io/io-slots.ts';
 import { UFS_DEFAULT_LIMITS, type MountConfig } from '../../stores/mounts.ts';
-import type { BrowseRequest } from '../../stores/under-store.ts';
+import type { BrowseRequest, UfsObject } from '../../stores/under-store.ts';
 import type { QueueMemory } from '../../base/limits/queue-memory.ts';
 
 export interface StoreThreadData {
@@ -39,6 +39,8 @@ export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
 export const OPEN: CallName<undefined> = 'open';
 /** A page of names as JSON. */
 export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
+/** An error of the store is a result. The call fails only with its thread. */
+export const STAT: CallName<{ path: string; timeoutMs: number }, UfsObject | { error: WireError }> = 'stat';
 export const ENV: CallName<MountConfig, Environment> = 'env';
 export const QUEUE: CallName<string, QueueMemory> = 'queue';
 /** The event has the memory. The call lasts as long as its thread, whose connections are then given back. */

@@ -1,5 +1,6 @@
 /** A store thread: it opens the mounts once more and handles calls. See `store-threads.ts`. */
 import { parentPort, threadId, workerData, type MessagePort } from 'node:worker_threads';
+import { withTimeout } from '../../base/clock.ts';
 import { toWireError } from '../../base/errors.ts';
 import { setFailpointHook, type Step } from '../../base/failpoint.ts';
 import { silentLogger } from '../../base/logger.ts';
@@ -9,6 +10,7 @@ import { DemandCount } from '../../load/fill/limits/demand-count.ts';
 import { TargetFiles } from '../../load/fill/io/lanes/target-files.ts';
 import { PageBuffers } from '../../load/fill/io/lanes/page-buffers.ts';
 import { handleScans, RegionReads } from '../../load/fill/io/store-thread/region-reads.ts';
+import { acceptPorts } from '../../load/fill/io/store-thread/store-ports.ts';
 import { CLOSE } from '../../load/fill/io/store-thread/store-threads.ts';
 import { PortCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { handleFills } from '../../load/fill/io/store-thread/thread-fills.ts';
@@ -82,11 +84,18 @@ main.handle(calls.OPEN, async () => {
 main.handle(calls.BROWSE, async ({ mount, request }) =>
   JSON.stringify(await browseStore((await whenOpen(mounted)).storeOf(mount), request)),
 );
+main.handle(calls.STAT, async ({ path, timeoutMs }) => {
+  const stores = await whenOpen(mounted);
+  return withTimeout(clock, timeoutMs, (signal) => stores.storeOf(path).stat(path, signal)).catch(
+    (thrown: unknown) => ({ error: toWireError(thrown) }),
+  );
+});
+acceptPorts(main);
 handleRanges(
   main,
   () => whenOpen(limited),
   (bytes) => {
-    main.notify(calls.PAST_CACHES, bytes);
+    main.notify(calls.PAST_CACHES, bytes, true);
   },
 );
 handleByteWork(main, () => whenOpen(limited));

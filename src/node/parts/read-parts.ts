@@ -14,7 +14,9 @@ import { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
 import { usualLinesOf } from '../../http/s3/objects.ts';
-import type { MainSources, ReadWatch } from '../ports/source-calls.ts';
+import { RESULTS } from '../../read/engine/sources/source-ways.ts';
+import type { MainSources } from '../ports/source-calls.ts';
+import type { ReadWatch } from '../ports/watch-calls.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import { type SnapshotParts, SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
@@ -38,7 +40,6 @@ import { partOfChanged } from '../../versions/loads/loaded-part.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
-const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
 interface Context {
   readonly wiring: Wiring;
@@ -99,13 +100,13 @@ function openHotCopies(
 function watchReads(
   {
     wiring: {
+      local: { cache },
       cluster: { ring },
       metrics,
     },
     readLink,
   }: Context,
   hot: HotCopies,
-  readBook: ReadBook,
 ): ReadWatch {
   return {
     onServed: (from, bytes, slice, count) => {
@@ -119,7 +120,11 @@ function watchReads(
     },
     onUnreadable: () => metrics.count('cache_requests_total', { result: 'error' }),
     onTrouble: (kind) => metrics.count('read_troubles_total', { kind }),
-    onRead: (reader, path, from, bytes) => readBook.count(reader, path, RESULTS[from], bytes),
+    onOpened: (entry) => cache.noteReads([entry]),
+    onMissed: (count, bytes) => {
+      if (count > 0) metrics.count('cache_requests_total', { result: 'miss' }, count);
+      metrics.count('read_bytes_total', { result: 'miss' }, bytes);
+    },
     onPassedThrough: (bytes) => metrics.count('read_bytes_total', { result: 'miss' }, bytes),
     onAsking: (peer) => readLink.onAsking(peer),
     onResponse: (endpoint) => readLink.onResponse(endpoint),
@@ -130,7 +135,7 @@ export function openReadParts(context: Context): ReadParts {
   const { readLink, rules, order } = context;
   const { local, cluster, loaded, metrics, closer, logger } = context.wiring;
   const { cache, loader, stores, shared, clock } = local;
-  const { openStoreRange, browse } = local.movers;
+  const { openStoreRange, browse, stat } = local.movers;
   const { ring, state, changes } = cluster;
   const { missedWrites, lease, catalog } = order;
   const names = openNames(context, () => files);
@@ -149,7 +154,7 @@ export function openReadParts(context: Context): ReadParts {
   const hot = openHotCopies(context.wiring, choice);
   const waitBook = openWaitBook(context.wiring);
   const readBook = openReadBook(context.wiring, rules, waitBook.meter);
-  const watch = watchReads(context, hot, readBook);
+  const watch = watchReads(context, hot);
   const guest = openGuestParts(context, {
     rules,
     files: () => files,
@@ -183,12 +188,13 @@ export function openReadParts(context: Context): ReadParts {
       reach: local.reach,
       renames: gate,
       inThread: browse,
+      stat,
       evictionsAt: cluster.calls.evictions.ask,
       onFound: (found, learned) => {
         served.found(found, learned);
       },
       openStoreRange,
-      onRead: watch.onRead,
+      onRead: (reader, path, from, bytes) => readBook.count(reader, path, RESULTS[from], bytes),
       onPassedThrough: watch.onPassedThrough,
       catalog: drainAwareCatalog({
         catalog: local.catalog,

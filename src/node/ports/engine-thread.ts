@@ -11,6 +11,8 @@ import { PermittedNames, type ListingRequest } from '../../read/engine/permitted
 import { memoryLimit } from '../../base/limits/process-limits.ts';
 import { AHEAD_MAX_BYTES, pacedMaxBytes } from '../../read/engine/sources/ahead-room.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
+import { RESULTS } from '../../read/engine/sources/source-ways.ts';
+import { StorePorts } from '../../load/fill/io/store-thread/store-ports.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
 import { ThreadFiles } from '../../read/engine/thread-files.ts';
 import { orderedBody, type BodyOrder } from '../../http/rest/doors/ordered-body.ts';
@@ -132,7 +134,11 @@ const choosing = {
 };
 const choice = new SourceChoice<PeerId>(choosing);
 const loads = new ThreadLoads(data.place.loads);
+const stores = new StorePorts(mainThreadCalls, systemClock);
 const ranges = threadRanges(mainThreadCalls, {
+  stores,
+  onRead: (reader, path, from, bytes) => files.tally.count(reader, path, RESULTS[from], bytes),
+  openSegment: (key) => segments.open(key),
   placement: () => {
     if (ring) return ring.placement;
     throw new RingloadError('overloaded', 'this peer is starting');
@@ -148,7 +154,7 @@ const ranges = threadRanges(mainThreadCalls, {
   endpointOf: (peer) => ring?.endpoints.get(peer),
   token: () => others?.token,
 });
-const files = new ThreadFiles({
+const files: ThreadFiles = new ThreadFiles({
   findRecord: (path) => records.findWhole(path),
   openSegment: (key, hash) => segments.open(key, hash),
   pendingRecord: (key) => segments.pendingRecord(key),
@@ -233,6 +239,7 @@ const engine: ThreadEngine = {
     }
     others = news as OthersNews;
     ({ mounts } = others);
+    stores.renew();
     for (const peer of others.ring.endpoints.keys()) {
       if (ring?.endpoints.has(peer) === false) choice.noteAlive(peer);
     }

@@ -5,7 +5,7 @@ import { toRingloadError, withoutInternals } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import { GROUPED, type CallName, type ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import type {
   FilePage,
   FilesRequest,
@@ -79,11 +79,11 @@ export function calledFiles(main: ThreadCalls): CalledFiles {
     list: async (request) =>
       JSON.parse(await main.call(LIST, request).result.catch(hide)) as FilePage,
     browse: (request) => main.call(BROWSE, request).result.catch(hide),
-    find: (...input) => main.call(FIND, input).result.catch(hide),
-    skipsCaches: (...input) => main.call(SKIPS_CACHES, input).result,
-    attributesAtStore: (...input) => main.call(ATTRIBUTES, input).result.catch(hide),
+    find: (...input) => main.call(FIND, input, GROUPED).result.catch(hide),
+    skipsCaches: (...input) => main.call(SKIPS_CACHES, input, GROUPED).result,
+    attributesAtStore: (...input) => main.call(ATTRIBUTES, input, GROUPED).result.catch(hide),
     partAtStore: (...input) => main.call(PART, input).result.catch(hide),
-    findSoon: (path) => main.call(FIND_SOON, path).result,
-    resolveLinks: (path) => main.call(RESOLVE_LINKS, path).result,
+    findSoon: (path) => main.call(FIND_SOON, path, GROUPED).result,
+    resolveLinks: (path) => main.call(RESOLVE_LINKS, path, GROUPED).result,
   };
 }

@@ -1,38 +1,35 @@
 /**
  * The sources of a serving thread, and both ends of the calls that they need. The thread chooses among
- * them and moves the bytes. The main thread fills this cache, asks over the links, and counts.
+ * them and moves the bytes. The main thread fills this cache, asks over the links, and counts. The calls of
+ * one turn travel together, and so do their results.
  */
 import type { Clock } from '../../base/clock.ts';
 import { meteredPiece, meteredSegment } from '../parts/metered-sources.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
-import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
-import { openThreadRange } from '../../load/fill/io/store-thread/thread-ranges.ts';
+import type { HeldSegment, SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
+import { GROUPED, type CallName, type ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { StorePorts } from '../../load/fill/io/store-thread/store-ports.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import {
   RangeReader,
   type Loss,
   type RangeReaderOptions,
-  type RangeWatch,
 } from '../../read/engine/range-reader.ts';
 import { ownCacheOf, type OwnCache } from '../../read/engine/sources/own-cache.ts';
-import { segmentOpener, type EndpointWatch } from '../../read/engine/sources/read-link.ts';
+import { segmentOpener } from '../../read/engine/sources/read-link.ts';
 import type { SegmentNetwork } from '../../read/engine/sources/read-network.ts';
 import {
   SegmentSources,
   type SourceOptions,
-  type SourceWatch,
 } from '../../read/engine/sources/segment-sources.ts';
 import type { FillRequest } from '../../read/engine/sources/shared-fills.ts';
-import { handlePlaces, openPlaced } from '../../read/server/io/placed-reads.ts';
+import { handlePlaces, openHeld, openPlaced } from '../../read/server/io/placed-reads.ts';
 import type { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
 import { fillOf, type SegmentSlice } from '../../read/engine/sources/segment-slice.ts';
-
-/** All that the main thread is told about reads. */
-export type ReadWatch = Required<SourceWatch & RangeWatch & EndpointWatch>;
+import { handleWatch, watchOver, type ReadWatch } from './watch-calls.ts';
 
 const HAS: CallName<SegmentKey, boolean> = 'has';
 const FILL: CallName<FillRequest> = 'fill';
@@ -40,7 +37,6 @@ const COPY: CallName<SegmentSlice, 'peer' | 'ufs'> = 'copy';
 const HOLDS: CallName<[PeerId, readonly SegmentKey[]], readonly boolean[]> = 'holds';
 const IS_LOADING: CallName<[PeerId, SegmentKey], boolean> = 'is-loading';
 const EXPLAIN_LOSS: CallName<Loss, WireError> = 'explain-loss';
-const WATCH: CallName<[keyof ReadWatch, unknown[]]> = 'watch';
 
 export interface MainSources {
   readonly cache: Pick<SegmentCache, 'open' | 'lookup'>;
@@ -51,31 +47,31 @@ export interface MainSources {
   readonly copy?: OwnCache['copy'];
 }
 
-/** For the main thread. Ranges of the stores are not among these calls: see `relayRanges`. */
+/** For the main thread. Ranges of the stores are not among these calls: see `store-ports.ts`. */
 export function handleSources(thread: ThreadCalls, sources: MainSources): void {
   const { cache, loader, network, files, watch, copy } = sources;
   const own = ownCacheOf(cache, loader);
   handlePlaces(thread, async (key) => (await cache.open(key))?.placed);
   thread.handle(HAS, (key) => own.has(key));
-  thread.handle(FILL, (request, { signal }) => own.fill(request, signal));
+  thread.handle(FILL, (request, { stop }) => own.fill(request, stop));
   if (copy) thread.handle(COPY, (slice, { signal }) => copy(slice, signal));
   thread.handle(HOLDS, (input) => network.holds(...input));
   thread.handle(IS_LOADING, (input) => network.isLoading(...input));
   thread.handle(EXPLAIN_LOSS, (loss) => files.explainLoss(loss));
-  thread.on(WATCH, ([name, input]) => {
-    (watch[name] as ((...input: unknown[]) => void) | undefined)?.(...input);
-  });
+  handleWatch(thread, watch);
 }
 
 interface ThreadSources
   extends
     Pick<SourceOptions, 'placement' | 'choice' | 'logger'>,
-    Pick<RangeReaderOptions, 'ahead' | 'paced'> {
+    Pick<RangeReaderOptions, 'ahead' | 'paced' | 'onRead'> {
   readonly clock: Clock;
   readonly waits: WaitMeter;
   readonly server: () => Pick<Dispatcher, 'peers' | 'senders'>;
   /** True if this cache is known to lack the segment. A call waits a whole turn of a busy thread. */
   readonly lacks: (key: SegmentKey) => boolean;
+  readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
+  readonly stores: StorePorts;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** Presented to data endpoints. */
   readonly token: () => string | undefined;
@@ -83,47 +79,41 @@ interface ThreadSources
 
 /** For a serving thread. */
 export function threadRanges(main: ThreadCalls, parts: ThreadSources): RangeReader {
-  const { server, lacks, endpointOf, token, waits } = parts;
-  const told =
-    (name: keyof ReadWatch) =>
-    (...input: unknown[]): void => {
-      main.notify(WATCH, [name, input]);
-    };
+  const { server, lacks, openSegment, stores, endpointOf, token, waits } = parts;
+  const watch = watchOver(main);
   const common = {
     ...parts,
-    onServed: told('onServed'),
-    onRelayed: told('onRelayed'),
-    onUnreadable: told('onUnreadable'),
-    onTrouble: told('onTrouble'),
-    onRead: told('onRead'),
-    onPassedThrough: told('onPassedThrough'),
-    onAsking: told('onAsking'),
-    onResponse: told('onResponse'),
+    ...watch,
     openStoreRange: (range, signal) =>
-      meteredPiece(openThreadRange(main, range, signal), waits.begin('store', range.path), signal),
-  } satisfies ReadWatch & Pick<SourceOptions, 'openStoreRange'>;
+      meteredPiece(stores.openRange(range, signal), waits.begin('store', range.path), signal),
+  } satisfies Pick<SourceOptions, 'openStoreRange'>;
   const sources = new SegmentSources({
     ...common,
     cache: {
-      open: async (...wanted) =>
-        lacks(wanted[0]) ? undefined : openPlaced(main, server().senders, wanted),
-      has: async (key) => !lacks(key) && main.call(HAS, key).result,
+      open: async (key, offset, length, isNew) => {
+        const [wanted, { senders }] = [[key, offset, length] as const, server()];
+        const held = isNew ? openSegment(key) : undefined;
+        if (held) watch.onOpened(held.id);
+        const piece = held && openHeld(main, senders, wanted, held);
+        return piece ?? (lacks(key) ? undefined : openPlaced(main, senders, wanted));
+      },
+      has: async (key) => !lacks(key) && main.call(HAS, key, GROUPED).result,
       copy: async (slice, signal) => {
-        const from = await main.call(COPY, slice, { signal }).result;
+        const from = await main.call(COPY, slice, { signal, isGrouped: true }).result;
         waits.countFetched('peer', fillOf(slice));
         return from;
       },
       fill: (request, signal) =>
-        waits.fetching(request, main.call(FILL, request, { signal }).result),
+        waits.fetching(request, main.call(FILL, request, { signal, isGrouped: true }).result),
     },
     network: {
-      holds: (...input) => main.call(HOLDS, input).result,
-      isLoading: (...input) => main.call(IS_LOADING, input).result,
+      holds: (...input) => main.call(HOLDS, input, GROUPED).result,
+      isLoading: (...input) => main.call(IS_LOADING, input, GROUPED).result,
       openSegment: segmentOpener(
         endpointOf,
         common,
-        (endpoint, request, signal, { onAsked, ...watch }) => {
-          const order = { endpoint, request, token: token(), ...watch };
+        (endpoint, request, signal, { onAsked, ...patience }) => {
+          const order = { endpoint, request, token: token(), ...patience };
           const opening = server().peers.openPiece(order, signal, onAsked);
           return meteredSegment(opening, order, waits, signal);
         },

@@ -24,6 +24,7 @@ import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
 import { handleSources } from '../../../src/node/ports/source-calls.ts';
 import type { ThreadCalls } from '../../../src/load/fill/io/store-thread/thread-calls.ts';
 import { rangesOf } from '../../../src/load/fill/pieces.ts';
+import { acceptPorts } from '../../../src/load/fill/io/store-thread/store-ports.ts';
 import { handleRanges } from '../../../src/load/fill/io/store-thread/thread-ranges.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { ringNews, SELF } from '../../support/ring-news.ts';
@@ -132,6 +133,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     });
     this.#handleSources = (thread) => {
       handleSources(thread, { cache, loader, network, files: this.reader, watch: {} });
+      acceptPorts(thread);
       handleRanges(
         thread,
         () => Promise.resolve(stores),

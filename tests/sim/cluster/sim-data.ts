@@ -59,6 +59,7 @@ export function simData(options: SimDataOptions): DataPaths {
         hashThreadCount: 1,
         scan: NO_SCAN,
         browse: () => undefined,
+        stat: (_path, statHere) => statHere(),
         byteWork: byteWorkIn(stores),
         openWrites: (parts) => writesOf(parts, options),
       };

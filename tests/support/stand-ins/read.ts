@@ -39,6 +39,7 @@ export const LISTER_STAND_INS = {
   guestNames: undefined,
   absent: { of: async () => new Map(), damagedSince: async () => 0 },
   inThread: ignore,
+  stat: <T>(_path: string, statHere: () => T): T => statHere(),
   onUnsure: ignore,
   onMixed: ignore,
   onMixedSource: ignore,

@@ -44,6 +44,7 @@ import { HeldSums } from './held-sums.ts';
 import { stampedHolders, type StampChange } from './stamps.ts';
 import { readPage, type Operation } from './open-level.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
+import { inOneTurn } from '../../../base/threads/in-groups.ts';
 import { exceptionsOf } from './stamp-exceptions.ts';
 
 /** An entry as it was, and as it is stored now. Undefined: there is none. */
@@ -73,6 +74,12 @@ interface ReadEntries {
   readonly sealed: readonly (string | undefined)[];
 }
 
+interface WantedRecord {
+  readonly path: string;
+  readonly resolve: (record: FileRecord | undefined) => void;
+  readonly reject: (thrown: unknown) => void;
+}
+
 export class LevelFileCatalog implements StoredCatalog {
   damageCount = 0;
   readonly repairs: CatalogRepairs;
@@ -89,6 +96,12 @@ export class LevelFileCatalog implements StoredCatalog {
     (request) => this.#scan(request),
     () => this.#database.stamps,
   );
+  readonly #getSoon = inOneTurn<WantedRecord>((wanted) => {
+    this.getAll(wanted.map(({ path }) => path)).then(
+      (records) => wanted.forEach(({ resolve }, position) => resolve(records[position])),
+      (thrown: unknown) => wanted.forEach(({ reject }) => reject(thrown)),
+    );
+  });
   readonly #onChange = [(names?: readonly string[]): void => this.#held.shelves.forget(names)];
 
   private constructor(database: CatalogueDatabase, logger: Logger) {
@@ -112,8 +125,9 @@ export class LevelFileCatalog implements StoredCatalog {
     return new LevelFileCatalog(database, logger);
   }
 
-  async get(path: string): Promise<FileRecord | undefined> {
-    return (await this.getAll([path]))[0];
+  /** Calls that come together share one read of the database. */
+  get(path: string): Promise<FileRecord | undefined> {
+    return new Promise((resolve, reject) => this.#getSoon({ path, resolve, reject }));
   }
 
   async getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]> {

@@ -50,6 +50,8 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** Segment size of files that were never loaded. */
   readonly segmentSizeBytes: number;
   readonly statTimeoutMs: number;
+  /** Asks the store for a file: in another thread, or with `statHere`. */
+  readonly stat: (path: string, statHere: () => Promise<UfsObject>) => Promise<UfsObject>;
   readonly clock: Clock;
   readonly reach: StoreReach;
   /**
@@ -108,14 +110,14 @@ export abstract class FileFinder {
     this.#options = options;
     const { stores, clock, statTimeoutMs } = options;
     this.reach = options.reach;
+    const stat = (path: string): Promise<UfsObject> =>
+      options.stat(path, () =>
+        withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+      );
     this.#heads = new HeadCache(clock, (path) =>
       this.lookUp(
         path,
-        () =>
-          withTimeout(clock, statTimeoutMs, (signal) => {
-            const asked = stores.storeOf(path).stat(path, signal);
-            return options.waits.checking(path, asked);
-          }),
+        async () => options.waits.checking(path, stat(path)),
         this.#heads.seenVersionOf(path) !== undefined,
       ),
     );

@@ -1,4 +1,5 @@
 /** This peer's cache as a source of segments. */
+import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { SegmentCache, SegmentKey } from '../../../cache/segment-cache.ts';
 import type { Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
@@ -6,11 +7,14 @@ import type { FillRequest } from './shared-fills.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 
 export interface OwnCache {
-  /** A range of a segment; undefined when the segment is not there. */
-  open(key: SegmentKey, offset: number, length: number): Promise<Piece | undefined>;
+  /**
+   * A range of a segment; undefined when the segment is not there.
+   * @param isNew it was filled for this read
+   */
+  open(key: SegmentKey, offset: number, length: number, isNew: boolean): Promise<Piece | undefined>;
   has(key: SegmentKey): Promise<boolean>;
   /** Fills the segment from the under store. @throws as {@link SegmentLoader} */
-  fill(request: FillRequest, signal: AbortSignal): Promise<void>;
+  fill(request: FillRequest, signal: StopSignal): Promise<void>;
   /** Only for a guest: brings the whole segment from other peers, and tells where its bytes came from. */
   readonly copy?:
     | ((slice: SegmentSlice, signal: AbortSignal) => Promise<'peer' | 'ufs'>)

@@ -18,7 +18,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { type PeerId, isGuestId } from '../../../base/ids.ts';
 import { isInPart } from '../../../base/model/part.ts';
-import type { OpenStoreRange, Piece } from '../../../load/fill/pieces.ts';
+import { pieceInMemory, type OpenStoreRange, type Piece } from '../../../load/fill/pieces.ts';
 import type { Way } from './opening.ts';
 import type { OwnCache } from './own-cache.ts';
 import { PeerReads } from './peer-reads.ts';
@@ -53,6 +53,9 @@ export interface WaysOptions {
 }
 
 export type ServedFrom = 'local' | 'peer' | 'ufs';
+
+/** How usage and metrics count each of them. */
+export const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
 export interface ReadHints {
   /** Called when the segment is in no cache. */
@@ -216,6 +219,7 @@ export class SourceWays {
       keyOf(slice),
       slice.offset + done,
       slice.length - done,
+      from !== 'local',
     );
     return piece && { ...piece, from };
   }
@@ -349,7 +353,7 @@ export class SourceWays {
   }
 }
 
-/** The same bytes from memory. A piece that breaks gives what it has, and then its error. */
+/** The same bytes from memory. */
 async function received(piece: Piece): Promise<Piece> {
   const chunks: Uint8Array[] = [];
   let failure: RingloadError | undefined;
@@ -361,11 +365,7 @@ async function received(piece: Piece): Promise<Piece> {
   } finally {
     piece.close();
   }
-  async function* again(): AsyncGenerator<Uint8Array> {
-    for (const chunk of chunks) yield await Promise.resolve(chunk);
-    if (failure) throw failure;
-  }
-  return { length: piece.length, chunks: again, close: () => undefined };
+  return pieceInMemory(piece.length, chunks, failure);
 }
 
 function fillFor({ slice, isDeclined }: ReadProgress): FillRequest {

@@ -1,12 +1,12 @@
 /**
- * A serving thread sends a segment that the main thread has opened for it: one that was just filled, that
- * the shared index lacks, or whose first read has failed. The main thread drops a copy that is damaged.
+ * A serving thread sends a segment of this cache as a piece. It finds one that was just filled in the shared
+ * index, and the main thread opens the others for it. The main thread drops a copy that is damaged.
  */
 import { toRingloadError, type RingloadError } from '../../../base/errors.ts';
-import type { PlacedSegment, SegmentKey } from '../../../cache/segment-cache.ts';
-import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import type { HeldSegment, PlacedSegment, SegmentKey } from '../../../cache/segment-cache.ts';
+import { GROUPED, type CallName, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import { noChunks, type Piece } from '../../../load/fill/pieces.ts';
-import { servedRange, type ServedRange } from '../../read-plan.ts';
+import { heldRange, servedRange, type ServedRange } from '../../read-plan.ts';
 import { RangeSender } from './threads/sending/range-sender.ts';
 import type { SendEnd, SenderParts } from './threads/sending/sender.ts';
 
@@ -38,9 +38,40 @@ export async function openPlaced(
   parts: SenderParts,
   wanted: WantedPlace,
 ): Promise<Piece | undefined> {
-  const call = await main.open(PLACE, wanted);
+  const call = await main.open(PLACE, wanted, GROUPED);
   const range = call.event;
-  if (!range) return undefined;
+  const report = (end: SendEnd): Promise<void> => {
+    call.reply(end);
+    return call.result;
+  };
+  return range && pieceOf(range, parts, report, (hasEnded) => hasEnded || call.cancel());
+}
+
+/** The same for a segment that the serving thread has found itself. Undefined: it lacks the range. */
+export function openHeld(
+  main: ThreadCalls,
+  parts: SenderParts,
+  wanted: WantedPlace,
+  held: HeldSegment,
+): Piece | undefined {
+  const [, from, length] = wanted;
+  const range = heldRange(held, from, length);
+  const report = async (end: SendEnd): Promise<void> => {
+    if (end.kind === 'sent') return;
+    const call = await main.open(PLACE, wanted);
+    call.reply(end);
+    await call.result;
+  };
+  return range && pieceOf(range, parts, report, held.close);
+}
+
+/** @param report rejects with the error of a sending that has failed */
+function pieceOf(
+  range: ServedRange,
+  parts: SenderParts,
+  report: (end: SendEnd) => Promise<void>,
+  release: (hasEnded: boolean) => unknown,
+): Piece {
   let sender: RangeSender | undefined;
   let hasEnded = false;
   const sendTo: Piece['sendTo'] = (outlet) =>
@@ -48,18 +79,17 @@ export async function openPlaced(
       sender = new RangeSender(outlet, { range }, parts, (end) => {
         const sentBytes = sender?.sentBytes ?? 0;
         hasEnded = true;
-        call.reply(end);
         if (end.kind === 'sent') resolve({ sentBytes });
-        else
-          call.result.catch((thrown: unknown) =>
-            resolve({ sentBytes, failure: toRingloadError(thrown) }),
-          );
+        report(end).then(
+          () => resolve({ sentBytes }),
+          (thrown: unknown) => resolve({ sentBytes, failure: toRingloadError(thrown) }),
+        );
       });
       sender.start();
     });
   const close = (): void => {
     sender?.stop();
-    if (!hasEnded) call.cancel();
+    release(hasEnded);
   };
   return { length: range.length, chunks: noChunks, sendTo, close };
 }

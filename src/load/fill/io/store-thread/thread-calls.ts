@@ -12,7 +12,7 @@ import {
   toWireError,
   type WireError,
 } from '../../../../base/errors.ts';
-import { cancellation, type StopSignal } from '../../../../base/stop-signal.ts';
+import { asAbortSignal, cancellation, StopController, type StopSignal } from '../../../../base/stop-signal.ts';
 
 /** The name of a call, which carries its types. */
 export type CallName<Input, Result = void, Event = never, Reply = never> = string & {
@@ -23,6 +23,8 @@ export type CallName<Input, Result = void, Event = never, Reply = never> = strin
 export interface RunningCall<Event, Reply> {
   /** Aborts if the caller cancels, or if its thread ends. */
   readonly signal: AbortSignal;
+  /** The same, at a hundredth of the price. */
+  readonly stop: StopSignal;
   /** Undefined if the signal aborts before the reply. */
   readonly reply: Promise<Reply | undefined>;
   readonly emit: (event: Event) => void;
@@ -50,6 +52,8 @@ export interface CallOptions<Event> {
   readonly transfer?: readonly Transferable[];
 }
 
+export const GROUPED = { isGrouped: true } as const;
+
 export interface StartedCall<Result, Reply> {
   readonly result: Promise<Result>;
   /** Returns false if the call has ended or was cancelled: the reply is dropped then. */
@@ -73,9 +77,26 @@ interface Outgoing {
   readonly onEvent: ((event: never) => void) | undefined;
 }
 
-interface Incoming {
-  readonly abort: (reason: RingloadError) => void;
-  readonly onReply: (reply: unknown) => void;
+class Incoming implements RunningCall<unknown, unknown> {
+  readonly stop = new StopController();
+  readonly reply: Promise<unknown>;
+  readonly emit: (event: unknown) => void;
+  onReply!: (reply: unknown) => void;
+  #signal: AbortSignal | undefined;
+
+  constructor(emit: (event: unknown) => void) {
+    this.emit = emit;
+    this.reply = new Promise((onReply) => (this.onReply = onReply));
+  }
+
+  get signal(): AbortSignal {
+    return (this.#signal ??= asAbortSignal(this.stop));
+  }
+
+  abort(reason: RingloadError): void {
+    this.stop.abort(reason);
+    this.onReply(undefined);
+  }
 }
 
 export abstract class ThreadCalls {
@@ -207,7 +228,7 @@ export abstract class ThreadCalls {
     this.#incoming = new Map();
     for (const { reject } of this.#outgoing.values()) reject(error);
     this.#outgoing.clear();
-    for (const { abort } of incoming.values()) abort(error);
+    for (const call of incoming.values()) call.abort(error);
   }
 
   async #run(
@@ -219,21 +240,12 @@ export abstract class ThreadCalls {
     const send = (message: CallMessage): void => {
       if (incoming === this.#incoming) this.#send(message, isGrouped);
     };
-    const emit = (event: unknown): void => {
-      send({ kind: 'event', id, value: event });
-    };
-    const controller = new AbortController();
-    const reply = new Promise((onReply) => {
-      const abort = (reason: RingloadError): void => {
-        controller.abort(reason);
-        onReply(undefined);
-      };
-      incoming.set(id, { abort, onReply });
-    });
+    const call = new Incoming((event) => send({ kind: 'event', id, value: event }));
+    incoming.set(id, call);
     try {
       const handler = this.#handlers.get(name);
       if (!handler) throw new RingloadError('internal', `the call ${name} has no handler`);
-      const result = await handler(value, { signal: controller.signal, reply, emit });
+      const result = await handler(value, call);
       send({ kind: 'result', id, value: result });
     } catch (thrown) {
       send({ kind: 'error', id, error: toWireError(thrown) });
@@ -247,8 +259,9 @@ export abstract class ThreadCalls {
 export class PortCalls extends ThreadCalls {
   readonly #port: MessagePort;
 
-  constructor(port: MessagePort) {
-    super();
+  /** @param shared has the handlers */
+  constructor(port: MessagePort, shared?: ThreadCalls) {
+    super(shared);
     this.#port = port;
     port.on('message', (message: CallMessage) => {
       this.receive(message);

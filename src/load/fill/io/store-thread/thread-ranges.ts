@@ -1,16 +1,35 @@
 /**
  * Reads past the caches. A store thread reads the range, and sends its bytes to the thread that serves
- * the client. It also charges reads and copies to the bandwidth limit, which the main thread keeps.
+ * the client (`store-ports.ts`): a small range in the result of the call, and a larger one as a stream. It
+ * also charges reads and copies to the bandwidth limit, which the main thread keeps.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { toRingloadError } from '../../../../base/errors.ts';
+import { fromWireError, toRingloadError, toWireError, type WireError } from '../../../../base/errors.ts';
 import { plainMemory, type RangeRequest } from '../../../../stores/range-reads.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { BandwidthPass, Bandwidth, FillToLimit } from '../../limits/bandwidth.ts';
-import { exactly, type Piece } from '../../pieces.ts';
+import { exactly, pieceInMemory, type Piece } from '../../pieces.ts';
 import { ChunkSender, INTERRUPTED, RemoteChunks } from './chunk-port.ts';
-import type { CallName, Spread, ThreadCalls } from './thread-calls.ts';
+import type { CallName, CallOptions, Spread, ThreadCalls } from './thread-calls.ts';
+
+/** To copy so many bytes into a message costs less than a port for them. */
+const SMALL_MAX_BYTES = 256 * 1024;
+
+/** A body that has broken has the bytes before the error. */
+interface SmallBody {
+  readonly bytes: Uint8Array;
+  readonly error?: WireError;
+}
+
+interface StartedRead {
+  /** Resolves when the first chunk has arrived. */
+  readonly piece: Promise<Piece>;
+  /** Settles when the store thread has ended the read. */
+  readonly ended: Promise<unknown>;
+}
+
+const READ_SMALL: CallName<RangeRequest, SmallBody> = 'read-small';
 
 /** The event says that the first chunk has arrived. The reply is the port for the bytes. */
 const READ: CallName<RangeRequest, void, true, MessagePort> = 'read';
@@ -29,38 +48,44 @@ export function inAnyThread<Result>(
   });
 }
 
-function openRead(threads: ThreadCalls, range: RangeRequest, signal: AbortSignal) {
-  return inAnyThread(range, (asked, spread) => threads.open(READ, asked, { signal, spread }));
-}
-
-/** The half of the reader. Resolves when the first chunk has arrived. @throws ufs_*, cancelled */
-export async function openThreadRange(
-  thread: ThreadCalls,
+/** Reads a range in the thread that `calls` leads to. */
+export function startRead(
+  calls: ThreadCalls,
   range: RangeRequest,
-  signal: AbortSignal,
-): Promise<Piece> {
-  const call = await openRead(thread, range, signal);
+  options: Pick<CallOptions<never>, 'signal' | 'spread'>,
+): StartedRead {
+  const { length } = range;
+  if (length <= SMALL_MAX_BYTES) {
+    const { result } = calls.call(READ_SMALL, range, { ...options, isGrouped: true });
+    return { ended: result, piece: result.then((body) => smallPiece(length, body)) };
+  }
+  let onEvent!: () => void;
+  const begun = new Promise<void>((resolve) => (onEvent = resolve));
+  const call = calls.call(READ, range, { ...options, onEvent });
   const chunks = new RemoteChunks((port) => {
     if (!call.reply(port, [port])) port.close();
   }, INTERRUPTED);
-  return { length: range.length, chunks: () => chunks[Symbol.asyncIterator](), close: call.cancel };
+  const piece = { length, chunks: () => chunks[Symbol.asyncIterator](), close: call.cancel };
+  return { ended: call.result, piece: Promise.race([begun, call.result]).then(() => piece) };
 }
 
-/** For the main thread: connects the reads of a serving thread with the store thread. */
-export function relayRanges(reader: ThreadCalls, storeThreads: ThreadCalls): void {
-  reader.handle(READ, async (range, { signal, emit, reply }) => {
-    const call = await openRead(storeThreads, range, signal);
-    emit(true);
-    const port = await reply;
-    if (port && !call.reply(port, [port])) port.close();
-    await call.result;
-  });
+function smallPiece(length: number, { bytes, error }: SmallBody): Piece {
+  return pieceInMemory(length, [bytes], error && fromWireError(error));
+}
+
+/** For the main thread's own reads. Resolves when the first chunk has arrived. @throws ufs_*, cancelled */
+export function openThreadRange(
+  threads: ThreadCalls,
+  range: RangeRequest,
+  signal: AbortSignal,
+): Promise<Piece> {
+  return inAnyThread(range, (asked, spread) => startRead(threads, asked, { signal, spread }).piece);
 }
 
 /** The main thread's half of {@link admitOnMainThread}. */
 export function handleAdmissions(thread: ThreadCalls, bandwidth: Bandwidth): void {
-  thread.handle(ADMIT, async (fill, { signal, emit, reply }) => {
-    const admission = await bandwidth.admit(fill, signal);
+  thread.handle(ADMIT, async (fill, { stop, emit, reply }) => {
+    const admission = await bandwidth.admit(fill, stop);
     emit(admission?.buckets);
     if (admission) await reply;
     admission?.done();
@@ -73,7 +98,7 @@ export function admitOnMainThread(
   admissionOf: (buckets: BucketShare) => BandwidthPass,
 ): Bandwidth['admit'] {
   return async (fill, signal) => {
-    const { event: buckets, reply } = await main.open(ADMIT, fill, { signal });
+    const { event: buckets, reply } = await main.open(ADMIT, fill, { signal, isGrouped: true });
     return buckets && { ...admissionOf(buckets), done: () => void reply(true) };
   };
 }
@@ -84,10 +109,29 @@ export function handleRanges(
   stores: () => Promise<UnderStores>,
   onRead: (bytes: number) => void,
 ): void {
+  const bodyOf = async (range: RangeRequest, signal: AbortSignal) => {
+    const store = (await stores()).storeOf(range.path);
+    return exactly(range.length, store.readRange({ ...range, lend: plainMemory(true) }, signal));
+  };
+  main.handle(READ_SMALL, async (range, { signal }) => {
+    const body = await bodyOf(range, signal);
+    const bytes = new Uint8Array(range.length);
+    let readBytes = 0;
+    try {
+      for await (const chunk of body) {
+        bytes.set(chunk, readBytes);
+        readBytes += chunk.length;
+      }
+      return { bytes };
+    } catch (thrown) {
+      if (readBytes === 0 || signal.aborted) throw thrown;
+      return { bytes: bytes.subarray(0, readBytes), error: toWireError(thrown) };
+    } finally {
+      onRead(readBytes);
+    }
+  });
   main.handle(READ, async (range, { signal, emit, reply }) => {
-    const body = (await stores())
-      .storeOf(range.path)
-      .readRange({ ...range, lend: plainMemory(true) }, signal);
+    const body = await bodyOf(range, signal);
     let wake = (): void => undefined;
     let sender: ChunkSender | undefined;
     let failure: unknown;
@@ -96,7 +140,7 @@ export function handleRanges(
       sender?.end(signal.reason);
     });
     try {
-      for await (const chunk of exactly(range.length, body)) {
+      for await (const chunk of body) {
         readBytes += chunk.length;
         if (!sender) {
           emit(true);
