@@ -45,6 +45,8 @@ export interface SharedSegmentCache {
   readonly regions: SharedArrayBuffer;
   /** The thread's uses of each region, see {@link RegionBoard}. */
   readonly reader: Int32Array;
+  /** 1 when every segment on the disks is in the index. */
+  readonly isRead: Int32Array;
   /** Cache directories in the order of their regions: each has the slots from `firstSlot` on. */
   readonly directories: readonly { readonly path: string; readonly firstSlot: number }[];
 }
@@ -116,8 +118,9 @@ export class SharedSegments {
     if (flags !== undefined) this.#reads.mark(id, (flags & STANDING) === 0);
   }
 
-  /** False also if the index changes too fast to tell. */
+  /** False also while the index is read from the disks, or changes too fast to tell. */
   lacks(key: SegmentKey): boolean {
+    if (Atomics.load(this.#options.cache.isRead, 0) === 0) return false;
     const hash = hashSegmentKey(key);
     const memory = this.#memory;
     return memory.lock.read(() => memory.find(hash, CHAIN_MAX_COUNT))?.value === NO_ENTRY;

@@ -81,12 +81,14 @@ export class FileSegmentCache implements SegmentCache {
   readonly #places: PlaceFinder<CacheDirectory>;
   readonly #stamp: () => number;
   readonly #protectors: (() => Promise<unknown>)[] = [];
+  readonly #isRead = new Int32Array(new SharedArrayBuffer(4));
   #isClosed = false;
 
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
     this.#parts = wiring.parts;
     this.evictions = wiring.parts.evictions;
+    void wiring.parts.reading.done.then(() => Atomics.store(this.#isRead, 0, 1));
     this.#admissions = new Admissions(wiring, wiring.parts.users.expectedBy);
     const openedMs = wiring.clock.nowMs();
     // The age of a segment that was found at the start is not known. It counts from the start.
@@ -179,6 +181,7 @@ export class FileSegmentCache implements SegmentCache {
     const { table, board, directories } = this.#parts;
     return {
       reader: board.addReader(),
+      isRead: this.#isRead,
       segments: table.index.shared,
       reads: table.reads.shared,
       regions: board.memory,

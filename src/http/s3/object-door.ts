@@ -122,6 +122,11 @@ class ObjectRequest implements FileRequest, FoundResponder {
     return (range ?? partNumber) !== undefined && !namesVersion(headers);
   }
 
+  /** A condition may end the request before that. */
+  get needsAttributes(): boolean {
+    return !this.#call.headers.hasConditions;
+  }
+
   respond(record: DescribedFile, lines: string): FileResponse {
     return withCommonHeaders(headOfKnown(record, this.#call, lines));
   }

@@ -133,7 +133,6 @@ function notifyThreads(
     ...s3Clients(loaded, access.list),
   });
   let clients = clientsOf(0);
-  let isIndexRead = false;
   let reported: Pick<OthersNews, 'view' | 'ring'> | undefined;
   const send = (
     once: Pick<OthersNews, 'warmUpPaths' | 'usagePaths' | 'usageChange'> = {},
@@ -147,7 +146,6 @@ function notifyThreads(
       ...reported,
       token: local.token(),
       clients,
-      isIndexRead,
     };
     server.notify({ ...news, ...once }, () => ({ ...news, usagePaths: readBook.paths.list }));
   };
@@ -177,10 +175,6 @@ function notifyThreads(
   });
   access.onChange(() => {
     clients = clientsOf(clients.number + 1);
-    notify();
-  });
-  void local.cache.whenRead().then(() => {
-    isIndexRead = true;
     notify();
   });
   local.mounted.onChange(notify);

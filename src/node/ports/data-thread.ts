@@ -14,6 +14,7 @@ const { files, records, segments } = openSharedCache(options, options.openFileMa
 const own = new OwnSegments({
   openSegment: (key) => segments.open(key),
   openWhole: (hash) => segments.openWhole(hash),
+  lacks: (key) => segments.lacks(key),
   findRecord: (path, view) => records.findWhole(path, view),
 });
 servePeers(options, { own, files });

@@ -83,8 +83,6 @@ export interface OthersNews extends Mounts {
   readonly view: string;
   /** Who may ask; `number` counts the changes of the access file. */
   readonly clients?: Clients;
-  /** Every segment on the disks is in the shared index. */
-  readonly isIndexRead?: boolean;
   /** Only in the first news that a thread gets. */
   readonly usagePaths?: UsagePathList;
   readonly usageChange?: UsagePathChange;
@@ -150,7 +148,7 @@ const ranges = threadRanges(mainThreadCalls, {
   ahead: loads.roomOf(data.place.number, 'ahead', AHEAD_MAX_BYTES),
   paced: { budget: loads.roomOf(data.place.number, 'paced', pacedMaxBytes(memoryLimit())), nowMs },
   server: () => dispatcher,
-  lacks: (key) => others?.isIndexRead === true && segments.lacks(key),
+  lacks: (key) => segments.lacks(key),
   endpointOf: (peer) => ring?.endpoints.get(peer),
   token: () => others?.token,
 });

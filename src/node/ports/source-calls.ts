@@ -20,7 +20,7 @@ import {
 } from '../../read/engine/range-reader.ts';
 import { ownCacheOf, type OwnCache } from '../../read/engine/sources/own-cache.ts';
 import { segmentOpener } from '../../read/engine/sources/read-link.ts';
-import type { SegmentNetwork } from '../../read/engine/sources/read-network.ts';
+import { holdsTogether, type SegmentNetwork } from '../../read/engine/sources/read-network.ts';
 import {
   SegmentSources,
   type SourceOptions,
@@ -55,7 +55,8 @@ export function handleSources(thread: ThreadCalls, sources: MainSources): void {
   thread.handle(HAS, (key) => own.has(key));
   thread.handle(FILL, (request, { stop }) => own.fill(request, stop));
   if (copy) thread.handle(COPY, (slice, { signal }) => copy(slice, signal));
-  thread.handle(HOLDS, (input) => network.holds(...input));
+  const holds = holdsTogether(network);
+  thread.handle(HOLDS, (input) => holds(...input));
   thread.handle(IS_LOADING, (input) => network.isLoading(...input));
   thread.handle(EXPLAIN_LOSS, (loss) => files.explainLoss(loss));
   handleWatch(thread, watch);

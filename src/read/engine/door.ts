@@ -18,6 +18,7 @@ import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-ca
 import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
 import type { FixedFields, PlannedHead } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './records/file-finder.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { LookupBy } from '../../base/http/lookup-by.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -48,6 +49,8 @@ export interface FileRequest {
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
   readonly needsMainThread?: boolean;
+  /** The response has the attributes of the file, so the main thread sends them along with the record. */
+  readonly needsAttributes?: boolean;
   /** The version that a route has found, within the rights of the principal. `path` is for further attempts. */
   readonly given?: MarkedFile | undefined;
   /**
@@ -71,6 +74,13 @@ export interface FoundResponder {
 /** What only the under store knows of a version. */
 export type StoreFacts = Pick<FileFinder, 'attributesAtStore' | 'partAtStore'>;
 
+export interface FoundForThread {
+  readonly found: MarkedFile;
+  readonly skipsCaches: boolean;
+  /** Present if the record lacks attributes that are needed: the result of `attributesAtStore`. */
+  readonly atStore?: { readonly attributes: ObjectAttributes | undefined };
+}
+
 /** What a serving thread asks of the main thread. No rights are applied there. */
 export interface MainThreadFiles extends StoreFacts {
   /** @throws as {@link FileSource.find} */
@@ -78,7 +88,8 @@ export interface MainThreadFiles extends StoreFacts {
     path: string,
     opened?: OpenedVersion,
     lookupBy?: LookupBy,
-  ): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
+    needsAttributes?: boolean,
+  ): Promise<FoundForThread>;
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches(file: FileRecord): Promise<boolean>;
   readonly resolveLinks: ResolveLinks;

@@ -38,8 +38,10 @@ import {
   versionGone,
   type FileRequest,
   type FileResponse,
+  type FoundForThread,
   type FoundResponder,
   type MainThreadFiles,
+  type StoreFacts,
 } from './door.ts';
 import { FirstTry, type FirstTryOptions } from './first-try.ts';
 import type { RangeReader } from './range-reader.ts';
@@ -171,12 +173,15 @@ export class ThreadFiles {
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     let isUnsure = false;
     try {
-      const { found, skipsCaches } = given
+      const { found, skipsCaches, atStore }: FoundForThread = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
         : await findFor(request, main);
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       isUnsure = found.isUnsure === true;
-      const response = marked(await door.respondFound(found, main), isUnsure);
+      const store: StoreFacts = atStore
+        ? { partAtStore: main.partAtStore, attributesAtStore: () => Promise.resolve(atStore.attributes) }
+        : main;
+      const response = marked(await door.respondFound(found, store), isUnsure);
       const { range } = response;
       if (response.status === 304) this.tally.confirm(request.principal.name, path);
       if (!range || range.length === 0) return plannedHead(response);
@@ -255,13 +260,13 @@ function marked(response: FileResponse, isUnsure: boolean): FileResponse {
 
 /** @throws forbidden, and as `find` does */
 async function findFor(
-  { principal, path, opened, lookupBy }: FileRequest,
+  { principal, path, opened, lookupBy, needsAttributes }: FileRequest,
   main: MainThreadFiles,
 ): ReturnType<MainThreadFiles['find']> {
   requireUse(principal, path);
   const links = new LinkRights(principal, main.resolveLinks);
   // Nobody knows where symbolic links led a version that was replaced.
-  const finding = main.find(path, links.concern(path) ? undefined : opened, lookupBy);
+  const finding = main.find(path, links.concern(path) ? undefined : opened, lookupBy, needsAttributes);
   await links.found(path, async () => (await finding).found);
   return finding;
 }

@@ -36,6 +36,24 @@ export interface SegmentNetwork {
   ): Promise<Piece>;
 }
 
+/** As `holds`, with one question to each peer for all calls that come together. */
+export function holdsTogether(network: Pick<SegmentNetwork, 'holds'>): SegmentNetwork['holds'] {
+  const questions = new Map<PeerId, { keys: SegmentKey[]; answer: Promise<readonly boolean[]> }>();
+  return async (peer, keys) => {
+    let question = questions.get(peer);
+    if (!question) {
+      const all: SegmentKey[] = [];
+      const answer = Promise.resolve().then(() => {
+        questions.delete(peer);
+        return network.holds(peer, all);
+      });
+      questions.set(peer, (question = { keys: all, answer }));
+    }
+    const end = question.keys.push(...keys);
+    return (await question.answer).slice(end - keys.length, end);
+  };
+}
+
 interface HomeSearch {
   readonly network: Pick<ReadNetwork, 'recordAt' | 'hung'>;
   readonly placement: ReadPlacement;

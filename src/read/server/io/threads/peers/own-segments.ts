@@ -1,6 +1,7 @@
 /**
  * What a thread of the data endpoint gives to peers without its main thread: segments that are in
- * the cache, by their key, and bytes of files that this peer is a home of, by their path.
+ * the cache, by their key, and bytes of files that this peer is a home of, by their path. It also
+ * tells them that a segment is not here.
  *
  * A request needs an authorization that the main thread has accepted before.
  */
@@ -38,6 +39,8 @@ export interface OwnSources {
   readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
   /** By the hash of its key. The segment can only be checked as a whole. */
   readonly openWhole: (hash: Uint32Array) => HeldSegment | undefined;
+  /** True if this cache is known to lack the segment. */
+  readonly lacks: (key: SegmentKey) => boolean;
   readonly findRecord: (path: string, view: string) => OwnRecord | undefined;
 }
 
@@ -52,7 +55,7 @@ export interface OwnRange {
   readonly onSent: () => void;
 }
 
-/** A request by path that has to be refused, because the asking peer knows other ways. */
+/** A request that has to be refused, because the asking peer knows other ways. */
 export interface OwnRefusal {
   /** The record of the file, if it is known. */
   readonly refusalHeaders: readonly string[];
@@ -111,10 +114,11 @@ export class OwnSegments {
     return entries;
   }
 
-  #segmentRange({ openSegment }: OwnSources, target: string): OwnRange | undefined {
-    const { key, offset, length } = parseSegmentRequest(target);
+  #segmentRange({ openSegment, lacks }: OwnSources, target: string): OwnRange | OwnRefusal | undefined {
+    const { key, offset, length, fill, follows } = parseSegmentRequest(target);
     const held = openSegment(key);
-    return held && this.#rangeOf(key, held, { from: offset, length, headers: [] });
+    if (held) return this.#rangeOf(key, held, { from: offset, length, headers: [] });
+    return !fill && !follows && lacks(key) ? { refusalHeaders: [] } : undefined;
   }
 
   #fileRange({ openSegment, findRecord }: OwnSources, target: string): OwnRange | OwnRefusal {

@@ -129,6 +129,7 @@ async function stageOf(t: ExecutionContext) {
         openSegment: () => undefined,
         openWhole: () => undefined,
         findRecord: () => undefined,
+        lacks: () => false,
       }),
       turns: { copies, readers: { ...readers, take } },
       writeStallMs: 60_000,
