@@ -8,6 +8,11 @@ import type { PeerThreadOptions } from '../../src/read/server/io/threads/thread-
 const nothing = (): undefined => undefined;
 const options = workerData as PeerThreadOptions;
 servePeers(options, {
-  own: new OwnSegments({ openSegment: nothing, openWhole: nothing, findRecord: nothing, lacks: () => false }),
+  own: new OwnSegments({
+    openSegment: nothing,
+    openWhole: nothing,
+    findRecord: nothing,
+    lacks: () => false,
+  }),
   files: new SourceFiles(options.openFileMaxCount, () => performance.now()),
 });

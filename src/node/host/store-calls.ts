@@ -40,7 +40,8 @@ export const OPEN: CallName<undefined> = 'open';
 /** A page of names as JSON. */
 export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
 /** An error of the store is a result. The call fails only with its thread. */
-export const STAT: CallName<{ path: string; timeoutMs: number }, UfsObject | { error: WireError }> = 'stat';
+export const STAT: CallName<{ path: string; timeoutMs: number }, UfsObject | { error: WireError }> =
+  'stat';
 export const ENV: CallName<MountConfig, Environment> = 'env';
 export const QUEUE: CallName<string, QueueMemory> = 'queue';
 /** The event has the memory. The call lasts as long as its thread, whose connections are then given back. */

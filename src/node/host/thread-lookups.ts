@@ -7,7 +7,12 @@ import { fromWireError } from '../../base/errors.ts';
 import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { mountOf } from '../../stores/path.ts';
 import { isOwnFile, kindOf } from '../../stores/table.ts';
-import type { BrowseRequest, UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
+import type {
+  BrowseRequest,
+  UfsObject,
+  UnderStore,
+  UnderStores,
+} from '../../stores/under-store.ts';
 import { BROWSE, OPEN, STAT } from './store-calls.ts';
 
 /** The main thread asks a store until it has found so many files there. */

@@ -5,7 +5,11 @@ import { toRingloadError, withoutInternals } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { GROUPED, type CallName, type ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import {
+  GROUPED,
+  type CallName,
+  type ThreadCalls,
+} from '../../load/fill/io/store-thread/thread-calls.ts';
 import type {
   FilePage,
   FilesRequest,

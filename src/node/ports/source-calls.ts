@@ -9,22 +9,19 @@ import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { HeldSegment, SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
-import { GROUPED, type CallName, type ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import {
+  GROUPED,
+  type CallName,
+  type ThreadCalls,
+} from '../../load/fill/io/store-thread/thread-calls.ts';
 import type { StorePorts } from '../../load/fill/io/store-thread/store-ports.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import {
-  RangeReader,
-  type Loss,
-  type RangeReaderOptions,
-} from '../../read/engine/range-reader.ts';
+import { RangeReader, type Loss, type RangeReaderOptions } from '../../read/engine/range-reader.ts';
 import { ownCacheOf, type OwnCache } from '../../read/engine/sources/own-cache.ts';
 import { segmentOpener } from '../../read/engine/sources/read-link.ts';
 import { holdsTogether, type SegmentNetwork } from '../../read/engine/sources/read-network.ts';
-import {
-  SegmentSources,
-  type SourceOptions,
-} from '../../read/engine/sources/segment-sources.ts';
+import { SegmentSources, type SourceOptions } from '../../read/engine/sources/segment-sources.ts';
 import type { FillRequest } from '../../read/engine/sources/shared-fills.ts';
 import { handlePlaces, openHeld, openPlaced } from '../../read/server/io/placed-reads.ts';
 import type { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';

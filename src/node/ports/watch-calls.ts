@@ -68,7 +68,7 @@ export function watchOver(main: ThreadCalls): ThreadWatch {
     },
     onOpened: (entry) => void turn().opened.push(entry),
     onPassedThrough: (bytes) => void (turn().missBytes += bytes),
-    onUnreadable: () => void turn().unreadableCount++,
+    onUnreadable: () => void (turn().unreadableCount += 1),
     onTrouble: (trouble) => void turn().troubles.push(trouble),
     onRelayed: (peer, bytes) => {
       const known = turn().relayed.find(([other]) => other === peer);

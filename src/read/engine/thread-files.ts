@@ -179,7 +179,10 @@ export class ThreadFiles {
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       isUnsure = found.isUnsure === true;
       const store: StoreFacts = atStore
-        ? { partAtStore: main.partAtStore, attributesAtStore: () => Promise.resolve(atStore.attributes) }
+        ? {
+            partAtStore: main.partAtStore,
+            attributesAtStore: () => Promise.resolve(atStore.attributes),
+          }
         : main;
       const response = marked(await door.respondFound(found, store), isUnsure);
       const { range } = response;
@@ -266,7 +269,12 @@ async function findFor(
   requireUse(principal, path);
   const links = new LinkRights(principal, main.resolveLinks);
   // Nobody knows where symbolic links led a version that was replaced.
-  const finding = main.find(path, links.concern(path) ? undefined : opened, lookupBy, needsAttributes);
+  const finding = main.find(
+    path,
+    links.concern(path) ? undefined : opened,
+    lookupBy,
+    needsAttributes,
+  );
   await links.found(path, async () => (await finding).found);
   return finding;
 }

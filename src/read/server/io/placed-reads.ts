@@ -4,7 +4,11 @@
  */
 import { toRingloadError, type RingloadError } from '../../../base/errors.ts';
 import type { HeldSegment, PlacedSegment, SegmentKey } from '../../../cache/segment-cache.ts';
-import { GROUPED, type CallName, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import {
+  GROUPED,
+  type CallName,
+  type ThreadCalls,
+} from '../../../load/fill/io/store-thread/thread-calls.ts';
 import { noChunks, type Piece } from '../../../load/fill/pieces.ts';
 import { heldRange, servedRange, type ServedRange } from '../../read-plan.ts';
 import { RangeSender } from './threads/sending/range-sender.ts';

@@ -12,7 +12,12 @@ import {
   toWireError,
   type WireError,
 } from '../../../../base/errors.ts';
-import { asAbortSignal, cancellation, StopController, type StopSignal } from '../../../../base/stop-signal.ts';
+import {
+  asAbortSignal,
+  cancellation,
+  StopController,
+  type StopSignal,
+} from '../../../../base/stop-signal.ts';
 
 /** The name of a call, which carries its types. */
 export type CallName<Input, Result = void, Event = never, Reply = never> = string & {

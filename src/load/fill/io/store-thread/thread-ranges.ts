@@ -4,7 +4,12 @@
  * also charges reads and copies to the bandwidth limit, which the main thread keeps.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { fromWireError, toRingloadError, toWireError, type WireError } from '../../../../base/errors.ts';
+import {
+  fromWireError,
+  toRingloadError,
+  toWireError,
+  type WireError,
+} from '../../../../base/errors.ts';
 import { plainMemory, type RangeRequest } from '../../../../stores/range-reads.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';

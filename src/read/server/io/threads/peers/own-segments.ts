@@ -114,7 +114,10 @@ export class OwnSegments {
     return entries;
   }
 
-  #segmentRange({ openSegment, lacks }: OwnSources, target: string): OwnRange | OwnRefusal | undefined {
+  #segmentRange(
+    { openSegment, lacks }: OwnSources,
+    target: string,
+  ): OwnRange | OwnRefusal | undefined {
     const { key, offset, length, fill, follows } = parseSegmentRequest(target);
     const held = openSegment(key);
     if (held) return this.#rangeOf(key, held, { from: offset, length, headers: [] });

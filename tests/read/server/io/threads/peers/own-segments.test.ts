@@ -127,7 +127,10 @@ test('own segments: any range of what is resident, and nothing that was dropped'
   await stage.cache.drop(KEY);
   const { askedCount } = stage;
   t.is((await get(stage, segment(0, 1))).status, 404);
-  t.is(stage.askedCount, askedCount + 1);
+  t.is(stage.askedCount, askedCount);
+  const fill = { lengthBytes: LENGTH, fileSizeBytes: LENGTH };
+  await get(stage, formatSegmentRequest({ key: KEY, offset: 0, length: 1, fill }));
+  t.is(stage.askedCount, askedCount + 1, 'a fill needs the main thread');
 });
 
 test('own segments: bytes by path come with the record, in one view of the cluster only', async (t) => {
