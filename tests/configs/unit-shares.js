@@ -17,6 +17,7 @@ export const FURTHER = [
   'http/rest/fuzz-openapi',
   'http/s3/distant',
   'node/{drawn-stores,free-away,many-paths,missing-paths,reload}',
+  'node/ports/misses',
   'parsers/parsers',
   'ring/balance',
   'sim/cache/traces',

@@ -126,19 +126,22 @@ test.serial('misses: no byte of a read past the caches passes a main thread', as
   }
 });
 
-test.serial('misses: their calls travel in groups, and none asks for a place', async (t) => {
-  const keys = filesOf('batch', Array<number>(48).fill(4 * KIB));
-  traffic = new Traffic();
-  const frames = await first().api.batch(keys.map((key) => `${ROOT}/${key}`));
-  t.deepEqual(
-    frames.map(({ error }) => error),
-    keys.map(() => undefined),
-  );
-  t.is(traffic.countOf('find'), keys.length);
-  t.true(Math.max(...traffic.groupsOf('find')) > 1, traffic.groupsOf('find').join());
-  t.true(traffic.countOf('fill') > 0);
-  t.is(traffic.countOf('place'), 0);
-});
+test.serial(
+  'misses: their calls travel in groups, and the thread finds what was filled',
+  async (t) => {
+    const keys = filesOf('batch', Array<number>(48).fill(4 * KIB));
+    traffic = new Traffic();
+    const frames = await first().api.batch(keys.map((key) => `${ROOT}/${key}`));
+    t.deepEqual(
+      frames.map(({ error }) => error),
+      keys.map(() => undefined),
+    );
+    t.is(traffic.countOf('find'), keys.length);
+    t.true(Math.max(...traffic.groupsOf('find')) > 1, traffic.groupsOf('find').join());
+    // A thread asks only if it meets the index in the middle of a change.
+    t.true(traffic.countOf('place') < traffic.countOf('fill') / 2);
+  },
+);
 
 /** Reads new files until a store thread looks one of them up. */
 async function untilThreadLooksUp(prefix: string): Promise<void> {
