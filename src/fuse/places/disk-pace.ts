@@ -7,7 +7,7 @@
 import { MIB } from '../../base/units.ts';
 import { CONTROL } from './copy-queue.ts';
 
-/** A thread judges the disk by so many bytes. */
+/** A thread judges the disk by two samples in a row, so that one pause does not count. */
 const SAMPLE_BYTES = 16 * MIB;
 /** Less than 512 MiB a second. */
 const SLOW_MS_PER_MIB = 2;
@@ -18,6 +18,7 @@ const ADVISED_COUNT = 512;
 export class DiskPace {
   readonly #control: Int32Array;
   readonly #cpuWaitMs: () => number;
+  #wasSlow = false;
   #sample: { bytes: number; waitedMs: number; readonly cpuWaitMs: number };
 
   /** @param cpuWaitMs for how long this thread has waited for a CPU so far, which is not the fault of a disk */
@@ -33,8 +34,9 @@ export class DiskPace {
     if ((sample.bytes += bytes) < SAMPLE_BYTES) return;
     this.#sample = { bytes: 0, waitedMs: 0, cpuWaitMs: this.#cpuWaitMs() };
     const diskMs = sample.waitedMs - (this.#sample.cpuWaitMs - sample.cpuWaitMs);
-    if (diskMs > (SLOW_MS_PER_MIB * sample.bytes) / MIB)
-      Atomics.store(this.#control, CONTROL.advisedCount, ADVISED_COUNT);
+    const isSlow = diskMs > (SLOW_MS_PER_MIB * sample.bytes) / MIB;
+    if (isSlow && this.#wasSlow) Atomics.store(this.#control, CONTROL.advisedCount, ADVISED_COUNT);
+    this.#wasSlow = isSlow;
   }
 
   /** To be called once for each grant. */

@@ -15,6 +15,8 @@ test('all threads advise a slow disk for a while, and none a fast one on a busy 
     }
   };
   read(1, 20);
+  one.noteRead(16 * MIB, 5000);
+  read(1, 0);
   t.false(other.takesAdvice());
   read(5, 0);
   read(0, 0);
