@@ -3,7 +3,7 @@ import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { metricOf } from './expect.ts';
 
-async function lookupsAt(peers: readonly Peer[]): Promise<number> {
+export async function lookupsAt(peers: readonly Peer[]): Promise<number> {
   const name = 'ringload_main_thread_lookups_total';
   const counts = await Promise.all(peers.map((peer) => metricOf(peer, name)));
   return counts.reduce((sum, count) => sum + (count || 0), 0);

@@ -3,7 +3,7 @@ import test from 'ava';
 import { DOORS as NAMES } from '../../../src/read/engine/door.ts';
 import { Cells } from '../../fault/door-cells.ts';
 import { DOORS } from '../../fault/doors.ts';
-import { untilReadInThreads } from '../../fault/first-reads.ts';
+import { lookupsAt, untilReadInThreads } from '../../fault/first-reads.ts';
 import { doors, peers } from './cluster.ts';
 
 const SIZES = Array.from({ length: 40 }, () => 100);
@@ -37,5 +37,9 @@ test.serial('first reads: threads answer for a snapshot at every door and path',
       });
     }
   }
+  const before = await lookupsAt(peers);
+  const [unloaded] = doors.stores.s3.add('first-unloaded', [100]).files;
+  await cells.read('s3', doors.clientAt(peers[0]), unloaded!);
+  t.true((await lookupsAt(peers)) > before, 'a lookup by a main thread counts');
   cells.check(t);
 });

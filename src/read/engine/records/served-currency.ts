@@ -5,7 +5,6 @@
 import { type Clock, type Timer, repeat } from '../../../base/clock.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import type { LaterWrite } from '../../../cluster/state/records/changes.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { Currency } from '../../../versions/leases/currency.ts';
 import type { ReadLease } from '../../../versions/leases/read-lease.ts';
@@ -88,13 +87,8 @@ export class ServedCurrency {
     follow();
     mounted.onChange(() => follow());
     let { snapshotSteps } = state.current;
-    let { laterTrees } = state.current.changes;
     state.onChange((current, { isSnapshot }) => {
       follow(isSnapshot);
-      // Readers get these directories from the store, although no change names their files.
-      for (const [path] of changedAmong(current.changes.laterTrees, laterTrees))
-        served.changedBelow(path);
-      ({ laterTrees } = current.changes);
       // Afterwards, so that the records of a step are gone before the threads serve its root again.
       if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
       ({ snapshotSteps } = current);
@@ -103,10 +97,4 @@ export class ServedCurrency {
       served.changed();
     };
   }
-}
-
-function changedAmong(trees: readonly LaterWrite[], before: readonly LaterWrite[]): LaterWrite[] {
-  if (trees === before) return [];
-  const known = new Set(before.map(String));
-  return trees.filter((tree) => !known.has(String(tree)));
 }

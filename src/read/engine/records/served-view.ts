@@ -1,7 +1,8 @@
 /**
  * Follows what decides which records the serving threads may use, and has those forgotten that a change
  * concerns. The ring and the mounts concern all of them, a freshness rule or a snapshot only its path, and
- * other rules none. The log of changes has the paths of writes and frees.
+ * other rules none. The log of changes has the paths of writes and frees, but tells of none when a directory takes
+ * the place of the written files in it.
  */
 import { snapshotDirectoryOf, snapshotPathOf } from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
@@ -17,6 +18,7 @@ type Viewed = Pick<
   ClusterState,
   'format' | 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'
 >;
+type Trees = ClusterState['changes']['laterTrees'];
 
 export interface ServedViewOptions {
   readonly served: Pick<ServedRecords, 'changed' | 'changedBelow'>;
@@ -28,7 +30,7 @@ export interface ServedViewOptions {
 
 export class ServedView {
   readonly #options: ServedViewOptions;
-  #seen: (Viewed & { readonly mounts: readonly RuledMount[] }) | undefined;
+  #seen: (Viewed & { readonly mounts: readonly RuledMount[]; readonly trees: Trees }) | undefined;
   #ofAll = '';
   #ofRules = new Map<string, string>();
   /** Of what all roots show. */
@@ -42,20 +44,25 @@ export class ServedView {
    * To be called after each change of the state or the mounts, once the log of changes has told of it.
    * @param hasGap changes may be missing between the last state and this one
    */
-  follow(state: Viewed, mounts: readonly RuledMount[], hasGap = false): void {
+  follow(
+    state: Viewed & Pick<ClusterState, 'changes'>,
+    mounts: readonly RuledMount[],
+    hasGap = false,
+  ): void {
     const { served, enterView, onFreshness } = this.#options;
     const { format, epoch, rules, lastFree, snapshots, loadMarks } = state;
+    const trees = state.changes.laterTrees;
     const seen = this.#seen;
     const isSame = seen?.epoch === epoch && seen.rules === rules && seen.lastFree === lastFree;
     const hasSameData =
       seen?.snapshots === snapshots && seen.loadMarks === loadMarks && seen.format === format;
-    if (isSame && hasSameData && seen.mounts === mounts && !hasGap) return;
-    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts };
+    if (isSame && hasSameData && seen.mounts === mounts && seen.trees === trees && !hasGap) return;
+    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts, trees };
     const ofMounts = mounts.map(({ path, freshness }) => `${path} ${freshness ?? ''}`).sort();
     const ofAll = JSON.stringify([epoch, ofMounts]);
     const ofRules = freshnessIn(state);
     const ruled = differences(this.#ofRules, ofRules);
-    const roots = [...ruled];
+    const roots = [...ruled, ...differences(writesIn(seen?.trees), writesIn(trees))];
     for (const { before, after } of snapshots.changesSince(seen?.snapshots ?? SnapshotSets.of())) {
       roots.push(...differences(spacesIn(before), spacesIn(after)));
       if (before && haveSeriesMoved(before, after)) roots.push(snapshotDirectoryOf(before.root));
@@ -79,6 +86,10 @@ export class ServedView {
 function freshnessIn({ rules }: Viewed): Map<string, string> {
   const ruled = [...rules.values()].filter(({ freshness }) => freshness !== undefined);
   return new Map(ruled.map(({ path, freshness }) => [path, JSON.stringify(freshness)]));
+}
+
+function writesIn(trees: Trees = []): Map<string, string> {
+  return new Map(trees.map((tree) => [tree[0], tree.join()]));
 }
 
 /** The space that the root and each own path show. */

@@ -2,6 +2,7 @@
 import { open } from 'node:fs/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../../src/base/logger.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../../../../../src/base/model/snapshot-path.ts';
 import type { FileSegmentCache } from '../../../../../../src/cache/io/file-segment-cache.ts';
 import { decodeRecord } from '../../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../../src/cache/index/shared-records.ts';
@@ -159,6 +160,12 @@ test('own segments: bytes by path come with the record, in one view of the clust
     file(stage).replace('v=', 'w='),
   ];
   for (const target of refused) t.is((await get(stage, target)).status, 404, target);
+  const snapshot = snapshotIdOf('s3://bucket', 1, 'job');
+  const path = `${snapshotPathOf('s3://bucket', snapshot)}/file`;
+  const versioned = formatFileRequest({ path, view: stage.records.view, isHead: false });
+  t.is((await get(stage, versioned)).status, 404, 'a plain record is of no snapshot');
+  stage.records.put({ ...RECORD, hasOwnAttributes: true, snapshot });
+  t.true((await get(stage, versioned)).body.equals(stage.bytes), 'at a versioned path');
   stage.records.forget(KEY.path);
   t.is((await get(stage, file(stage))).status, 404);
   t.is(stage.askedCount, 1);
