@@ -13,7 +13,7 @@ import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
 import { BUCKET, overlaps, type Load, type Run, type Step } from '../sim/model/manual/steps.ts';
 import { play } from '../sim/model/play.ts';
-import { plantStaleThreads } from '../sim/model/stale-threads.ts';
+import { plantStaleThreads } from '../sim/model/planted-defects.ts';
 
 /** A search ends at the first seed that meets the fault. */
 const SEED_MAX_COUNT = 1000;

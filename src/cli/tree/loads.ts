@@ -218,7 +218,9 @@ export const cache: CommandSpec = {
       summary: 'remove a path from the caches of all peers; the under store is not changed',
       examples: [{ line: 'cache free s3://bucket/data', does: 'exit 1 if something was kept' }],
       arguments: [PATH_ARGUMENT],
-      options: [{ flags: '--even-pinned', description: 'also free pinned files' }],
+      options: [
+        { flags: '--even-pinned', description: 'also free pinned files, and remove snapshots' },
+      ],
       run: async (context, input) =>
         (await import('../commands/data/cache.ts')).runCacheFree(context, input),
     },

@@ -222,7 +222,11 @@ export class Stage extends SimCluster {
     const caches = this.hosts.flatMap(({ running }) => running?.cache ?? []);
     const cached = new Map<
       string,
-      { path: string; content: Content; segments: { bytes: number; copies: number; retired: number }[] }
+      {
+        path: string;
+        content: Content;
+        segments: { bytes: number; copies: number; retired: number }[];
+      }
     >();
     const bulk: { path: string; bytes: number }[] = [];
     for (const cache of caches) {

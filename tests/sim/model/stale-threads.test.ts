@@ -2,7 +2,7 @@
 import test from 'ava';
 import { BUCKET, type Step } from './manual/steps.ts';
 import { play } from './play.ts';
-import { plantStaleThreads } from './stale-threads.ts';
+import { plantStaleThreads } from './planted-defects.ts';
 
 test.serial('model: threads that keep the previous snapshot break a promise', async (t) => {
   t.timeout(300_000);
