@@ -304,7 +304,9 @@ function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
         ...wrong('loads', text, `${MORE_ROOM}, or raise the limit; it then comes back`),
         path,
       };
-    const { command, obstacle = REPEAT_ADVICE } = replacementOf(view, path, snapshot);
+    const { command, obstacle = REPEAT_ADVICE } = kept.command
+      ? { command: kept.command }
+      : replacementOf(view, path, snapshot);
     const remedy = command
       ? `remove the cause, or take the files that the store has now, and run: ${command}`
       : `remove the cause; ${obstacle}`;

@@ -112,7 +112,8 @@ function reportOf(
   const complete = !isKept && peers.every(({ id, error }) => error === undefined || isDown(id));
   const inSnapshots = sum('inSnapshots');
   const part = inSnapshots.segments > 0 && { inSnapshots };
-  return { path, files, freed, leased, ...part, pinned, peers, complete };
+  const marked = peers.map((it) => (it.error && isDown(it.id) ? { ...it, isDown: true } : it));
+  return { path, files, freed, leased, ...part, pinned, peers: marked, complete };
 }
 
 /** Most paths that are stored. */

@@ -27,6 +27,7 @@ export class SweptCatalog implements FileCatalog {
   /** Called when a doubted record is stored or read, unless a free removes it anyway. */
   onDoubted: (path: string) => void = () => undefined;
   readonly #confirmListeners: ((unchanged: Unchanged, loadNumber: number) => void)[] = [];
+  readonly #revisionListeners: ((records: readonly FileRecord[]) => void)[] = [];
   swept: number;
   readonly #inner: FileCatalog;
   readonly #changes: ChangesInForce;
@@ -43,6 +44,11 @@ export class SweptCatalog implements FileCatalog {
   /** The listener is called when records have got the number of a pass without a write. */
   onConfirmed(listener: (unchanged: Unchanged, loadNumber: number) => void): void {
     this.#confirmListeners.push(listener);
+  }
+
+  /** The listener gets the records that {@link revise} has stored. */
+  onRevised(listener: (records: readonly FileRecord[]) => void): void {
+    this.#revisionListeners.push(listener);
   }
 
   get damageCount(): number | undefined {
@@ -190,7 +196,9 @@ export class SweptCatalog implements FileCatalog {
         else if (record !== stored) kept.push(record);
       }
       if (deleted.length > 0) await this.#inner.deleteAll(deleted);
-      if (kept.length > 0) await this.#inner.putAll(kept);
+      if (kept.length === 0) return;
+      await this.#inner.putAll(kept);
+      for (const listener of this.#revisionListeners) listener(kept);
     });
   }
 

@@ -135,7 +135,7 @@ test('free: a member that is down is named, and holds up no free', async (t) => 
   for await (const event of freePath({ path: 's3://b/a', evenPinned: false }, parts, signal))
     events.push(event);
   t.like(events.at(-1), {
-    report: { complete: true, peers: [{ id: P1 }, { id: P2, error: 'not linked' }] },
+    report: { complete: true, peers: [{ id: P1 }, { id: P2, error: 'not linked', isDown: true }] },
   });
 });
 

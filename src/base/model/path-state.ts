@@ -13,6 +13,8 @@ export interface PathCondition {
 export interface KeptPath extends PathCondition {
   readonly path: string;
   readonly snapshot?: string;
+  /** Repeats the load of a short path. Absent: a load without options does. */
+  readonly command?: string;
 }
 
 export const MAY_HAVE_LOST = 'members have gone, and its files cannot be counted exactly';

@@ -22,6 +22,7 @@ import {
 import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
+import { repeatCommandOf } from '../../cluster/state/load-command.ts';
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { PathCare, type PathLack, silence, findingOfUnfinished } from './path-care.ts';
@@ -86,6 +87,8 @@ const PATIENCE_MS = 1000;
 const STUCK_COUNT = 4;
 /** A path has the worst state of its loads. */
 const BEST_FIRST = ['whole', 'unproved', 'restoring', 'short'];
+const ONLY_OWN_FILES =
+  'the pin of a team with maxKept brings back no file that another principal has loaded';
 const UNCOUNTED = unproved('it has not been counted yet');
 
 export class PathWatch {
@@ -165,11 +168,29 @@ export class PathWatch {
   }
 
   #keptPathOf(entry: Entry): KeptPath {
-    const { paths, snapshot } = entry.watched;
+    const { paths, snapshot, load } = entry.watched;
     // A remedy names this path.
     const at = entry.finding?.at ?? '';
     const path = paths.find((it) => isAtOrBelow(it, at)) ?? entry.watched.path;
-    return { path, ...(snapshot && { snapshot: snapshot.id }), ...this.#conditionOf(entry) };
+    const condition = this.#lackOfOthers(entry) ?? this.#conditionOf(entry);
+    const isShort = load && condition.pathState === 'short';
+    const command = isShort && repeatCommandOf(this.#options.state.current, load);
+    return {
+      path,
+      ...(snapshot && { snapshot: snapshot.id }),
+      ...condition,
+      ...(command && { command }),
+    };
+  }
+
+  /** Of a path that a team with a limit has pinned, and that another principal has loaded last. */
+  #lackOfOthers({ watched: { load, paths, isPart }, finding }: Entry): PathCondition | undefined {
+    if (!isPart || finding?.lacks || !load.paths.every((it) => paths.includes(it)))
+      return undefined;
+    const all = [...this.#entries.values()].find((it) => it.watched.load === load && !isKept(it));
+    const condition = all && this.#conditionOf(all);
+    if (condition?.pathState !== 'short') return undefined;
+    return { ...condition, reason: `${condition.reason ?? ''}; ${ONLY_OWN_FILES}` };
   }
 
   #conditionOf({ finding, failure, watched }: Entry): PathCondition {

@@ -6,6 +6,7 @@
  * record may be outdated, and nothing is ever served by it. It shows that the store's state is not the loaded one, and
  * names the files that a path has lost (`retention/kept/witnessed-names.ts`).
  *
+ * A change that doubts a record doubts that of the witness too, so the owner sends it again once it is confirmed.
  * A version that only snapshots have is handed over as their record.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';

@@ -1,5 +1,5 @@
 /** Stories of kept paths after other commands, played against the model. */
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { BETWEEN_FILES_MS } from './declared.ts';
 import { BUCKET, BULK, filesIn, type Load, type Step } from './manual/steps.ts';
 import { play } from './play.ts';
@@ -38,6 +38,17 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       { ...admin, kind: 'remove', which: 'all', force: false },
       pin,
       wipe,
+    ],
+  },
+  'replaced versions come back after the snapshots of a pinned path are removed': {
+    hostCount: 3,
+    steps: [
+      load({ snapshot: true, keep: '3600s' }),
+      { kind: 'wait', seconds: 10 },
+      { ...admin, kind: 'remove', which: 'all', force: false },
+      { kind: 'rest', followsRemedies: false },
+      change(files, 102),
+      die(),
     ],
   },
   'replaced versions come back after a reload and a write': {
@@ -150,6 +161,27 @@ test.serial(
     t.is((await play({ seed: 331, hostCount: 3, isVersioned: true, steps })).broken, undefined);
   },
 );
+
+/** The findings whose remedies are followed at the end. */
+async function remediesAfter(t: ExecutionContext, hostCount: number, steps: readonly Step[]) {
+  t.timeout(300_000);
+  const lines: string[] = [];
+  const all: Step[] = [...steps, { kind: 'rest', followsRemedies: true }];
+  const run = { seed: 1, hostCount, isVersioned: false, steps: all };
+  t.is((await play(run, { log: (line) => lines.push(line) })).broken, undefined);
+  return lines.filter((line) => !line.includes('at rest')).join('\n');
+}
+
+test.serial('model: the remedy for a short path has the filters of its load', async (t) => {
+  const steps = [load({ keep: '3600s', include: ['*.bin'] }), change(files, 102), wipe];
+  t.regex(await remediesAfter(t, 1, steps), /is short: .* load \S+ --include '\*\.bin'$/m);
+});
+
+test.serial("model: a team's pinned path is short if it lacks an admin's reload", async (t) => {
+  const own = { ...load({ keep: '3600s' }), by: 'speech' } as Step;
+  const steps = [own, change(files, 102), load(), die()];
+  t.regex(await remediesAfter(t, 3, steps), /is short: .* no file that another principal has/);
+});
 
 for (const [name, { hostCount, steps }] of Object.entries(STORIES)) {
   test.serial(`model: ${name}`, async (t) => {

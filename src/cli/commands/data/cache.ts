@@ -65,6 +65,8 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
     segments: leased.segments - (inSnapshots?.segments ?? 0),
     bytes: leased.bytes - (inSnapshots?.bytes ?? 0),
   };
+  const isDown = (peer: FreeReport['peers'][number]): boolean => complete || peer.isDown === true;
+  const failed = peers.filter(({ error }) => error !== undefined);
   const amountText = ({ segments, bytes }: Amount): string =>
     `${plural(segments, 'segment')}, ${formatSize(bytes)}`;
   return [
@@ -81,7 +83,7 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
         'kept',
         `${amountText(pinned)}: pinned by a rule (--even-pinned frees them, too)`,
       ],
-      peers.some(({ error }) => error !== undefined) && [
+      (complete ? failed.length > 0 : !failed.every(isDown)) && [
         'result',
         complete
           ? 'complete: a free does not wait for members that are down'
@@ -98,7 +100,7 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
         formatSize(peer.freed.bytes),
         peer.error === undefined
           ? ''
-          : `${complete ? 'is down' : `did not respond (${printable(peer.error)})`}, and frees the path when it is back`,
+          : `${isDown(peer) ? 'is down' : `did not respond (${printable(peer.error)})`}, and frees the path when it is back`,
       ]),
     ),
   ];

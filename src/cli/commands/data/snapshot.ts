@@ -78,6 +78,9 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
     all
       ? `removed ${plural(removed.length, 'snapshot')}: ${printable(path)} is a path like any other`
       : `removed snapshot ${removed.join(', ')}`,
+    ...(all
+      ? ['files that the store has replaced or deleted since do not stay loaded, even below a pin']
+      : []),
   ]);
   return 0;
 }

@@ -96,7 +96,7 @@ export class JobPreflight {
     }
     const { code, message } = nothingAt(spec.path);
     const isCached = await this.#options.isCached(spec.path).catch(() => false);
-    const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}`;
+    const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}, and needs --even-pinned below a pin`;
     throw new RingloadError(code, isCached ? message + advice : message);
   }
 

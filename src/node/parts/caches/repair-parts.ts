@@ -34,7 +34,7 @@ import { pinsOf } from '../../../repair/pins.ts';
 const SETTLE_DELAY_MS = 1000;
 
 interface Context extends CareContext {
-  readonly order: Pick<ChangeParts, 'repaired'>;
+  readonly order: Pick<ChangeParts, 'repaired' | 'catalog'>;
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
@@ -87,6 +87,7 @@ export function openRepairParts(context: Context): RepairParts {
       rules,
     }),
   );
+  context.order.catalog.onRevised((records) => witnesses.tell(records));
   const offered = new OfferedRecords({
     catalog: local.catalog,
     changes,

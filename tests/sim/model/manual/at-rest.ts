@@ -27,7 +27,7 @@ export function noteRest(model: Model, seen: AtRest): void {
     const isSafe =
       isKept && isWhole(seen, path, held) && !held.mayBeLost && isIdentifiable(model, held);
     if (isSafe && !model.broken.some((it) => overlaps(it.path, path)))
-      Object.assign(held, { risk: undefined, deathCount: 0 });
+      Object.assign(held, { risk: undefined, deathCount: 0, isCompared: false });
     else if (lacksRoom(model, held) && !isWhole(seen, path, held)) held.risk = 'name';
   }
   model.weigh();
