@@ -160,6 +160,8 @@ export interface DescribedFile extends FileRecord {
    * Present if this is the whole record of the catalogue: whether that has the attributes too.
    */
   readonly hasOwnAttributes?: boolean;
+  /** True: `attributes` is empty because nobody has asked the store for them. */
+  readonly lacksAttributes?: boolean;
   /** Present if the file was read through, and not loaded. */
   readonly source?: 'ufs' | 'catalog';
 }

@@ -78,6 +78,8 @@ export interface PlannedBody {
 
 /** A response that is sent part by part, or has no bytes of a file. */
 export interface StreamedPlan extends PlannedHead {
+  /** They may change until the first piece of the body is open. */
+  readonly fixed?: FixedFields | undefined;
   readonly body?: PlannedBody | undefined;
 }
 

@@ -75,7 +75,10 @@ export function usualLinesOf(record: DescribedFile): string | undefined {
 export function headOfKnown(record: DescribedFile, call: ObjectCall, lines: string): FileResponse {
   const refused = refusalOf(record, call.headers);
   if (refused) return refused;
-  const { attributes } = record;
+  const { attributes, lacksAttributes } = record;
+  if (lacksAttributes === true) {
+    throw new S3Error('NotImplemented', 'The attributes of the object are not known here.');
+  }
   const isTelling = asksChecksums(call);
   if (isTelling && !tellsChecksums(record, attributes)) {
     throw new S3Error('NotImplemented', 'The checksums of the object are not known here.');

@@ -5,6 +5,7 @@
  * takes the next one. So a source that breaks is replaced at the byte that was reached.
  */
 import { RingloadError } from '../../base/errors.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { RangeRequest } from '../../stores/range-reads.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 
@@ -26,6 +27,8 @@ export interface Chunks extends AsyncIterable<Uint8Array> {
 
 export interface Piece {
   readonly length: number;
+  /** Of the object, if the piece comes from a store whose response has them. */
+  readonly attributes?: ObjectAttributes | undefined;
   /** Exactly `length` bytes, or an error. May be called once, and only on a piece without `sendTo`. */
   chunks(): Chunks;
   /** In a serving thread: sends the bytes without copying them. Never settles once the piece is closed. */
@@ -49,6 +52,8 @@ export type Pieces = AsyncGenerator<Piece, void, PieceReport>;
 
 /** Pieces in order. The call for the next piece reports how the last one ended. */
 export interface PieceFlow {
+  /** Those of the first piece. */
+  readonly attributes?: ObjectAttributes | undefined;
   next(report?: PieceReport): Promise<IteratorResult<Piece, void>>;
   return(): Promise<void>;
 }

@@ -5,6 +5,7 @@ import type { WaitBook } from '../../base/waits/wait-book.ts';
 import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { KnownNames } from '../../read/engine/listing/known-names.ts';
+import { DATA_SETS_FORMAT } from '../../cluster/state/cluster-format.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { HotCopies } from '../../read/engine/sources/hot-copies.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
@@ -242,6 +243,7 @@ export function openReadParts(context: Context): ReadParts {
       writes: snapshots.writes,
     }),
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
+    mayLackAttributes: () => state.current.format >= DATA_SETS_FORMAT,
     linesOf: usualLinesOf,
     takesWrites: (path) => lease.mountOf(path) !== undefined,
   });

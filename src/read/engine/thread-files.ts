@@ -54,6 +54,7 @@ import {
   type ServedFile,
   type Within,
 } from './served-file.ts';
+import { storePlanOf } from './store-plan.ts';
 import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 export interface ThreadFilesOptions extends FirstTryOptions {
@@ -206,6 +207,8 @@ export class ThreadFiles {
     deferred?: DeferredPlan[],
   ): ReadPlan | undefined {
     const { record } = file;
+    if (record.lacksAttributes === true && request.needsAttributes === true)
+      return storePlanOf({ record, request, main: this.#options.main }, this.#sources.all);
     const response = responseOf(file, request);
     const head = plannedHead(response);
     const { range } = response;

@@ -161,6 +161,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       takesWrites: () => false,
       changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },
+      mayLackAttributes: () => true,
       isServed: (record) => this.reader.isServed(record),
     });
     this.service = new S3Service({

@@ -126,6 +126,48 @@ test.serial('misses: no byte of a read past the caches passes a main thread', as
   }
 });
 
+/** Loads files whose responses have this user metadata, and caches none of them. */
+async function leftOut(prefix: string, sizes: readonly number[], note: string): Promise<string[]> {
+  const keys = filesOf(prefix, sizes);
+  const set = { 'content-type': 'image/jpeg', 'x-amz-meta-note': note };
+  origin.script({ key: new RegExp(`^${prefix}/`), action: { kind: 'headers', set } });
+  await load({ path: `${ROOT}/${prefix}`, fit: '1KiB' });
+  return keys;
+}
+
+async function headersAt({ node }: TestNode, key: string, init?: RequestInit): Promise<unknown[]> {
+  const response = await fetch(`${node.s3Endpoint ?? ''}/origin/${key}`, init);
+  await response.arrayBuffer();
+  return ['content-type', 'x-amz-meta-note'].map((name) => response.headers.get(name));
+}
+
+test.serial(
+  'misses: a file that `fit` has left out needs no main thread and no HEAD',
+  async (t) => {
+    let round = 0;
+    // A thread whose lease has run out asks the main thread, which then knows the attributes.
+    const asksNothing = async (): Promise<boolean> => {
+      const keys = await leftOut(`left-${round++}`, [4 * KIB, 4 * KIB, 300 * KIB], 'short');
+      traffic = new Traffic();
+      const headCount = origin.countOf('head');
+      for (const key of keys)
+        for (const peer of peers) t.deepEqual(await headersAt(peer, key), ['image/jpeg', 'short']);
+      return traffic.countOf('find') + origin.countOf('head') - headCount === 0;
+    };
+    await waitFor(asksNothing, { what: 'first reads without a lookup', deadlineMs: 120_000 });
+  },
+);
+
+test.serial('misses: a response has the attributes that came with no bytes', async (t) => {
+  // Too long for the store to pass them on with the bytes.
+  const long = 'n'.repeat(5000);
+  const inits = [{}, { method: 'HEAD' }, { headers: { 'if-none-match': '"other"' } }];
+  const keys = await leftOut('told', Array<number>(inits.length).fill(4 * KIB), long);
+  for (const [at, key] of keys.entries())
+    for (const peer of peers)
+      t.deepEqual(await headersAt(peer, key, inits[at]), ['image/jpeg', long]);
+});
+
 test.serial(
   'misses: their calls travel in groups, and the thread finds what was filled',
   async (t) => {

@@ -46,6 +46,7 @@ class World {
       isServed: () => true,
       changes: { afterFrees: (_root, walk) => walk() },
       hasAttributes: () => false,
+      mayLackAttributes: () => true,
       linesOf: () => '',
       takesWrites: () => false,
       clock: this.#clock,

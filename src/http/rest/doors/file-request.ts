@@ -163,7 +163,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 
 /** @throws if only the main thread has the whole record */
 function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
-  const { hasOwnAttributes, attributes, source = 'catalog', ...rest } = record;
+  const { hasOwnAttributes, lacksAttributes: _, attributes, source = 'catalog', ...rest } = record;
   if (isMinimal) return jsonResponse(minimalStat(record, source));
   if (hasOwnAttributes === undefined) throw new Error('the metadata is incomplete');
   const isTold = hasOwnAttributes || isMarker(record);

@@ -8,6 +8,7 @@
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import { isInPart } from '../../../base/model/part.ts';
 import {
   isAmongOwnPaths,
   isSpace,
@@ -25,6 +26,7 @@ import type { MarkedFile } from './file-finder.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { FIRST_PATH, spanBelow } from '../../../cache/sums/spans.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
+import { isMarker } from './markers.ts';
 import { PAGE_COUNT, RecordWalks, type Pages } from './record-walks.ts';
 
 /** The records that the catalogue has of snapshots, each under the path at which readers get it. */
@@ -50,6 +52,8 @@ export interface ServedRecordsOptions {
   readonly changes: Pick<ChangesInForce, 'afterFrees'>;
   /** Whether the under store of a path keeps attributes of objects. */
   readonly hasAttributes: (path: string) => boolean;
+  /** Whether all peers that may ask for a record know `lacksAttributes`. */
+  readonly mayLackAttributes: () => boolean;
   /** The header lines that most responses with the file have. Undefined: they cannot be sent. */
   readonly linesOf: (record: DescribedFile) => string | undefined;
   /** Whether the mount of a path takes writes. After a change, call `changed`. */
@@ -203,17 +207,23 @@ export class ServedRecords {
 
   #put(record: DescribedFile): void {
     const { shared, linesOf, takesWrites } = this.#options;
-    shared.put(record, linesOf(record), takesWrites(record.path));
+    const lines = record.lacksAttributes === true ? undefined : linesOf(record);
+    shared.put(record, lines, takesWrites(record.path));
   }
 
-  /** Undefined while attributes are missing: only the main thread can ask the store for them. */
+  /**
+   * Undefined while attributes are missing that only the main thread can ask the store for. A file outside the
+   * part of its load needs none, because they come with its bytes (`store-plan.ts`).
+   */
   #described(record: FileRecord, learned?: ObjectAttributes): DescribedFile | undefined {
+    const { hasAttributes, mayLackAttributes } = this.#options;
     const own = record.attributes;
     if (own && learned) return { ...record, attributes: learned };
-    const attributes =
-      own ?? learned ?? (this.#options.hasAttributes(record.path) ? undefined : []);
+    const attributes = own ?? learned ?? (hasAttributes(record.path) ? undefined : []);
     // A spread that adds fields would give each record a hidden class of its own.
     const hasOwnAttributes = own !== undefined;
-    return attributes && Object.assign({}, record, { attributes, hasOwnAttributes });
+    if (attributes) return Object.assign({}, record, { attributes, hasOwnAttributes });
+    if (isInPart(record, 0) || isMarker(record) || !mayLackAttributes()) return undefined;
+    return Object.assign({}, record, { attributes: [], hasOwnAttributes, lacksAttributes: true });
   }
 }

@@ -156,11 +156,13 @@ function begin(
  * generator alone would do neither.
  */
 export class RangePieces implements PieceFlow {
+  readonly attributes: PieceFlow['attributes'];
   readonly #pieces: Pieces;
   readonly #controller: AbortController;
   #first: IteratorResult<Piece, void> | undefined;
 
   constructor(first: IteratorResult<Piece, void>, pieces: Pieces, controller: AbortController) {
+    this.attributes = first.done ? undefined : first.value.attributes;
     this.#first = first;
     this.#pieces = pieces;
     this.#controller = controller;

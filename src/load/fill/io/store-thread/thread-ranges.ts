@@ -10,6 +10,7 @@ import {
   toWireError,
   type WireError,
 } from '../../../../base/errors.ts';
+import type { ObjectAttributes } from '../../../../base/model/object-attributes.ts';
 import { plainMemory, type RangeRequest } from '../../../../stores/range-reads.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
@@ -21,8 +22,13 @@ import type { CallName, CallOptions, Spread, ThreadCalls } from './thread-calls.
 /** To copy so many bytes into a message costs less than a port for them. */
 const SMALL_MAX_BYTES = 256 * 1024;
 
+/** What the store has told with the first bytes. */
+interface Told {
+  attributes?: ObjectAttributes | undefined;
+}
+
 /** A body that has broken has the bytes before the error. */
-interface SmallBody {
+interface SmallBody extends Told {
   readonly bytes: Uint8Array;
   readonly error?: WireError;
 }
@@ -37,7 +43,7 @@ interface StartedRead {
 const READ_SMALL: CallName<RangeRequest, SmallBody> = 'read-small';
 
 /** The event says that the first chunk has arrived. The reply is the port for the bytes. */
-const READ: CallName<RangeRequest, void, true, MessagePort> = 'read';
+const READ: CallName<RangeRequest, void, Told, MessagePort> = 'read';
 
 /** The event admits the bytes. The reply says that they have arrived. */
 const ADMIT: CallName<FillToLimit, void, BucketShare | undefined, true> = 'admit';
@@ -64,18 +70,19 @@ export function startRead(
     const { result } = calls.call(READ_SMALL, range, { ...options, isGrouped: true });
     return { ended: result, piece: result.then((body) => smallPiece(length, body)) };
   }
-  let onEvent!: () => void;
-  const begun = new Promise<void>((resolve) => (onEvent = resolve));
+  let onEvent!: (told: Told) => void;
+  const begun = new Promise<Told>((resolve) => (onEvent = resolve));
   const call = calls.call(READ, range, { ...options, onEvent });
   const chunks = new RemoteChunks((port) => {
     if (!call.reply(port, [port])) port.close();
   }, INTERRUPTED);
   const piece = { length, chunks: () => chunks[Symbol.asyncIterator](), close: call.cancel };
-  return { ended: call.result, piece: Promise.race([begun, call.result]).then(() => piece) };
+  const opened = Promise.race([begun, call.result.then((): Told => ({}))]);
+  return { ended: call.result, piece: opened.then(({ attributes }) => ({ attributes, ...piece })) };
 }
 
-function smallPiece(length: number, { bytes, error }: SmallBody): Piece {
-  return pieceInMemory(length, [bytes], error && fromWireError(error));
+function smallPiece(length: number, { attributes, bytes, error }: SmallBody): Piece {
+  return { attributes, ...pieceInMemory(length, [bytes], error && fromWireError(error)) };
 }
 
 /** For the main thread's own reads. Resolves when the first chunk has arrived. @throws ufs_*, cancelled */
@@ -116,10 +123,16 @@ export function handleRanges(
 ): void {
   const bodyOf = async (range: RangeRequest, signal: AbortSignal) => {
     const store = (await stores()).storeOf(range.path);
-    return exactly(range.length, store.readRange({ ...range, lend: plainMemory(true) }, signal));
+    const told: Told = {};
+    // The response for the rest of a broken body has no checksums.
+    const onAttributes = (attributes: ObjectAttributes): void => {
+      told.attributes ??= attributes;
+    };
+    const chunks = store.readRange({ ...range, lend: plainMemory(true), onAttributes }, signal);
+    return { body: exactly(range.length, chunks), told };
   };
   main.handle(READ_SMALL, async (range, { signal }) => {
-    const body = await bodyOf(range, signal);
+    const { body, told } = await bodyOf(range, signal);
     const bytes = new Uint8Array(range.length);
     let readBytes = 0;
     try {
@@ -127,16 +140,17 @@ export function handleRanges(
         bytes.set(chunk, readBytes);
         readBytes += chunk.length;
       }
-      return { bytes };
+      return { attributes: told.attributes, bytes };
     } catch (thrown) {
       if (readBytes === 0 || signal.aborted) throw thrown;
-      return { bytes: bytes.subarray(0, readBytes), error: toWireError(thrown) };
+      const error = toWireError(thrown);
+      return { attributes: told.attributes, bytes: bytes.subarray(0, readBytes), error };
     } finally {
       onRead(readBytes);
     }
   });
   main.handle(READ, async (range, { signal, emit, reply }) => {
-    const body = await bodyOf(range, signal);
+    const { body, told } = await bodyOf(range, signal);
     let wake = (): void => undefined;
     let sender: ChunkSender | undefined;
     let failure: unknown;
@@ -148,7 +162,7 @@ export function handleRanges(
       for await (const chunk of body) {
         readBytes += chunk.length;
         if (!sender) {
-          emit(true);
+          emit(told);
           const port = await reply;
           if (!port) return;
           sender = new ChunkSender(port, () => {
