@@ -114,10 +114,12 @@ export class RecordSweep {
     const { catalog, state } = this.#options;
     for (let at = 0; at < files.length; at += PAGE_MAX_COUNT) {
       const byPath = groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => [path]);
-      const isKept = ({ path, version }: FileRecord): boolean =>
+      // A start sweeps changes again, which may be older than the record.
+      const isKept = ({ path, version, afterChange = 0 }: FileRecord): boolean =>
         byPath
           .get(path)
-          ?.every((change) =>
+          ?.filter(({ number }) => number > afterChange)
+          .every((change) =>
             change.version === undefined
               ? isInUse(state.current, path)
               : change.version !== version,

@@ -4,8 +4,7 @@ import { formatIsoTime } from '../../base/text/iso-time.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { formatExactDuration, formatExactSize } from '../../base/units.ts';
 import type { RecordedSpec } from './records/job-record.ts';
-import { rulesOfMark } from './records/load-marks.ts';
-import { takesAllFiles, type LoadedState, type PathRecord } from './records/loaded-paths.ts';
+import { takesAllFiles, type PathRecord } from './records/loaded-paths.ts';
 
 /** A field that is absent gets no flag. */
 type Stated = Partial<RecordedSpec> & { readonly path: string };
@@ -61,7 +60,7 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
   batchSize: (it) => valued('--batch-size', it.batchSize),
   segmentSizeBytes: (it) => valued('--segment-size', sizeOf(it.segmentSizeBytes)),
   segmented: (it) => given('--no-segmented', it.segmented === false),
-  // `repeatCommandOf` names an index file, and the others follow from the token.
+  // No remedy loads by an index file, and the others follow from the token.
   index: noFlag,
   indexWithin: noFlag,
   linksWithin: noFlag,
@@ -75,14 +74,17 @@ export function loadCommandOf(spec: Stated, everyMs?: number): string {
   return ['ringload load', ...words, ...every].join(' ');
 }
 
-/** The same files again. Undefined if the load has taken all files, or nobody knows any more how it chose them. */
-export function repeatCommandOf({ jobs }: LoadedState, load: PathRecord): string | undefined {
-  if (load.wasSnapshot || takesAllFiles(load)) return undefined;
-  const { paths, index, jobId } = load;
-  const spec = jobs.get(jobId)?.spec;
-  const filters = load.filters ?? (spec && rulesOfMark(spec).filters);
-  if (!filters) return undefined;
-  const fields = { ...filters, ...(spec?.fit && { fit: spec.fit }) };
-  if (index === undefined) return loadCommandOf({ path: paths[0] ?? '', paths, ...fields });
-  return loadCommandOf({ path: index, ...fields }).replace(' load ', ' load --index-file ');
+/**
+ * Undefined unless the load has chosen its files by their names alone. Any other choice may leave out the new version
+ * of a file whose old one is lost.
+ */
+export function repeatCommandOf(load: PathRecord): string | undefined {
+  const { paths, filters } = load;
+  if (
+    !filters ||
+    takesAllFiles(load) ||
+    (filters.minSizeBytes ?? filters.maxSizeBytes) !== undefined
+  )
+    return undefined;
+  return loadCommandOf({ path: paths[0] ?? '', paths, ...filters });
 }

@@ -135,7 +135,7 @@ export const cluster = named('Cluster', {
         pathState: choice(PATH_STATES),
         reason: optional(text),
         hasAllBytes: flag,
-        command: optional(text, 'repeats the load of a short path, if that has chosen its files'),
+        command: optional(text, 'repeats the load of a short path, if that has filtered by name'),
       }),
     ),
     'the loaded paths that are pinned, and the snapshots; absent without any, or without a leader',

@@ -2,6 +2,7 @@
  * The last resort for records that a kept path has lost, and that no witness can vouch for (`witnessed-names.ts`).
  *
  * It *guesses* them: from the records of witnesses, for a snapshot also from the plain ones, and then from a listing.
+ * Last it takes the listing alone, since those records may be outdated.
  * Guesses count only if they exactly complete the digest of the load. So no file comes back that the load has not
  * seen, and none in another version.
  */
@@ -68,7 +69,7 @@ export async function restoreNames(
     : (jobs.get(snapshot.jobId)?.numbers?.last ?? next?.number ?? Infinity);
   const isAfterLoad = (it: FileRecord): boolean =>
     it.loadNumber ? firstNumberOf(it) > lastPass : !it.loadedBy && it.mtimeMs > proof.atMs;
-  for (const sources of [hints, [...hints, listing]]) {
+  for (const sources of [hints, [...hints, listing], [listing]]) {
     for (const isLater of [isAfterLoad, () => false]) {
       const walk = (sum: DigestSum) => guessesOf(options, watched, { sources, isLater, sum });
       const [sum, pages] = [new DigestSum(), new Set<string>()];

@@ -174,7 +174,7 @@ export class PathWatch {
     const path = paths.find((it) => isAtOrBelow(it, at)) ?? entry.watched.path;
     const condition = this.#lackOfOthers(entry) ?? this.#conditionOf(entry);
     const isShort = load && condition.pathState === 'short';
-    const command = isShort && repeatCommandOf(this.#options.state.current, load);
+    const command = isShort && repeatCommandOf(load);
     return {
       path,
       ...(snapshot && { snapshot: snapshot.id }),

@@ -75,9 +75,8 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
 
 /** The fields of the first load that the text names. */
 function loadIn(text: string): Load | undefined {
-  const flag = / --([a-z-]+)(?:[ =](?:'([^']*)'|([^\s,;-][^\s,;]*)))?/gy;
-  const [, index, named, rest = ''] =
-    /ringload load( --index-file)?((?: s3:[^\s,;]+)+)(.*)/.exec(text) ?? [];
+  const flag = / --([a-z-]+)(?: (?:'([^']*)'|([^\s,;-][^\s,;]*)))?/gy;
+  const [, named, rest = ''] = /ringload load((?: s3:[^\s,;]+)+)(.*)/.exec(text) ?? [];
   const [path, ...others] = named?.trim().split(' ') ?? [];
   if (path === undefined) return undefined;
   const fields: Record<string, unknown> = {};
@@ -88,9 +87,8 @@ function loadIn(text: string): Load | undefined {
     const value = quoted ?? bare ?? true;
     if (name.endsWith('clude')) fields[name] = [fields[name] ?? [], value].flat();
     else if (name.startsWith('modified')) fields[name] = Date.parse(String(value));
-    else fields[name] = name.endsWith('Size') || (name === 'fit' && bare) ? Number(value) : value;
+    else fields[name] = name.endsWith('Size') ? Number(value) : value;
   }
-  if (index) return { ...fields, index: path };
   return others.length > 0 ? { ...fields, paths: [path, ...others] } : { ...fields, path };
 }
 

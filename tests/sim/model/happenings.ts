@@ -105,13 +105,19 @@ export class Happenings {
   /** Follows the remedy that gives up their data. Resolves with whether there was such a member. */
   async endStuckDrain(): Promise<boolean> {
     const stuck = await this.stuckMembers();
-    for (const id of stuck) {
-      this.#stage.world.say(`${id} cannot leave, and is removed by force`);
-      this.#model.loseHost(true);
+    if (stuck.length === 0) return false;
+    // The others cannot spare a voter while one is down.
+    const members = [...this.#stage.world.history.state.members.values()];
+    const dead = members.filter(
+      ({ id, state }) => state === 'down' && !this.#stage.hosts.some((it) => it.id === id),
+    );
+    for (const id of [...dead.map((it) => it.id), ...stuck]) {
+      this.#stage.world.say(`${id} is removed by force`);
+      if (stuck.includes(id)) this.#model.loseHost(true);
       this.unsettle();
       await this.#stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id, force: 'true' });
     }
-    return stuck.length > 0;
+    return true;
   }
 
   #takeStoreAway(ms: number): void {

@@ -51,6 +51,17 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       die(),
     ],
   },
+  'a start keeps the doubted record of a file that was written before its load': {
+    hostCount: 1,
+    steps: [
+      load(),
+      { ...admin, kind: 'put', path: files[0]!, content: 101, inParts: false },
+      load({ snapshot: true, keep: '3600s' }),
+      { kind: 'outage', seconds: 4 },
+      { ...admin, kind: 'remove', which: 'all', force: false },
+      { kind: 'wipe', at: 0, seconds: 4 },
+    ],
+  },
   'replaced versions come back after a reload and a write': {
     hostCount: 3,
     steps: [

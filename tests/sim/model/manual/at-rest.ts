@@ -183,10 +183,11 @@ function checkProtection(model: Model, seen: AtRest): void {
       .filter((it) => it.versions.has(content));
     const isOnly =
       seen.cached.filter((it) => it.path === path && it.content === content).length === 1;
-    if (model.rules.mayBePinned(path)) bounds.pins.most += upTo(file.mostCopies);
+    // A copy that a snapshot protects counts as pinned too.
+    const mostBytes = upTo(inSnapshots.length > 0 && hasFurther ? Infinity : file.mostCopies);
+    if (model.rules.mayBePinned(path)) bounds.pins.most += mostBytes;
     if (model.rules.mayBePinned(path)) belowPinsBytes += upTo(Infinity);
-    if (inSnapshots.length > 0)
-      bounds.snapshots.most += upTo(hasFurther ? Infinity : file.mostCopies);
+    if (inSnapshots.length > 0) bounds.snapshots.most += mostBytes;
     if (
       isOnly &&
       isAsked(file) &&
