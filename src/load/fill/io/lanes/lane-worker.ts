@@ -55,7 +55,7 @@ const pool = new ConnectionPool({
 });
 const pause = new DemandPause(new DemandCount(options.demands), () => performance.now());
 const parts = {
-  buffers: new PageBuffers(),
+  buffers: new PageBuffers(options.lanePool === 'loads' ? 'many' : 'few'),
   files: new TargetFiles(
     options.directIo,
     options.openFileMaxCount,

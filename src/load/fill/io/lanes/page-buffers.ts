@@ -4,6 +4,7 @@
  */
 import { foldingMemory } from '../../../../cache/io/checksums/folding-memory.ts';
 import { whenUntouched } from '../../../../base/io/io-queue.ts';
+import { addressSpaceLimit } from '../../../../base/limits/process-limits.ts';
 
 export const PAGE_BYTES = 4096;
 export const LARGE_BUFFER_BYTES = 1024 * 1024;
@@ -12,17 +13,23 @@ const SIZES_BYTES = [64 * 1024, 256 * 1024, LARGE_BUFFER_BYTES] as const;
 /** So much memory is shared out in each of the two larger sizes. */
 export const SHARED_MAX_BYTES = 32 * LARGE_BUFFER_BYTES;
 /**
- * Buffers are cut from pieces of this size. The system provides the memory of a piece only as it is
- * used.
+ * Buffers are cut from pieces. The system provides the memory of a piece only as it is used, but each new
+ * piece makes V8 collect the thread's whole heap. So a thread that takes many buffers has one piece for all.
  */
-const PIECE_BYTES = 8 * LARGE_BUFFER_BYTES;
+const PIECE_BYTES = { few: 8 * LARGE_BUFFER_BYTES, many: 3 * SHARED_MAX_BYTES } as const;
 
 export class PageBuffers {
   readonly #free = new Map<number, Buffer[]>(SIZES_BYTES.map((size) => [size, []]));
   /** By size: the bytes of all buffers. */
   readonly #cutBytes = new Map<number, number>();
+  readonly #pieceBytes: number;
   #piece: Buffer | undefined;
   #usedBytes = 0;
+
+  constructor(expected: keyof typeof PIECE_BYTES = 'few') {
+    // A limit of the address space also counts memory that is not used.
+    this.#pieceBytes = PIECE_BYTES[addressSpaceLimit() < Infinity ? 'few' : expected];
+  }
 
   /** The smallest buffer for so many bytes, at most 1 MiB. */
   take(neededBytes: number): Buffer {
@@ -50,8 +57,8 @@ export class PageBuffers {
   }
 
   #cut(sizeBytes: number): Buffer {
-    if (!this.#piece || this.#usedBytes + sizeBytes > PIECE_BYTES) {
-      this.#piece = foldingMemory(PIECE_BYTES);
+    if (!this.#piece || this.#usedBytes + sizeBytes > this.#pieceBytes) {
+      this.#piece = foldingMemory(this.#pieceBytes);
       this.#usedBytes = 0;
     }
     this.#cutBytes.set(sizeBytes, (this.#cutBytes.get(sizeBytes) ?? 0) + sizeBytes);

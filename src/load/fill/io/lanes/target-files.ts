@@ -5,8 +5,11 @@
  * Direct I/O bypasses the page cache: a large write takes a fifth of the processor time and never
  * waits for memory. When a file system refuses direct I/O, the same bytes are written through the
  * page cache.
+ *
+ * A file in memory is written by the calling thread. Such a write cannot hang, and the bytes are still
+ * in that core's cache.
  */
-import { constants, writev } from 'node:fs';
+import { constants, writeSync, writev } from 'node:fs';
 import { NOWHERE } from '../../nowhere.ts';
 import { OpenFiles, readSome, type Descriptor, type OpenFile } from '../open-files.ts';
 import { LARGE_BUFFER_BYTES, PAGE_BYTES } from './page-buffers.ts';
@@ -54,7 +57,9 @@ export class TargetFiles {
     if (path === NOWHERE) return;
     const file = this.#use(path, direct && !this.#isRefused);
     try {
-      if (bytes.length < LARGE_BUFFER_BYTES && !isPart) {
+      if (file.fd?.queue.isMemory === true) {
+        writeAtOnce(file.fd.number, bytes, position);
+      } else if (bytes.length < LARGE_BUFFER_BYTES && !isPart) {
         await this.#gathererOf(file).write(bytes, position, isAhead() ? HOLD_MS : 0);
       } else {
         const fd = file.fd ?? (await file.opened);
@@ -115,6 +120,11 @@ export class TargetFiles {
 /** Most of the small pieces that are written together belong to prefetches. */
 function isAlwaysAhead(): boolean {
   return true;
+}
+
+function writeAtOnce(fd: number, bytes: Uint8Array, position: number): void {
+  for (let done = 0; done < bytes.length;)
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
 async function writeAll(

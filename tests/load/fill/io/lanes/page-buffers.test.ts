@@ -14,3 +14,9 @@ test('page buffers: many bodies share a bounded memory, however long they are', 
   buffers.giveBack(taken[0]!);
   t.is(buffers.takeShared(1024 * MIB), taken[0]!, 'a large one is used again when it is free');
 });
+
+test('page buffers: those of a busy thread are cut from one piece', (t) => {
+  const buffers = new PageBuffers('many');
+  const taken = Array.from({ length: 512 }, () => buffers.takeShared(8 * MIB));
+  t.is(new Set(taken.map(({ buffer }) => buffer)).size, 1);
+});

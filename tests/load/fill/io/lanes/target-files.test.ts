@@ -1,10 +1,14 @@
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { diskQueueOf, openDiskQueues } from '../../../../../src/base/io/disk-queues.ts';
 import { PageBuffers, PAGE_BYTES } from '../../../../../src/load/fill/io/lanes/page-buffers.ts';
 import { TargetFiles } from '../../../../../src/load/fill/io/lanes/target-files.ts';
 import { tempFolder } from '../../../../support/temp-folder.ts';
+
+const TMPFS = 0x01021994;
 
 for (const directIo of ['auto', 'off'] as const) {
   test(`target files: neighbours written at once are all there, direct I/O ${directIo}`, async (t) => {
@@ -30,6 +34,20 @@ for (const directIo of ['auto', 'off'] as const) {
     t.true((await readFile(path)).equals(Buffer.concat(pieces)));
   });
 }
+
+test('target files: an open file in memory has the bytes when the call returns', async (t) => {
+  await using folder = await tempFolder();
+  const path = join(folder.path, 'region');
+  await writeFile(path, '......');
+  openDiskQueues([folder.path]);
+  diskQueueOf(path).identify(0, TMPFS);
+  const files = new TargetFiles('off', 4);
+  const how = { direct: false, isAhead: () => true };
+  await files.write(path, Buffer.from('ab'), 0, how);
+  const written = files.write(path, Buffer.from('xcdx').subarray(1, 3), 3, how);
+  t.is(readFileSync(path, 'latin1'), 'ab.cd.');
+  await written;
+});
 
 test('page buffers: the smallest that is enough begins on a page, and is used again', (t) => {
   const buffers = new PageBuffers();
