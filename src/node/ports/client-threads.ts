@@ -25,6 +25,7 @@ import { handleSources } from './source-calls.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
 import type { Host } from '../host/host.ts';
 import type { Peer } from '../open-peer.ts';
+import { WarmUpTurn } from './warm-up-turn.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** Clients may have so many serving threads also under low limits of files and memory. */
@@ -101,6 +102,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       warmUpCount,
       waits = [],
     }) => {
+      if (warmUpCount !== undefined) warmUp.ended();
       if (warmUpCount) logger.debug('a serving thread is warmed up', { readCount: warmUpCount });
       for (const { seconds: all, ...request } of requests) {
         for (const seconds of all) metrics.httpRequest({ ...request, seconds });
@@ -114,7 +116,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     },
   });
   reads.readBook.onCollect(() => server.collectReports());
-  notifyThreads(context, server);
+  const warmUp = notifyThreads(context, server);
   closer.addPort('S3 port', () => server.drain());
   await rest.handTo(server);
   const s3Endpoint = port === undefined ? undefined : `http://${hostAndPort(host, server.port)}`;
@@ -125,7 +127,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
 function notifyThreads(
   { wiring: { local, cluster, loaded, access }, reads: { served, readBook } }: Context,
   server: ClientServer,
-): void {
+): WarmUpTurn {
   const { state, network, ring, endpointOf } = cluster;
   const clientsOf = (number: number): NonNullable<OthersNews['clients']> => ({
     number,
@@ -152,21 +154,14 @@ function notifyThreads(
   const notify = (): void => {
     send();
   };
-  let warmUpPaths: readonly string[] | undefined;
-  /** A warm-up beside a load would take processor time from it. */
-  const warmUpIfIdle = (): void => {
-    if (!warmUpPaths) return;
-    for (const job of state.current.jobs.values()) if (isActiveState(job.state)) return;
-    send({ warmUpPaths });
-    warmUpPaths = undefined;
-  };
-  served.onManyFiles((paths) => {
-    warmUpPaths = paths;
-    warmUpIfIdle();
+  const warmUp = new WarmUpTurn({
+    isLoading: () => [...state.current.jobs.values()].some((job) => isActiveState(job.state)),
+    send: (warmUpPaths) => send({ warmUpPaths }),
   });
+  served.onManyFiles((paths) => warmUp.want(paths));
   state.onChange(({ members }) => {
     if (reported?.ring.members !== members || reported.view !== local.shared.view) notify();
-    warmUpIfIdle();
+    warmUp.check();
   });
   network.onLinkChange(({ peerId, wasExpected }) => {
     // Only its link tells whether a peer takes TLS.
@@ -180,6 +175,7 @@ function notifyThreads(
   local.mounted.onChange(notify);
   readBook.onPaths((usageChange) => send({ usageChange }));
   send({ usagePaths: readBook.paths.list });
+  return warmUp;
 }
 
 function threadData({

@@ -86,7 +86,7 @@ export interface OthersNews extends Mounts {
   /** Only in the first news that a thread gets. */
   readonly usagePaths?: UsagePathList;
   readonly usageChange?: UsagePathChange;
-  /** Small files with which the thread is to warm up. */
+  /** Small files with which the thread is to warm up. None: it is to stop. */
   readonly warmUpPaths?: readonly string[] | undefined;
 }
 
@@ -98,6 +98,9 @@ interface Clients extends S3Clients {
 
 const WARM_UP_ATTEMPT_COUNT = 5;
 const WARM_UP_RETRY_MS = 1000;
+
+/** As the main thread has last told them. */
+let warmUpPaths: readonly string[] | undefined;
 
 const data = workerData as ClientThreadOptions & EngineThreadData;
 reportFailpoints(data);
@@ -289,9 +292,13 @@ async function warmUp(paths: readonly string[]): Promise<void> {
     const plan = request && 'path' in request ? files.plan(request) : undefined;
     return plan && !('peer' in plan) && plan.body?.first ? plan : undefined;
   };
+  warmUpPaths = paths;
+  dispatcher.stopWarmUp();
+  if (paths.length === 0) return;
   // After a start the index may be read still, and a change of the ring takes the records away.
   for (let attempt = 0; attempt < WARM_UP_ATTEMPT_COUNT; attempt++) {
     await delay(attempt * WARM_UP_RETRY_MS, undefined, { ref: false });
+    if (paths !== warmUpPaths) return;
     if (await dispatcher.warmUp(paths.filter(isOneSegmentHere).flatMap(targetsOf), planOf)) return;
   }
 }

@@ -187,6 +187,10 @@ export class Dispatcher {
     return isRead;
   }
 
+  stopWarmUp(): void {
+    this.#warmUp?.abort();
+  }
+
   /** A client reads without a request: what it reads has to be reported. */
   noteClient(): void {
     this.#warmUp?.abort();
