@@ -318,7 +318,9 @@ export class RequestLimit {
     // Rates are noisy. If responses begin later in step with the requests, the new ones only queue.
     const isQueued =
       this.#headMs - before.headMs > Math.max(QUEUE_MS, (before.headMs * change) / 2);
-    const isLight = this.#askedBytes < WINDOW_BYTES && this.diskShare < DISK_SHARE;
+    // A request that mostly waits for its head takes as little of the line as a small one.
+    const isSmall = this.#askedBytes < WINDOW_BYTES || 2 * this.#sum.headMs > this.#sum.waitedMs;
+    const isLight = isSmall && this.diskShare < DISK_SHARE;
     if (this.#isQuick && isUp && !matters && !isQueued && !this.#isSlow && isLight) {
       // Opening the connections for small requests may have used up a quick round, so a longer one decides.
       [this.#trial, this.#isQuick] = [before, false];

@@ -52,15 +52,16 @@ test('controller: the requests to a peer fill 100 Gbit, and stay few where few b
   t.is(crowded.peer.limit.value, 16);
 });
 
-for (const [kind, sizeBytes, value] of [
-  ['kept for small', MIB / 16, 48],
-  ['taken back for large', MIB, 16],
+for (const [kind, sizeBytes, headMs, value] of [
+  ['kept for small', MIB / 16, 30, 48],
+  ['kept for mostly waiting', MIB / 2, 90, 48],
+  ['taken back for large', MIB, 30, 16],
 ] as const)
   test(`controller: a step whose first round brings nothing is ${kind} requests`, (t) => {
     const limit = new RequestLimit({ startCount: 16, maxCount: 48 });
     const round = (elapsedMs: number, headCount: number): number => {
       const [requestMs, bytes] = [limit.value * elapsedMs, headCount * sizeBytes];
-      const heads = { headCount, headMs: 30 * headCount, askedBytes: bytes };
+      const heads = { headCount, headMs: (limit.value > 16 ? headMs : 30) * headCount, askedBytes: bytes };
       const sample = {
         ...emptySample(),
         ...heads,
