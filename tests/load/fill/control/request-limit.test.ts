@@ -61,7 +61,11 @@ for (const [kind, sizeBytes, headMs, value] of [
     const limit = new RequestLimit({ startCount: 16, maxCount: 48 });
     const round = (elapsedMs: number, headCount: number): number => {
       const [requestMs, bytes] = [limit.value * elapsedMs, headCount * sizeBytes];
-      const heads = { headCount, headMs: (limit.value > 16 ? headMs : 30) * headCount, askedBytes: bytes };
+      const heads = {
+        headCount,
+        headMs: (limit.value > 16 ? headMs : 30) * headCount,
+        askedBytes: bytes,
+      };
       const sample = {
         ...emptySample(),
         ...heads,
