@@ -5,6 +5,7 @@
  * | the version | verdict |
  * |---|---|
  * | is held, as by a snapshot, or a home has its record | alive |
+ * | is held only by a pass that has made no snapshot yet, and may have replaced its own record since | later |
  * | was replaced at a home by another record, or an earlier load than the record's has stored it | dead |
  * | has no such proof, and a free drops it | alive, so that a free costs no request to the store |
  * | has no such proof: it may be newer than the record, or was only read through | dead if the store has another one or none. The store is asked only for pinned files and reported ones; eviction takes the rest |
@@ -106,8 +107,9 @@ export class VersionJudge {
     if (cause === 'sweep' && loadedBy !== undefined && isJobActive(state.current, loadedBy))
       return 'alive';
     const keys = cached.indexes.map((index) => segmentKeyOf(cached, index));
-    if (keys.some((key) => cache.leasesOf(key).some(isSpace))) return 'alive';
-    if (!records) return 'later';
+    const spaces = keys.flatMap((key) => cache.leasesOf(key).filter(isSpace));
+    if (spaces.some((space) => state.current.snapshots.withSpace(space))) return 'alive';
+    if (!records || spaces.length > 0) return 'later';
     const isLater = ({ loadedBy: other, loadNumber }: FileRecord): boolean =>
       loadedBy !== undefined &&
       other !== undefined &&
