@@ -18,6 +18,11 @@ import {
 } from '../../cache/file-catalog.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { reachOf } from '../../cluster/state/records/guests.ts';
+import { overlap } from '../../cluster/state/records/holdings.ts';
+import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
@@ -96,7 +101,7 @@ export async function bringBack(
     const version = await versionAtStore(record.path);
     if (version === record.version) found.push(record);
     else if (changes.doubts(record) || (page.facts && !isMissed(options, page, each))) return;
-    else if (version !== undefined && isSure(page, each) && !rules.expires(record.path))
+    else if (version !== undefined && isSure(options, page, each) && !rules.expires(record.path))
       replaced.push(record);
     else gone ??= record.path;
   });
@@ -155,9 +160,31 @@ function isMissed(
   );
 }
 
-function isSure({ facts }: WitnessedPage, { record, heldAt }: Lost): boolean {
-  const { sure = [], surePass = Infinity } = facts ?? {};
-  return sure.includes(heldAt) || (record.loadNumber ?? 0) >= surePass;
+/** Whether the record is the last one that was loaded. */
+function isSure(
+  { state }: WitnessedNamesOptions,
+  { facts }: WitnessedPage,
+  { record: { path, loadNumber = 0 }, heldAt }: Lost,
+): boolean {
+  if (!facts) return false;
+  const { sure, surePass = Infinity } = facts;
+  return (
+    sure.includes(heldAt) ||
+    loadNumber >= surePass ||
+    (loadNumber > 0 && !hasPassAfter(state.current, path, loadNumber))
+  );
+}
+
+/** Whether a later pass may have loaded the file. Those of other paths do not matter. */
+function hasPassAfter(state: ClusterState, path: string, number: number): boolean {
+  const covers = (paths: readonly string[]): boolean => overlap(paths, [path]);
+  return (
+    snapshotSetAt(state, path) !== undefined ||
+    loadedPathsOf(state).some((load) => load.number > number && covers(load.paths)) ||
+    [...state.jobs.values()].some(
+      ({ numbers, spec }) => (numbers?.last ?? 0) > number && covers(reachOf(spec)),
+    )
+  );
 }
 
 /** A former witness keeps what it was told. @throws if a member fails */
