@@ -167,6 +167,7 @@ export class RaftDriver implements Consensus {
     }
     if (isMember(this.#applier.configuration, decoded.from)) {
       this.#lastHeardMs.set(decoded.from, clock.nowMs());
+      this.#requests.heardFrom(decoded.from);
     }
     this.#electionTimeout.onMessage(decoded, clock.nowMs());
     if (!this.#inbox.addMessage(decoded, message.length)) {

@@ -232,6 +232,11 @@ export class RaftCore {
     return Math.max(1, Math.min(untilElection, Math.floor(raft.electionTimeout / 2)));
   }
 
+  /** On the leader: asks all members for a response, without waiting for the next tick. */
+  heartbeat(): void {
+    this.rawNode.raft.Step(new Message({ type: MessageType.MsgBeat, from: String(this.#id) }));
+  }
+
   /** Starts an election without waiting for the timeout. */
   campaign(): void {
     this.rawNode.campaign();

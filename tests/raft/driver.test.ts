@@ -359,6 +359,19 @@ test('driver: a change that is done already, or impossible, changes nothing', as
   await cluster.stop();
 });
 
+test('driver: a voter keeps its vote if two others have died a moment ago', async (t) => {
+  const cluster = await LocalCluster.of(5);
+  const leader = await cluster.leader();
+  await cluster.ticks(3);
+  const [going, ...others] = [...cluster.members.values()].filter(({ id }) => id !== leader.id);
+  for (const { id } of others.slice(1)) cluster.isolated.add(id);
+  const { consensus } = leader;
+  const demotion = consensus.changeMembership({ kind: 'demote', id: going!.id }, 600_000);
+  await Promise.all([rejects(t, demotion, 'conflict'), cluster.ticks(50)]);
+  t.is(consensus.status().voters.length, 5);
+  await cluster.stop();
+});
+
 test('driver: while one removal is not committed another one is refused, then made', async (t) => {
   const cluster = await LocalCluster.of(5);
   const leader = await cluster.leader();

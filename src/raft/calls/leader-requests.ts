@@ -4,14 +4,21 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { LogIndex, RaftId } from '../../base/ids.ts';
+import { quorumOf } from '../../base/model/quorum.ts';
 import type { MembershipChange } from '../consensus.ts';
-import { checkMembershipChange, isSatisfied, type MembershipView } from '../membership.ts';
+import {
+  checkMembershipChange,
+  isSatisfied,
+  votersAfter,
+  type MembershipView,
+} from '../membership.ts';
 import type { RaftCore } from '../raft-core.ts';
 import { PendingCall, deadlineExceeded, leadershipLost, notLeader } from './pending-call.ts';
 
 type RequestCore = Pick<
   RaftCore,
   | 'hasPendingConfiguration'
+  | 'heartbeat'
   | 'leaderId'
   | 'proposeConfiguration'
   | 'transferLeadership'
@@ -27,6 +34,8 @@ interface OpenChange {
   readonly change: MembershipChange;
   readonly context: string;
   readonly call: PendingCall<undefined>;
+  /** The members that have sent something since the leader has asked them all. Absent: it has not asked. */
+  heard?: Set<RaftId>;
   isProposed: boolean;
 }
 
@@ -76,6 +85,10 @@ export class LeaderRequests {
     if (this.#transfer && core.transferTarget === undefined) {
       this.#startTransfer(this.#transfer, core, view);
     }
+  }
+
+  heardFrom(id: RaftId): void {
+    this.#change?.heard?.add(id);
   }
 
   changeApplied(context: string): void {
@@ -129,12 +142,25 @@ export class LeaderRequests {
       // An earlier change, possibly of the previous leader, is not applied yet: wait for it.
       if (core.hasPendingConfiguration) return;
       checkMembershipChange(open.change, { ...view, matchIndex: view.matchIndex() });
+      if (!this.#hasFreshQuorum(open, core, view)) return;
       if (!core.proposeConfiguration(open.change, open.context)) throw notLeader(core.leaderId);
       open.isProposed = true;
     } catch (error) {
       open.call.reject(error as Error);
       this.#change = undefined;
     }
+  }
+
+  /**
+   * A voter that goes may be one that the quorum needs, because others have died a moment ago. So a quorum of the
+   * remaining voters has to respond first.
+   */
+  #hasFreshQuorum(open: OpenChange, core: RequestCore, { voters }: RequestView): boolean {
+    const remaining = votersAfter(voters, open.change);
+    if (remaining.length >= voters.length) return true;
+    if (!open.heard) core.heartbeat();
+    const heard = (open.heard ??= new Set([this.#self]));
+    return remaining.filter((id) => heard.has(id)).length >= quorumOf(remaining.length);
   }
 
   /**
