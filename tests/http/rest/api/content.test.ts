@@ -193,8 +193,10 @@ test('content: a client that leaves closes the source', async (t) => {
   await using server = await TestServer.start();
   let release: () => void = () => undefined;
   const gate = (): Promise<void> => new Promise((resolve) => (release = resolve));
-  withFile(server, { bytes: Buffer.alloc(10_000), gate });
+  // A small file would come from the store in one piece.
+  withFile(server, { bytes: Buffer.alloc(1_000_000), gate });
   const { files } = server.services;
+  files.chunkSizeBytes = 100_000;
   const client = request(`${server.url}/v1/files/content?path=${PATH}`);
   client.on('error', () => undefined).end();
   await new Promise<void>((resolve) => {
