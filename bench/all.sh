@@ -13,7 +13,8 @@ runs=(
   'load-sizes --rounds 3 --rows 64k,330k,1m,256m --scale 0.5'
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
-  'load-far --rounds 3 --limit-s 12 --rows late,large,narrow,many,many-bad'
+  'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
+  'load-far --rounds 3 --rows large,many --contenders ringload,s5cmd'
   'epochs --rounds 3 --ways s3'
   'day --counts 1280000 --names flat --steps 2'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
@@ -36,6 +37,7 @@ runs=(
   'directories --seconds 5'
   'failover --runs 3 --count 1000'
   'threads --files 4 --tls off'
+  'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 1'
   'guests --rounds 3 --rows new'
 
   # From here on nothing is timed, so the host may do other work.
