@@ -117,8 +117,11 @@ export class FileRequests {
     const wanted =
       write.kind === 'put' ? write.content : write.kind === 'delete' ? ABSENT : undefined;
     this.#originals.write = write;
+    const before = changed.map((path) => [path, model.mayGet(path, sinceMs)] as const);
     try {
       await ask();
+      if (!this.#stage.leader())
+        for (const [path, older] of before) model.unordered.set(path, older);
     } catch (thrown) {
       const { code, message } = thrown as Refusal;
       if (code !== 'forbidden') for (const path of changed) model.write(path, false);

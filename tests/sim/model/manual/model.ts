@@ -138,6 +138,8 @@ export class Model {
     readonly isByPeer: boolean;
     readonly pass?: Pass;
   }[] = [];
+  /** What readers got before the writes that had no quorum. They may get it until the members have settled. */
+  readonly unordered = new Map<string, ReadonlySet<Content>>();
   /** Other data has filled the caches. */
   isFull = false;
   /** Until then, protected bulk may leave no room. */
@@ -218,7 +220,9 @@ export class Model {
   /** What a read of the file may get that has begun at that time. */
   mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
     const { held, mayBePlain } = this.shownOf(path);
+    if (sinceMs > this.unsettledUntilMs) this.unordered.clear();
     return new Set([
+      ...(this.unordered.get(path) ?? []),
       ...[...(held?.versions ?? [])].filter((it) => !this.#isOverwritten(path, it)),
       ...(mayBePlain ? this.#plain(path, sinceMs, isUnsure) : []),
     ]);
