@@ -28,6 +28,20 @@ export function hasAllFiles(job: LoadFilters, asked: LoadFilters): boolean {
   );
 }
 
+/** Those of the filters that look at nothing but the name. */
+export function namesOf({ fileFilterRegex, include, exclude }: LoadFilters): LoadFilters {
+  return {
+    ...(fileFilterRegex !== undefined && { fileFilterRegex }),
+    ...(include && { include }),
+    ...(exclude && { exclude }),
+  };
+}
+
+/** Whether neither the size nor the time of a file matters. */
+export function choosesByName(filters: LoadFilters): boolean {
+  return hasAllFiles(filters, namesOf(filters));
+}
+
 function isSubset(some: readonly string[] = [], all: readonly string[] = []): boolean {
   return some.every((each) => all.includes(each));
 }

@@ -71,7 +71,11 @@ export function lossOf(facts: NameFacts): NameLoss {
   const { held, gone } = facts;
   const of = [...new Set([...(held.loss?.of ?? []), ...gone])];
   const isCovered = gone.length < held.copyCount || sureAmong(facts, gone).length > 0;
-  return { of, ...((held.loss?.isUnproved ?? !isCovered) && { isUnproved: true }) };
+  if (!(held.loss?.isUnproved ?? !isCovered)) return { of };
+  // A second member that goes may be the witness of the first.
+  const isOnlyLoss = (held.loss?.of.length ?? 0) + gone.length === 1;
+  const { unwitnessedFrom } = held.loss ?? held;
+  return { of, isUnproved: true, ...(isOnlyLoss && !!unwitnessedFrom && { unwitnessedFrom }) };
 }
 
 /** Those of these members whose witnesses have the last version of each of their records. */

@@ -23,6 +23,9 @@ import {
   touches,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
+import type { GivenUpFile } from '../../cluster/state/records/holding-record.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import { isListedAfter } from './later-passes.ts';
 import {
   lossOf,
   sureAmong,
@@ -48,6 +51,7 @@ export interface PathCareOptions
     Omit<CopyCountParts, 'placement'>,
     Pick<LostNamesOptions, 'stores' | 'compileFilters' | 'defaultSegmentBytes' | 'ring' | 'clock'> {
   readonly state: { readonly current: ClusterState };
+  readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly placement: () => RepairPlacement;
   readonly calls: LostNamesOptions['calls'] & {
     readonly pathMend: Call<MendRequest, MendReply>;
@@ -216,13 +220,22 @@ export class PathCare {
         loss: isPart ? undefined : { path: paths[0] ?? '', fileCount, lostFiles },
       };
     }
-    for (const path of held.givenUp.filter((it) => touches(paths, it))) {
-      // A load with a filter or an index file may have brought the file again.
-      if (path.endsWith('/') || (await this.#countAt([path])).fileCount === 0)
+    for (const file of held.givenUp) {
+      const { path } = file;
+      if (touches(paths, path) && (await this.#lacks(load, file)))
         return { ...common, lacks: 'versions', reason: `${REFUSALS.gone} ${path}`, at: path };
     }
     if (verdict.names === 'whole') return common;
     return { ...common, lacks: 'proof', reason: MAY_HAVE_LOST, at, mayLackNames: true };
+  }
+
+  /** False if the load does not take the name, or a later one has brought the file again or found it deleted. */
+  async #lacks({ paths, filters }: PathRecord, { path, number }: GivenUpFile): Promise<boolean> {
+    if (path.endsWith('/')) return true;
+    const { state, changes } = this.#options;
+    if (filters && !changes.loadMarks.names({ paths, filters }, { path })) return false;
+    if (isListedAfter(state.current, changes.loadMarks, path, number)) return false;
+    return (await this.#countAt([path])).fileCount === 0;
   }
 
   async #factsOf(load: PathRecord, fileCount?: number) {
@@ -333,9 +346,10 @@ function isRenewed({ held }: Pick<NameFacts, 'held'>, path: string): boolean {
 
 function lossFactsOf(facts: NameFacts): LossFacts {
   const { renewed, changedAt, isWitnessed } = facts.held;
-  const { of: missed } = lossOf(facts);
-  const surePass = isWitnessed === undefined || facts.isBeingLoaded ? undefined : changedAt;
-  return { missed, sure: sureAmong(facts, missed), surePass, renewed };
+  const { of: missed, unwitnessedFrom } = lossOf(facts);
+  const passes = isWitnessed !== undefined &&
+    !facts.isBeingLoaded && { surePass: changedAt, unwitnessedFrom };
+  return { missed, sure: sureAmong(facts, missed), ...passes, renewed };
 }
 
 function together(one: Testimony, other: Testimony | undefined): Testimony {

@@ -409,7 +409,7 @@ function isLacking({ finding }: Entry): boolean {
 function isOvertaken({ finding, watched }: Entry, { load }: WatchedPath): boolean {
   const [before, now] = [watched.load?.held, load?.held];
   if (before === now) return false;
-  if (String(before?.givenUp ?? []) !== String(now?.givenUp ?? [])) return true;
+  if (JSON.stringify(before?.givenUp ?? []) !== JSON.stringify(now?.givenUp ?? [])) return true;
   return finding?.hasDoubts === true || (!!finding?.lacks && before?.changedAt !== now?.changedAt);
 }
 

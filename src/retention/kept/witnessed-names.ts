@@ -18,15 +18,11 @@ import {
 } from '../../cache/file-catalog.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { reachOf } from '../../cluster/state/records/guests.ts';
-import { overlap } from '../../cluster/state/records/holdings.ts';
-import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { handToHomes, type WitnessesOptions } from '../../versions/loads/witnesses.ts';
+import { mayBeLoadedAfter } from './later-passes.ts';
 import type { Testimony } from './name-verdict.ts';
 
 export interface WitnessedNamesOptions extends Pick<
@@ -48,6 +44,8 @@ export interface LossFacts {
   /** The witnesses have the last versions of the records of these members, and of those from this pass on. */
   readonly sure: readonly PeerId[];
   readonly surePass?: number | undefined;
+  /** They have heard of all that the passes before this one have loaded. */
+  readonly unwitnessedFrom?: number | undefined;
   /** Nothing is missing below these paths. */
   readonly renewed: readonly string[];
 }
@@ -162,28 +160,17 @@ function isMissed(
 
 /** Whether the record is the last one that was loaded. */
 function isSure(
-  { state }: WitnessedNamesOptions,
+  { changes, state }: WitnessedNamesOptions,
   { facts }: WitnessedPage,
   { record: { path, loadNumber = 0 }, heldAt }: Lost,
 ): boolean {
   if (!facts) return false;
-  const { sure, surePass = Infinity } = facts;
+  const { sure, surePass = Infinity, unwitnessedFrom = 0 } = facts;
+  const knownPass = Math.max(loadNumber, unwitnessedFrom - 1);
   return (
     sure.includes(heldAt) ||
     loadNumber >= surePass ||
-    (loadNumber > 0 && !hasPassAfter(state.current, path, loadNumber))
-  );
-}
-
-/** Whether a later pass may have loaded the file. Those of other paths do not matter. */
-function hasPassAfter(state: ClusterState, path: string, number: number): boolean {
-  const covers = (paths: readonly string[]): boolean => overlap(paths, [path]);
-  return (
-    snapshotSetAt(state, path) !== undefined ||
-    loadedPathsOf(state).some((load) => load.number > number && covers(load.paths)) ||
-    [...state.jobs.values()].some(
-      ({ numbers, spec }) => (numbers?.last ?? 0) > number && covers(reachOf(spec)),
-    )
+    (loadNumber > 0 && !mayBeLoadedAfter(state.current, changes.loadMarks, path, knownPass))
   );
 }
 

@@ -7,7 +7,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadedState, PathRecord } from '../../cluster/state/records/loaded-paths.ts';
-import { hasAllFiles, type LoadFilters } from '../../base/model/load-filters.ts';
+import { choosesByName, namesOf, type LoadFilters } from '../../base/model/load-filters.ts';
 import { rulesOfMark, type LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 
@@ -53,8 +53,8 @@ export class MarkTable {
   }
 
   /** Whether the paths and filters of a mark have the name of this file. */
-  names(mark: Pick<LoadMark, 'paths' | 'filters'>, record: FileRecord): boolean {
-    return isOver(mark, record.path) && this.#filtersOf(mark).ofNames(record);
+  names(mark: Pick<LoadMark, 'paths' | 'filters'>, { path }: Pick<FileRecord, 'path'>): boolean {
+    return isOver(mark, path) && this.#filtersOf(mark).ofNames({ path, sizeBytes: 0, mtimeMs: 0 });
   }
 
   isBehind(peer: PeerId, record: FileRecord): boolean {
@@ -69,7 +69,7 @@ export class MarkTable {
     return this.over(peer, record).some(({ job, filters }) => {
       const { state, spec } = jobs.get(job) ?? {};
       const isComplete = state !== 'STOPPED' && state !== 'FAILED' && spec?.index === undefined;
-      return isComplete && hasAllFiles(filters, namesOf(filters));
+      return isComplete && choosesByName(filters);
     });
   }
 
@@ -99,15 +99,6 @@ export function scopeOfRun(
   const { paths, filters = {} } = run;
   const spec = run.isScattered ? undefined : jobs.get(run.jobId)?.spec;
   return { paths, ...(spec ? rulesOfMark(spec) : { filters, keeps: 'pinned' }) };
-}
-
-/** Those of the filters that look at nothing but the name. */
-function namesOf({ fileFilterRegex, include, exclude }: LoadFilters): LoadFilters {
-  return {
-    ...(fileFilterRegex !== undefined && { fileFilterRegex }),
-    ...(include && { include }),
-    ...(exclude && { exclude }),
-  };
 }
 
 function isOver({ paths }: Pick<LoadMark, 'paths'>, path: string): boolean {

@@ -128,6 +128,31 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       load({ minSize: 1000 }),
     ],
   },
+  'a load that leaves a name out keeps no replaced version of it from coming back': {
+    hostCount: 2,
+    steps: [
+      load({ keep: '3600s' }),
+      { kind: 'rest', followsRemedies: false },
+      load(),
+      change([...files, `${path}/3.tmp`], 102),
+      die(),
+      load({ include: ['*.tmp'] }),
+    ],
+  },
+  'a filtered load ends the lack of a deleted file that readers have given up': {
+    hostCount: 1,
+    steps: [
+      load({ keep: '3600s' }),
+      change(files.slice(0, 2), 0),
+      { kind: 'rest', followsRemedies: false },
+      { kind: 'join' },
+      { kind: 'rest', followsRemedies: false },
+      die(),
+      { kind: 'rest', followsRemedies: false },
+      { ...admin, kind: 'read' },
+      load({ exclude: ['*.tmp'] }),
+    ],
+  },
   'a drain into caches that pins fill says so, and its remedy ends it': {
     hostCount: 3,
     steps: [

@@ -4,7 +4,13 @@ import { done, refuse, type Applied, type ClusterState } from '../cluster-state.
 import type { CommandOf } from '../commands.ts';
 import type { FreeRecord } from '../records/frees.ts';
 import { commonDirectoryOf, isWithin } from '../records/guests.ts';
-import { countOfVerdict, hasCatalogue, holdingOf, overlap } from '../records/holdings.ts';
+import {
+  countOfVerdict,
+  givenUpAfter,
+  hasCatalogue,
+  holdingOf,
+  overlap,
+} from '../records/holdings.ts';
 import type { Holding, Recount } from '../records/holding-record.ts';
 import type { JobRecord } from '../records/job-record.ts';
 import {
@@ -65,7 +71,7 @@ export function afterRun(
   const next = withEach(records, before, isOther, (held, { paths }) => ({
     ...renewedAt(outdated(held, run.number), paths, listed, gone),
     copyCount: Math.min(held.copyCount, copyCount),
-    ...(held.isWitnessed && { isWitnessed }),
+    ...(!isWitnessed && withoutWitnesses(held, job.numbers?.first ?? 0)),
   }));
   if (own?.jobId !== job.id) return next;
   const { pinned = 0, filtered = 0, unsure = 0 } = job.checkpoint?.kept ?? {};
@@ -80,6 +86,12 @@ export function afterRun(
   return next.with(-1, { ...own, held });
 }
 
+/** @param pass the first one of a run whose records the witnesses may lack */
+function withoutWitnesses(held: Holding, pass: number): Partial<Holding> {
+  const from = held.isWitnessed ? pass : held.unwitnessedFrom;
+  return from === undefined ? {} : { isWitnessed: false, unwitnessedFrom: Math.min(from, pass) };
+}
+
 /** What was lost where a run has listed all names is back, or the store has deleted it. */
 function renewedAt(
   held: Holding,
@@ -89,7 +101,7 @@ function renewedAt(
 ): Holding {
   if (listed.length === 0) return held;
   const isListed = (path: string): boolean => RootSet.of(listed).covers(path);
-  const givenUp = held.givenUp.filter((path) => !isListed(path));
+  const givenUp = held.givenUp.filter(({ path }) => !isListed(path));
   const { loss, ...rest } = held;
   if (paths.every(isListed)) return { ...rest, gone, renewed: [], givenUp };
   if (gone.length > 0 || (!loss && held.gone.length === 0)) return { ...held, givenUp };
@@ -106,7 +118,7 @@ export function afterPartialFree(
   isFreed: (path: string) => boolean,
 ): Holding {
   const held = outdated(holdingOf(record, before), free.number);
-  return { ...held, givenUp: held.givenUp.filter((path) => !isFreed(path)) };
+  return { ...held, givenUp: held.givenUp.filter(({ path }) => !isFreed(path)) };
 }
 
 /** A member that returns has its names again. */
@@ -138,19 +150,22 @@ export function afterMembers(records: Records, before: ClusterState, state: Clus
 export function afterLostVersions(
   records: Records,
   before: ClusterState,
-  { changes: { recent } }: ClusterState,
+  { changes }: ClusterState,
 ): Records {
-  const added = recent.slice(recent.findLastIndex((it) => it.number <= before.changes.last) + 1);
-  const lost = added.flatMap(({ isLoss, path }) => (isLoss ? path : []));
+  const lost = givenUpAfter(changes, before.changes.last);
   if (lost.length === 0) return records;
+  const lostPaths = lost.map(({ path }) => path);
   return withEach(
     records,
     before,
-    ({ paths }) => overlap(paths, lost),
+    ({ paths }) => overlap(paths, lostPaths),
     (held, { paths }) => {
-      const all = [...new Set([...held.givenUp, ...lost.filter((it) => touches(paths, it))])];
-      const many = all.length > LISTED_MAX_COUNT ? all.splice(LISTED_MAX_COUNT - 1) : [];
-      return { ...held, givenUp: many.length > 0 ? [...all, `${commonDirectoryOf(many)}/`] : all };
+      const own = [...held.givenUp, ...lost.filter(({ path }) => touches(paths, path))];
+      const all = [...new Map(own.map((it) => [it.path, it])).values()];
+      if (all.length <= LISTED_MAX_COUNT) return { ...held, givenUp: all };
+      const many = all.splice(LISTED_MAX_COUNT - 1).map(({ path }) => path);
+      const directory = { path: `${commonDirectoryOf(many)}/`, number: changes.last };
+      return { ...held, givenUp: [...all, directory] };
     },
   );
 }
@@ -191,7 +206,7 @@ export function recount(state: ClusterState, command: CommandOf<'paths.count'>):
   const found = new Map(command.found.map((it) => [it.jobId, it]));
   const counted = (held: Holding, { fileCount, loss }: Recount): Holding => {
     if (held.changedAt > afterChange) return held;
-    const { loss: _, ...rest } = held;
+    const { loss: _, unwitnessedFrom: _from, ...rest } = held;
     return {
       ...rest,
       ...(fileCount !== undefined && { count: { fileCount, afterChange } }),

@@ -10,16 +10,25 @@ export interface Holding {
   readonly copyCount: number;
   /** The witnesses have had all records since the last run here. Absent: nobody knows, as for earlier releases. */
   readonly isWitnessed?: boolean;
+  /** Present if only runs have ended that. The witnesses have the records of all passes before this one. */
+  readonly unwitnessedFrom?: number;
   /** The members that have gone with their catalogues since the last finished repair. */
   readonly gone: readonly PeerId[];
   /** What earlier ones have left open. */
   readonly loss?: NameLoss;
   /** Where a load has listed all names since the last member went. */
   readonly renewed: readonly string[];
-  /** Files whose readers have switched to the store's version. A final slash stands for many in a directory. */
-  readonly givenUp: readonly string[];
+  readonly givenUp: readonly GivenUpFile[];
   /** Repairs of catalogues are taken into account up to this `lostUpTo`. */
   readonly repairedUpTo?: number;
+}
+
+/** A file whose readers have switched to the store's version. */
+export interface GivenUpFile {
+  /** A final slash stands for many files in a directory. */
+  readonly path: string;
+  /** Of the change that has switched them. */
+  readonly number: number;
 }
 
 export interface NameCount {
@@ -35,6 +44,8 @@ export interface NameLoss {
   readonly fileCount?: number;
   /** Their witnesses may lack some names, or have outdated versions. */
   readonly isUnproved?: true;
+  /** Present if only the passes from this one on have left such gaps. */
+  readonly unwitnessedFrom?: number;
 }
 
 /** What the leader has found for one load. */

@@ -12,7 +12,7 @@ import { pathsUpwards } from '../rule-book.ts';
 import { RootSet } from '../root-set.ts';
 import { directoryOf, isOfFiles, isWrittenAfter, type ChangeLog } from './changes.ts';
 import { reachOf } from './guests.ts';
-import type { Holding, NameCount } from './holding-record.ts';
+import type { GivenUpFile, Holding, NameCount } from './holding-record.ts';
 import { isActiveState } from './job-record.ts';
 import {
   isProved,
@@ -47,15 +47,22 @@ export function holdingOf(record: PathRecord, state: HoldingState): Holding {
     record.proof.lastFree + record.proof.addedCount + record.proof.removedCount === 0 &&
     paths.every((path) => setsAround(state, path).length === 0);
   const count = isAsLoaded && countOfVerdict(record, state.changes);
-  const losses = state.changes.recent.filter((it) => it.isLoss && it.number > number);
+  const losses = givenUpAfter(state.changes, number);
   return {
     ...(count && { count }),
     changedAt: number,
     copyCount: proof?.replicaMinCount ?? 1,
     gone: goneSinceRun(record, state),
     renewed: [],
-    givenUp: losses.flatMap(({ path }) => (touches(paths, path) ? path : [])).slice(0, 1),
+    givenUp: losses.filter(({ path }) => touches(paths, path)).slice(0, 1),
   };
+}
+
+/** Those that the log still has. */
+export function givenUpAfter({ recent }: ChangeLog, after: number): GivenUpFile[] {
+  return recent
+    .slice(recent.findLastIndex(({ number }) => number <= after) + 1)
+    .flatMap(({ isLoss, path, number }) => (isLoss ? { path, number } : []));
 }
 
 /** The members that may have taken names of the load along. */

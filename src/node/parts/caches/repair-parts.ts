@@ -191,6 +191,7 @@ export function openRepairParts(context: Context): RepairParts {
     calls,
     ring,
     state,
+    changes,
     self,
     loop,
     logger,
