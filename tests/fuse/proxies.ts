@@ -2,15 +2,20 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { createInterface } from 'node:readline';
 import type { Peer } from '../support/peer-process.ts';
 
 /** Sees each request. It may hold it, and refuse it with a status. */
 export type Intercept = (message: IncomingMessage) => Promise<number | undefined> | undefined;
 
-/** @param endpoint a function chooses it for each request */
+/**
+ * @param endpoint a function chooses it for each request
+ * @param editChanges rewrites each line of a stream of changes
+ */
 export async function startProxy(
   endpoint: string | (() => string),
   see: Intercept,
+  editChanges?: (line: string) => string,
 ): Promise<Server> {
   const server = createServer((message, response) => {
     const pass = (status: number | undefined): void => {
@@ -19,7 +24,14 @@ export async function startProxy(
       const { method, headers, url: path } = message;
       const url = typeof endpoint === 'string' ? endpoint : endpoint();
       const sent = request(url, { method, headers, path }, (answer) => {
-        answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+        response.writeHead(answer.statusCode ?? 502, answer.headers);
+        if (!editChanges || !path?.startsWith('/v1/files/changes'))
+          return void answer.pipe(response);
+        response.on('close', () => answer.destroy());
+        createInterface(answer)
+          .on('line', (line) => response.write(`${editChanges(line)}\n`))
+          .on('error', () => response.destroy())
+          .on('close', () => response.end());
       });
       message.pipe(sent.on('error', () => response.destroy()));
     };

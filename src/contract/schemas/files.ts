@@ -141,6 +141,10 @@ export const children = named('Children', {
     text,
     'in a snapshot: the highest directory that you may list there. Its `recursive` pages with this field have exactly the names of each directory below it',
   ),
+  written: optional(
+    listOf(text),
+    'only with `recursive` in a snapshot directory: at and below these paths the page shows the store, because of writes or deletes since the snapshot',
+  ),
   next: optional(text),
 });
 

@@ -3,6 +3,7 @@
  * word, so it may say yes for an unchanged path, which costs a request.
  */
 import { hashOfText } from '../../base/collections/change-marks.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 
 const WORD_COUNT = 2 ** 18;
 
@@ -33,4 +34,9 @@ export class ChangedPaths {
       if ((this.words[hashOfText(name.slice(0, end)) % WORD_COUNT] ?? 0) > count) return true;
     return false;
   }
+}
+
+/** Whether one of the paths is at, above or below `path`. */
+export function touchesAny(paths: readonly string[], path: string): boolean {
+  return paths.some((other) => isAtOrBelow(other, path) || isAtOrBelow(path, other));
 }

@@ -27,6 +27,7 @@ import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileStat } from '../../contract/values.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
+import { touchesAny } from './changed-paths.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
@@ -90,6 +91,7 @@ export class Tree {
   areChangesReported = false;
   readonly refetched: Refetched;
   readonly names: LoadedNames;
+  readonly walked: WalkedNames;
   readonly #options: TreeOptions;
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
@@ -104,14 +106,13 @@ export class Tree {
   readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
   readonly #walks: WalkAhead<KeptPage>;
-  readonly #walked: WalkedNames;
   readonly #isKernelOld: boolean;
 
   constructor(options: TreeOptions) {
     this.#options = options;
     this.refetched = new Refetched(options.table);
     this.names = new LoadedNames(this, options);
-    this.#walked = new WalkedNames(this, options);
+    this.walked = new WalkedNames(this, options);
     this.#walks = new WalkAhead(options.table, async (directory) => {
       const page = await this.#fetchPage(directory, undefined, performance.now());
       this.#fetchFollowing(directory, page);
@@ -181,10 +182,11 @@ export class Tree {
     return this.#validMs(directory.path, isKept, stamp);
   }
 
-  /** Writers on several hosts expect each other's files at once, so a mount that writes always asks. */
+  /** For the names of a snapshot, which no freshness rule concerns. */
   mayListFrom(directory: string, stamp: AskedAt): boolean {
     const { settings, isCurrent } = this.#options;
-    return !settings.write && isCurrent() && this.#validMs(directory, false, stamp) > 0;
+    const isRecent = performance.now() < stamp.atMs + settings.refreshMs;
+    return isCurrent() && isRecent && !this.#hasChanged(directory, stamp);
   }
 
   /** Undefined: there is no such name. @throws what peers and connections report */
@@ -271,17 +273,20 @@ export class Tree {
     page.following.catch(() => (page.following = undefined));
   }
 
-  #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: AskedAt): number {
+  #hasChanged(path: string, { changeCount }: AskedAt): boolean {
     const newCount = this.#options.changed.count - changeCount;
-    if (newCount > this.#changes.length) return 0;
-    const touches = (other: string) => isAtOrBelow(other, path) || isAtOrBelow(path, other);
-    if (newCount > 0 && this.#changes.slice(-newCount).some(touches)) return 0;
+    if (newCount > this.#changes.length) return true;
+    return newCount > 0 && touchesAny(this.#changes.slice(-newCount), path);
+  }
+
+  #validMs(path: string, isLoaded: boolean | 'directory', stamp: AskedAt): number {
+    if (this.#hasChanged(path, stamp)) return 0;
     const isBounded = this.isBounded(path);
     // The peer's response may be as old as the rule allows, so nothing is left for the kernel. The name of
     // a directory has no version, and its lookup would cost each open two requests to the store.
     if (isBounded && isLoaded !== 'directory') return 0;
     if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;
-    return atMs + this.#options.settings.refreshMs - performance.now();
+    return stamp.atMs + this.#options.settings.refreshMs - performance.now();
   }
 
   /** An alias does not say which key it stands for. */
@@ -326,7 +331,7 @@ export class Tree {
 
   async #askForPage(directory: Node, after: string | undefined): Promise<KeptPage> {
     const { table } = this.#options;
-    const { listed, stamp } = await this.#walked.levelOf(directory.path, after);
+    const { listed, stamp } = await this.walked.levelOf(directory.path, after);
     const { files, next, isCached, changedPath } = listed;
     if (changedPath !== undefined && !this.#changedPaths.use(changedPath)) {
       this.#changedPaths.set(changedPath, true);

@@ -7,6 +7,9 @@
  *
  * A page yields the first page of each directory that begins in it. The rest of a directory is asked for as usual.
  * So is a directory of which it has no name, because only a peer can tell why.
+ *
+ * So is a directory at or above something that was written on top of the snapshot. Writers on several hosts expect
+ * each other's files there at once, and freshness rules apply to those files.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -16,7 +19,7 @@ import type { RingloadClient } from '../../client/client.ts';
 import type { ChildrenPage } from '../../contract/values.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { Counters } from '../settings.ts';
-import type { ChangedPaths } from './changed-paths.ts';
+import { type ChangedPaths, touchesAny } from './changed-paths.ts';
 import type { ListedFile, AskedAt } from './loaded-names.ts';
 import { countLeading, NamePager, PAGE_COUNT, PRICE } from './name-pager.ts';
 
@@ -41,12 +44,15 @@ interface Level {
 }
 
 /** The files below `root` behind `after`, at every depth. */
-interface SpanningPage extends Pick<ChildrenPage, 'files' | 'next'> {
+interface SpanningPage extends Pick<ChildrenPage, 'files' | 'next' | 'written'> {
   readonly root: string;
   readonly after: string;
   readonly stamp: AskedAt;
   wasUsed: boolean;
 }
+
+/** Undefined: the page does not tell. */
+type TakeListing = (page: SpanningPage, prefix: string) => ChildrenPage | undefined;
 
 /** A page takes about 0.4 MB. */
 const PAGE_MAX_COUNT = 32;
@@ -77,9 +83,19 @@ export class WalkedNames {
   /** The page of a directory behind a key, or its first one. @throws what peers and connections report */
   async levelOf(directory: string, after: string | undefined): Promise<Level> {
     if (after !== undefined) return this.#ask(directory, after);
-    const level = (await this.#fromPages(directory)) ?? (await this.#ask(directory, undefined));
+    const level =
+      (await this.#fromPages(directory, levelIn)) ?? (await this.#ask(directory, undefined));
     this.#pay(level.listed);
     return level;
+  }
+
+  /** The first page of a directory's recursive listing. @throws what peers and connections report */
+  async firstBelow(path: string): Promise<ChildrenPage> {
+    const listed =
+      (await this.#fromPages(path, treeIn))?.listed ??
+      (await this.#options.client.children({ path, limit: PAGE_COUNT, recursive: true }));
+    this.#pay(listed);
+    return listed;
   }
 
   async #ask(path: string, after: string | undefined): Promise<Level> {
@@ -90,15 +106,16 @@ export class WalkedNames {
     return { listed, stamp };
   }
 
-  async #fromPages(directory: string): Promise<Level | undefined> {
+  async #fromPages(directory: string, take: TakeListing): Promise<Level | undefined> {
     const root = this.#rootOf(directory);
     if (root === undefined || !this.#tree.mayListFrom(directory, this.#tree.stamp()))
       return undefined;
     let page = this.#pageOf(root, directory);
     if (!page) await this.#pagers.get(root)?.wanted(`${directory}/`);
     page ??= this.#pageOf(root, directory);
-    const listed = page && levelIn(page, `${directory}/`);
-    if (!page || !listed) return undefined;
+    if (!page || touchesAny(page.written ?? [], directory)) return undefined;
+    const listed = take(page, `${directory}/`);
+    if (!listed) return undefined;
     page.wasUsed = true;
     this.#pages.use(page);
     return { listed, stamp: page.stamp };
@@ -147,14 +164,14 @@ export class WalkedNames {
     const stamp = this.#tree.stamp();
     counters.namePages++;
     const request = { path: root, after, limit: PAGE_COUNT, recursive: true } as const;
-    const { files, next, walkRoot } = await client.children(request);
-    if (walkRoot === undefined) {
+    const listed = await client.children(request);
+    if (listed.walkRoot === undefined) {
       this.#pagers.delete(root);
       throw new RingloadError('conflict', `the pages of ${root} do not serve a walk`);
     }
-    const page = { root, after, stamp, files, ...(next !== undefined && { next }), wasUsed: false };
+    const page = { ...listed, root, after, stamp, wasUsed: false };
     this.#pages.set(page, page);
-    return next;
+    return listed.next;
   }
 }
 
@@ -176,4 +193,26 @@ function levelIn(
   }
   if (last === undefined) return undefined;
   return { files, directories, walkRoot: root, ...(next?.startsWith(prefix) && { next: last }) };
+}
+
+/** What a peer would list recursively of a directory that lies wholly in the page, with its marker. */
+function treeIn(
+  { root, after, files: all, next }: SpanningPage,
+  prefix: string,
+): ChildrenPage | undefined {
+  if (after === prefix || next?.startsWith(prefix) === true) return undefined;
+  const rest = all.slice(countLeading(all, ({ path }) => compareUtf8(path, prefix) < 0));
+  const files = rest.slice(
+    0,
+    countLeading(rest, ({ path }) => path.startsWith(prefix)),
+  );
+  const [first, ...others] = files;
+  if (first?.path !== prefix) return first && { files, directories: [], walkRoot: root };
+  return {
+    files: others,
+    directories: [],
+    hasMarker: true,
+    mtimeMs: first.mtimeMs,
+    walkRoot: root,
+  };
 }

@@ -29,7 +29,6 @@ interface Time {
 }
 
 const REMEMBERED_MAX_COUNT = 65_536;
-const PAGE_COUNT = 1000;
 /** A time may be wrong by so much. So a stream of changes costs one listing in this time. */
 const TOLERANCE_MS = 1000;
 /** A directory may go without a report of its own path, and that has to show within a second. */
@@ -38,7 +37,7 @@ const JUST_WRITTEN_MS = 500;
 const [AGAIN_MAX_MS, FIRST_MAX_MS] = [2000, 5000];
 
 export class DirectoryTimes {
-  readonly #parts: Pick<WritingParts, 'table' | 'client' | 'settings' | 'logger'>;
+  readonly #parts: Pick<WritingParts, 'table' | 'tree' | 'client' | 'settings' | 'logger'>;
   /** By the id of the node, which a rename keeps. */
   readonly #times = new BoundedMap<number, Time>(REMEMBERED_MAX_COUNT);
   /** When a change was last reported: of a path with all below it, and of the names in `path/`. */
@@ -144,9 +143,8 @@ export class DirectoryTimes {
   }
 
   async #inStore(path: string): Promise<number> {
-    const { client } = this.#parts;
-    const page = await client.children({ path, limit: PAGE_COUNT, recursive: true });
-    const { files, hasMarker, mtimeMs = 0 } = page;
+    const { client, tree } = this.#parts;
+    const { files, hasMarker, mtimeMs = 0 } = await tree.walked.firstBelow(path);
     if (hasMarker)
       return directoryTimeOf(files, { mtimeMs, lookUp: () => client.stat(`${path}/`) });
     return Math.max(mtimeMs, await directoryTimeOf(files, undefined));

@@ -10,6 +10,7 @@ import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
+import { kindOf } from '../../stores/table.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import { shownName } from '../nodes/names.ts';
 import { directoryFacts, nameOf, type Node, type NodeFacts } from '../nodes/node-table.ts';
@@ -139,7 +140,7 @@ export class WrittenFolder implements Overlay {
   }
 
   async makeDirectory(request: FuseRequest, body: Buffer): Promise<void> {
-    const { table, settings, uploads, logger } = this.#parts;
+    const { table, tree, settings, uploads, logger } = this.#parts;
     const parent = table.get(request.nodeId);
     const path = newPath(parent, body, 8);
     checkLength(`${path}/`);
@@ -155,10 +156,13 @@ export class WrittenFolder implements Overlay {
       );
       this.#keep(node);
     });
+    if (await this.#isInSnapshotOfFileSystem(path)) this.#keep(node);
+    // The kernel knows of the directory, but the pages of a walk do not.
+    tree.changed(path);
     this.#removed.delete(path);
     this.#times.written(node.id);
     this.#busy.made(node);
-    const validMs = this.#parts.tree.limitedMs(node, settings.refreshMs);
+    const validMs = tree.limitedMs(node, settings.refreshMs);
     request.respond(entryResponse(this.attributesOf(node), settings, validMs));
   }
 
@@ -173,7 +177,8 @@ export class WrittenFolder implements Overlay {
       this.#hasOwnEntries(node) || (stored !== undefined && (await this.#hasEntries(node)));
     if (isUsed) throw new Refusal(ERRNO.ENOTEMPTY);
     await this.#change(request, [node.path], async () => {
-      if (stored) await uploads.delete(`${node.path}/`);
+      if (stored ?? (await this.#isInSnapshotOfFileSystem(node.path)))
+        await uploads.delete(`${node.path}/`);
       this.#directories.delete(node.path);
       this.#removed.set(node.path, true);
       table.setKept(node, false);
@@ -328,6 +333,13 @@ export class WrittenFolder implements Overlay {
     // SeaweedFS ends a listing of one key after the marker of the directory.
     const level = await client.children({ path, limit: PAGE_COUNT });
     return level.files.length > 0 || level.directories.some((each) => !this.#removed.has(each));
+  }
+
+  /** There the store has an empty directory, but peers do not show it, because it has no marker. */
+  async #isInSnapshotOfFileSystem(path: string): Promise<boolean> {
+    if (!kindOf(path)?.isDirectory) return false;
+    const page = await this.#parts.client.children({ path, limit: 1 }).catch(() => undefined);
+    return page?.walkRoot !== undefined;
   }
 
   #directoriesIn({ id }: Node): Node[] {

@@ -201,6 +201,8 @@ export interface NameLevel extends BrowsePage, Caveats {
    * have exactly the names of the levels.
    */
   readonly walkRoot?: string;
+  /** Only of such a page: at and below these paths it shows the store, because they were written since the snapshot. */
+  readonly written?: readonly string[];
 }
 
 export function parsedLevel(page: NameLevel | string): NameLevel {

@@ -59,6 +59,8 @@ export interface ChildrenPage extends Caveats {
   readonly gaps?: readonly ListingGap[];
   /** As a `NameLevel` has it, or the principal's own path below that. */
   readonly walkRoot?: string;
+  /** As a `NameLevel` has it. */
+  readonly written?: readonly string[];
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -176,6 +178,7 @@ export class PermittedNames {
       ...(page.gaps && { gaps: page.gaps }),
       ...caveatsOf(page),
       ...(walkRoot !== undefined && { walkRoot }),
+      ...(page.written && { written: page.written }),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }

@@ -410,11 +410,13 @@ export class SnapshotReader extends FileReader {
       );
       const ids = own ? [idsOf(own, next)] : [];
       const run = mergeRuns([storeRunOf(page, sets), ...runs, ...ids], limit);
+      const onTop = own && request.delimiter === '' ? written.metAt(directory) : [];
       if (run.items.length > 0 || run.end === undefined)
         return {
           ...levelOf(run),
           ...(gaps.length > 0 && { gaps }),
           ...(own && { walkRoot: own.root }),
+          ...(onTop.length > 0 && { written: onTop }),
           ...caveats,
         };
       next = { ...request, after: run.end };

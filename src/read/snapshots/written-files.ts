@@ -45,10 +45,18 @@ const PARALLEL_COUNT = 16;
 
 export class WrittenFiles {
   readonly #source: WrittenSource;
+  readonly #met = new Set<string>();
   #page: (ScanRequest & Pick<Run<Named>, 'end'> & { files: Map<string, FileRecord> }) | undefined;
 
   constructor(source: WrittenSource) {
     this.#source = source;
+  }
+
+  /** The files and directories at or below a path of which the source has decided. If they are many, that path. */
+  metAt(root: string): string[] {
+    const met = [...this.#met];
+    const isAll = met.length > PAGE_MAX_COUNT || met.some((path) => isAtOrBelow(path, root));
+    return isAll ? [root] : met.filter((path) => isAtOrBelow(root, path));
   }
 
   /** The files of a snapshot, with the written ones as the source has them. */
@@ -65,6 +73,7 @@ export class WrittenFiles {
     const below = await Promise.all(trees.map((tree) => this.#listTree(tree, request)));
     const { items, end } = mergeRuns<FileRecord | Named>([kept, written, ...below], Infinity);
     const paths = items.flatMap((item) => ('version' in item ? [] : item.path));
+    for (const path of [...trees, ...paths]) this.#met.add(path);
     const found = await this.#findAll(request.root, paths);
     const files = items.flatMap((item) =>
       'version' in item ? item : (found.get(item.path) ?? []),

@@ -18,10 +18,16 @@ const tree = (directoryCount: number, fileCount: number): string[] =>
 /** A mount of a snapshot with these keys. */
 function mountOf(keys: readonly string[]) {
   const files = keys
-    .map((key) => ({ path: `${ROOT}/${key}`, sizeBytes: key.length, mtimeMs: 0, version: key }))
+    .map((key) => ({
+      path: `${ROOT}/${key}`,
+      sizeBytes: key.length,
+      mtimeMs: key.length,
+      version: key,
+    }))
     .sort((a, b) => compareUtf8(a.path, b.path));
-  const peer = { marks: true, failsPages: false };
+  const peer = { requestCount: 0, marks: true, failsPages: false, written: [] as string[] };
   const children: RingloadClient['children'] = async ({ path, after, limit, recursive }) => {
+    peer.requestCount++;
     if (recursive && peer.failsPages) throw new Error('the store is away');
     const { objects, groups, done } = await browseByList(
       ({ after: from = '' }) => {
@@ -31,10 +37,13 @@ function mountOf(keys: readonly string[]) {
       { prefix: `${path}/`, delimiter: recursive ? '' : '/', after, limit },
     );
     const names = [...objects.map((each) => each.path), ...groups].sort(compareUtf8);
+    const marker = recursive && objects.find((each) => each.path === `${path}/`);
     return {
       files: objects.filter((each) => each.path !== `${path}/`),
       directories: groups.map((group) => group.slice(0, -1)),
+      ...(marker && { hasMarker: true, mtimeMs: marker.mtimeMs }),
       ...(peer.marks && { walkRoot: ROOT }),
+      ...(recursive && peer.written.length > 0 && { written: peer.written }),
       ...(!done && { next: names.at(-1)! }),
     };
   };
@@ -64,7 +73,7 @@ function mountOf(keys: readonly string[]) {
     return wrong;
   };
   const cost = () => ({ levels: counters.listedPages, pages: counters.namePages });
-  return { peer, changed, list, walk, cost };
+  return { peer, changed, names, children, list, walk, cost };
 }
 
 const ORDERS: Record<string, (paths: string[]) => string[]> = {
@@ -116,4 +125,34 @@ test('the ids of snapshots, and what is below them, come from no page of a walk'
   await list(`${ROOT}/.snapshot`);
   await list(`${snapshotPathOf(ROOT, snapshotIdOf(ROOT, 1, 'job'))}/c1`);
   t.deepEqual(cost(), { levels: levels + 2, pages });
+});
+
+test('directories at and above what was written on top come from no page of a walk', async (t) => {
+  const { peer, list, walk, cost } = mountOf([
+    ...tree(50, 2),
+    'c7/a/b/f',
+    'c7/other/f',
+    'c8/t/u/f',
+  ]);
+  peer.written = [`${ROOT}/c7/a/b/deleted`, `${ROOT}/c8/t`];
+  await walk((paths) => paths);
+  const asked: string[] = [];
+  for (const key of ['c6', 'c7', 'c7/a', 'c7/a/b', 'c7/other', 'c8', 'c8/t', 'c8/t/u', 'c9']) {
+    const { levels } = cost();
+    await list(`${ROOT}/${key}`);
+    if (cost().levels > levels) asked.push(key);
+  }
+  t.deepEqual(asked, ['c7', 'c7/a', 'c7/a/b', 'c8', 'c8/t', 'c8/t/u']);
+  t.is(cost().pages, 1);
+});
+
+test('the files that give a directory its time are those that a peer lists, by few requests', async (t) => {
+  const markers = numbers(300).map((at) => `c${2 * at}/`);
+  const { peer, names, children } = mountOf([...tree(500, 3), ...markers, 'c7-b/x', 'c7/deep/f']);
+  const paths = numbers(600).map((at) => `${ROOT}/c${at}`);
+  const found = [];
+  for (const path of paths.sort()) found.push(await names.firstBelow(path));
+  t.true(peer.requestCount < 80, String(peer.requestCount));
+  const listed = paths.map((path) => children({ path, limit: 1000, recursive: true }));
+  t.deepEqual(found, await Promise.all(listed));
 });

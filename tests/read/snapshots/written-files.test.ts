@@ -37,7 +37,7 @@ async function listing(inStore: string[], written: string[], trees: string[] = [
     );
     after = run.end;
   }
-  return { shown, requests };
+  return { shown, requests, met: files.metAt(ROOT) };
 }
 
 test('written files: names that were written and deleted again cost one page of the store', async (t) => {
@@ -45,6 +45,7 @@ test('written files: names that were written and deleted again cost one page of 
   t.deepEqual(await listing(inStore, named('tmp', 5000)), {
     shown: ['a old', 't/old old', 'tmp00007 new', 'z old'],
     requests: { find: 0, list: 1 },
+    met: [ROOT],
   });
 });
 
@@ -52,6 +53,7 @@ test('written files: a few are asked for by name', async (t) => {
   t.deepEqual(await listing([`${ROOT}/a`], [`${ROOT}/a`, `${ROOT}/z`]), {
     shown: ['a new', 't/old old'],
     requests: { find: 2, list: 0 },
+    met: [`${ROOT}/a`, `${ROOT}/z`],
   });
 });
 
@@ -66,6 +68,7 @@ test('written files: those that lie far apart in the store are not searched page
 });
 
 test('written files: a directory that stands for them is shown as the store has it', async (t) => {
-  const { shown } = await listing([`${ROOT}/t/new`, `${ROOT}/u`], [], [`${ROOT}/t`]);
+  const { shown, met } = await listing([`${ROOT}/t/new`, `${ROOT}/u`], [], [`${ROOT}/t`]);
   t.deepEqual(shown, ['a old', 't/new new', 'z old']);
+  t.deepEqual(met, [`${ROOT}/t`]);
 });
