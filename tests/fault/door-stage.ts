@@ -2,7 +2,6 @@
 import { createCipheriv, createHash } from 'node:crypto';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hashOf } from '../../src/auth/access-list.ts';
 import type { SegmentPlacement, SnapshotStatus } from '../../src/contract/values.ts';
 import { dataToken } from '../../src/load/fill/io/data-endpoint.ts';
 import type { FaultyOrigin } from '../support/faulty-origin.ts';
@@ -10,7 +9,7 @@ import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { LARGE_BYTES, TestHub } from '../support/test-hub.ts';
-import { type Client, type Door, keyOf, SEGMENT_BYTES, type WantedFile } from './doors.ts';
+import { type Client, type Door, principalOf, SEGMENT_BYTES, type WantedFile } from './doors.ts';
 import { waitUntilInOrder } from './members.ts';
 import { Stage } from './stage.ts';
 
@@ -108,11 +107,6 @@ function noise(seed: string, sizeBytes: number): Buffer {
   return createCipheriv('aes-256-ctr', key, Buffer.alloc(16)).update(Buffer.alloc(sizeBytes));
 }
 
-function principalOf(name: string, more: object): object {
-  const { keyId, secret } = keyOf(name);
-  return { name, tokens: [`sha256:${hashOf(name)}`], keys: [`${keyId}:${secret}`], ...more };
-}
-
 export type DoorStage = Awaited<ReturnType<typeof openDoorStage>>;
 
 /** Beside what the doors need. */
@@ -128,9 +122,9 @@ export async function openDoorStage(more: More = {}) {
   const folder = await tempFolder('doors');
   const accessFile = join(folder.path, 'access.yaml');
   const principals = [
-    principalOf('admin', { role: 'admin' }),
-    principalOf('reader', { role: 'read', paths: ['s3://origin', 'hf://org'] }),
-    principalOf('outsider', { role: 'read', paths: ['s3://origin/elsewhere'] }),
+    principalOf('admin', 'admin'),
+    principalOf('reader', 'read', ['s3://origin', 'hf://org']),
+    principalOf('outsider', 'read', ['s3://origin/elsewhere']),
   ];
   /** As editors save: the new file takes the place of the old one. */
   const admit = async (further: readonly object[]): Promise<void> => {

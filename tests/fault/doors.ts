@@ -1,5 +1,6 @@
 /** Every door through which the bytes of a file leave a peer, as its clients use it. */
 import { createHash } from 'node:crypto';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { RingloadError, type WireError } from '../../src/base/errors.ts';
 import { formatSegmentRequest } from '../../src/load/fill/peers/segment-request.ts';
 import { signed } from '../http/s3/support.ts';
@@ -44,6 +45,12 @@ export const keyOf = (principal: string): { keyId: string; secret: string } => (
   secret: `the-secret-of-the-${principal}`,
 });
 
+/** Its entry in an access file. Its token is its name. */
+export function principalOf(name: string, role: string, paths?: readonly string[]): object {
+  const { keyId, secret } = keyOf(name);
+  return { name, role, paths, tokens: [`sha256:${hashOf(name)}`], keys: [`${keyId}:${secret}`] };
+}
+
 const bearer = (token: string): Record<string, string> => ({ authorization: `Bearer ${token}` });
 const rangeHeader = (range?: Range): Record<string, string> =>
   range ? { range: `bytes=${range.offset}-${range.offset + range.length - 1}` } : {};
@@ -64,7 +71,13 @@ const lengthOf = (pending: Promise<Response>): Promise<Result<number>> =>
   resultOf(pending, (_body, headers) => Number(headers.get('content-length')));
 const jsonOf = (body: Buffer): unknown => JSON.parse(body.toString());
 
-function s3({ peer, principal }: Client, method: string, target: string, range?: Range) {
+/** A request to the S3 port, signed with the key of the principal. */
+export function s3(
+  { peer, principal }: Pick<Client, 'peer' | 'principal'>,
+  method: string,
+  target: string,
+  range?: Range,
+): Promise<Response> {
   const headers = signed({ method, target, host: new URL(peer.s3Url).host, ...keyOf(principal) });
   return fetch(peer.s3Url + target, { method, headers: { ...headers, ...rangeHeader(range) } });
 }

@@ -14,6 +14,7 @@ import { ERROR_TABLE, isErrorCode } from '../../src/base/errors.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { as } from './callers.ts';
 import { pathOf } from './expect.ts';
 
 export interface SteadyReaderOptions {
@@ -22,6 +23,8 @@ export interface SteadyReaderOptions {
   readonly peers: () => readonly Peer[];
   /** Hex digest that a body of the key must have. */
   readonly expectedSha256: (key: string) => string;
+  /** Whose reads they are. Default: those of the stage's own token. */
+  readonly token?: string;
   /** Reads at a time. Default 2. */
   readonly laneCount?: number;
   /** After a read, its lane rests so many times as long as the read took, up to 100 ms. Default 0. */
@@ -113,8 +116,10 @@ export class SteadyReader implements AsyncDisposable {
   /** Undefined: right bytes; `wrong`: noted as a failure; else why it has to be tried again. */
   async #attempt(key: string, peer: Peer): Promise<string | undefined> {
     const { pid, disturbanceCount } = peer;
+    const { token } = this.#options;
+    const api = token === undefined ? peer.api : as(token, peer);
     try {
-      const bytes = await peer.api.readFile(pathOf(key));
+      const bytes = await api.readFile(pathOf(key));
       if (sha256(bytes) === this.#options.expectedSha256(key)) return undefined;
       this.failures.push(`${key} at peer ${peer.index}: ${bytes.length} other bytes`);
       return 'wrong';

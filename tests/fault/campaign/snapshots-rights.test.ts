@@ -2,18 +2,12 @@
 import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { hashOf } from '../../../src/auth/access-list.ts';
 import type { JobState } from '../../../src/load/job/report/job-status.ts';
 import { signed } from '../../http/s3/support.ts';
 import { PeerAnswerError, PeerApi } from '../../support/peer-api.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
-import { keyOf } from '../doors.ts';
+import { keyOf, principalOf } from '../doors.ts';
 import { SnapshotStage } from '../snapshot-stage.ts';
-
-function principalOf(name: string, role: string, paths?: readonly string[]): object {
-  const { keyId, secret } = keyOf(name);
-  return { name, role, paths, tokens: [`sha256:${hashOf(name)}`], keys: [`${keyId}:${secret}`] };
-}
 
 const statusOf = (response: Promise<unknown>): Promise<number> =>
   response.then(
