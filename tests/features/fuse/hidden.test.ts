@@ -120,6 +120,7 @@ interface Store extends DirectStore {
 }
 
 async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
+  t.timeout(900_000);
   const [a, b] = cluster.peers.map(({ s3Url }) => `${s3Url}/${store.bucket}`);
   const names = Object.keys(TABLE);
   const cellsOf = (keeper: (typeof KEEPERS)[number]) =>

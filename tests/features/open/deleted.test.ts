@@ -66,11 +66,17 @@ inCampaign('deleted: many go in batches, and a file that stays costs no request'
   for (const key of keys) stage.origin.objects.put(key, 0);
   await load(stage, path);
   const listsOf = async (options: object): Promise<number> => {
-    const before = stage.origin.countOf('list');
+    const before = stage.origin.requests.length;
     t.is((await load(stage, path, options)).counters.removedFiles, 0);
-    return stage.origin.countOf('list') - before;
+    // Peers also probe their idle mounts with listings, at any time.
+    return stage.origin.requests
+      .slice(before)
+      .filter(
+        ({ operation, query }) => operation === 'list' && query.get('prefix')?.startsWith('many'),
+      ).length;
   };
   const plain = await listsOf({ keepDeleted: true });
+  t.true(plain > 0);
   t.is(await listsOf({}), plain);
   t.true((await listsOf({ replicas: 1 })) <= 2 * plain, 'second copies are cleared by a listing');
   remove(stage, ...keys.filter((_, n) => n % 16 > 0));

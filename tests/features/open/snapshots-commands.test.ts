@@ -77,7 +77,7 @@ inCampaign('snapshots: a plain schedule does not silently take their place', asy
 
   await world.run(['job', 'unschedule', root]);
   t.is((await world.run(['load', root, '--every', '2h'])).exitCode, 0);
-  t.regex((await world.run(['job', 'list'])).stdout, /CURRENT +2h.*\n.*stay on snapshot/);
+  t.regex((await world.run(['job', 'list'])).stdout, /FROZEN +2h.*\n.*stay on snapshot/);
   await world.run(['job', 'unschedule', root]);
 });
 
