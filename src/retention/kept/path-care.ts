@@ -38,7 +38,7 @@ import {
 import type { LossFacts } from './witnessed-names.ts';
 import { restoreNames, type LostNamesOptions } from './lost-names.ts';
 import type { MendRequest, MendReply } from './path-mender.ts';
-import type { WatchedPath } from './watched-paths.ts';
+import { pathWith, type WatchedPath } from './watched-paths.ts';
 import type { Refusal } from '../../repair/repair-network.ts';
 import { type CopyCountParts, countCopies } from '../../repair/snapshots/copy-counts.ts';
 import { ringNamesOf } from '../../repair/verify/ring-names.ts';
@@ -209,15 +209,15 @@ export class PathCare {
     const common = { hasDoubts, isNews: !isPart && (gone.length > 0 || !isRecorded) };
     const at = paths.find((path) => !isRenewed(facts, path));
     if (verdict.names === 'lost') {
-      const lostFiles = verdict.lostCount;
+      const { lostCount: lostFiles, example: lostAt = at } = verdict;
       const fileCount = Math.max(lostFiles, load.fileCount, held.count?.fileCount ?? 0);
       return {
         ...common,
         lacks: 'names',
         reason: `${lostFiles} of its ${fileCount} files are lost`,
-        at: verdict.example ?? at,
+        at: lostAt,
         mayLackNames: true,
-        loss: isPart ? undefined : { path: paths[0] ?? '', fileCount, lostFiles },
+        loss: isPart ? undefined : { path: pathWith(this.#watched, lostAt), fileCount, lostFiles },
       };
     }
     for (const file of held.givenUp) {

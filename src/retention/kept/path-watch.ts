@@ -30,10 +30,10 @@ import {
   type WatchedPath,
   watchedLoadsOf,
   mainLoadsAmong,
+  pathWith,
   exceedsLimits,
 } from './watched-paths.ts';
 import { Recounts, type RecountsOptions } from './recounts.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import type { Duty } from '../../repair/repair-loop.ts';
 import { peersOn } from '../../repair/ring-moves.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
@@ -168,10 +168,8 @@ export class PathWatch {
   }
 
   #keptPathOf(entry: Entry): KeptPath {
-    const { paths, snapshot, load } = entry.watched;
-    // A remedy names this path.
-    const at = entry.finding?.at ?? '';
-    const path = paths.find((it) => isAtOrBelow(it, at)) ?? entry.watched.path;
+    const { snapshot, load } = entry.watched;
+    const path = pathWith(entry.watched, entry.finding?.at);
     const condition = this.#lackOfOthers(entry) ?? this.#conditionOf(entry);
     const isShort = load && condition.pathState === 'short';
     const command = isShort && repeatCommandOf(load);

@@ -74,6 +74,11 @@ export function watchedSnapshotOf(root: string, snapshot: SnapshotRecord): Watch
   return { key: snapshot.space, path: root, paths: [root], roots: [root], isKept: true, snapshot };
 }
 
+/** The one of its paths that has the file which lacks something. A remedy names this path. */
+export function pathWith({ paths, path }: WatchedPath, file = ''): string {
+  return paths.find((it) => isAtOrBelow(it, file)) ?? path;
+}
+
 /** Without the loads that a later one repeats, and those of single files within another. In their order. */
 export function mainLoadsAmong(loads: readonly PathRecord[]): PathRecord[] {
   const lastAt = new Map<string, number>();

@@ -83,6 +83,10 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       die(),
     ],
   },
+  'the finding of a load of two paths names the one that still lacks files': {
+    hostCount: 2,
+    steps: [load({ paths: [path, `${BUCKET}/d/b`] }), die()],
+  },
   'a path is whole if a load of metadata was followed by one of bytes': {
     hostCount: 1,
     steps: [

@@ -290,6 +290,8 @@ export class Requests {
     const before = meant.map(({ mayGo }) => mayGo);
     // A request that fails may have been carried out.
     for (const { id, ids } of meant) ids.delete(id);
+    const { keptParts, rules } = this.#model;
+    if (meant.length > 0 && !rules.pins.some((it) => it.path === path)) keptParts.delete(path);
     for (const it of meant)
       if (by === 'admin' || by === it.pass.spec.owner) it.mayGo = force ? 'now' : 'unless held';
     try {
