@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
+import { TcpProxy } from '../support/tcp-proxy.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { writeCheckpoints } from './support/checkpoints.ts';
 import { openPythonStage, PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
@@ -35,7 +36,7 @@ requires(missing)(
 );
 
 requires(missing ?? readersMissing ?? seaweedFsMissing())(
-  'checkpoints: PyTorch saves and resumes on s3:// and file://',
+  'checkpoints: PyTorch saves and resumes on s3:// and file://, and an outage never takes it back',
   async (t) => {
     t.timeout(540_000);
     await using folder = await tempFolder('torch-checkpoints');
@@ -43,16 +44,28 @@ requires(missing ?? readersMissing ?? seaweedFsMissing())(
     await mkdir(files);
     const store = await startSeaweedFs();
     t.teardown(() => store.stop());
+    const off = join(folder.path, 'off');
+    const { hostname: host, port } = new URL(store.endpoint);
+    await using proxy = await TcpProxy.start({
+      target: { host, port: Number(port) },
+      faultsOf: () => (existsSync(off) ? { limitBytes: 0 } : {}),
+    });
     await using cluster = await Cluster.start({
       mounts: [
         `file://${files},writes=through`,
-        `s3://${store.bucket},endpoint=${store.endpoint},credentials=env:STORE_ID:STORE_SECRET,writes=through`,
+        `s3://${store.bucket},endpoint=http://127.0.0.1:${proxy.port},credentials=env:STORE_ID:STORE_SECRET,writes=through`,
       ],
-      env: { STORE_ID: store.accessKeyId, STORE_SECRET: store.secretAccessKey },
+      env: {
+        STORE_ID: store.accessKeyId,
+        STORE_SECRET: store.secretAccessKey,
+        RINGLOAD_UFS_RETRY_DELAY_MAX_MS: 200,
+        RINGLOAD_UFS_RETRY_DELAY_MS: 20,
+      },
     });
-    for (const bucket of ['files', store.bucket]) {
+    for (const bucket of ['files', store.bucket])
       t.is(await writeCheckpoints(cluster, bucket), 'right');
-      t.is(await writeCheckpoints(cluster, bucket, resolve('docs/guide/checkpoints.md')), 'right');
-    }
+    const page = resolve('docs/guide/checkpoints.md');
+    t.is(await writeCheckpoints(cluster, 'files', page), 'right');
+    t.is(await writeCheckpoints(cluster, store.bucket, page, off), 'right');
   },
 );
