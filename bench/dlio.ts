@@ -3,7 +3,7 @@
  * It is no MLPerf result. bench/README.md has the method.
  */
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { NO_FUSE } from '../tests/fuse/folder.ts';
@@ -100,6 +100,8 @@ export async function run(args: readonly string[]): Promise<void> {
     await runToEnd([program, ...words, `hydra.run.dir=${output}`], env);
   };
   await makeOnce(sourceOf(set), () => dlio(sourceOf(set), join(temp.path, 'generated'), false));
+  // DLIO lists this directory, and a snapshot has no empty one.
+  await writeFile(join(sourceOf(set), 'valid/unused'), '');
 
   const metrics: Record<Name, Metric[]> = { ringload: [], local: [] };
   const systems = new Map<Name, System>();
