@@ -71,6 +71,9 @@ const withoutChildProcess = {
 /** What imports `require` of Node gets it: bundled packages that are CommonJS expect it. */
 const BANNER =
   "import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);";
+/** Sources are strict, and may ask for their own URL. */
+const COMMON_JS_BANNER =
+  "'use strict';\nconst importMetaUrl = require('node:url').pathToFileURL(__filename).href;";
 const FOR_NODE = {
   bundle: true,
   format: 'esm',
@@ -95,7 +98,8 @@ const TEST_THREADS = [
 /** The program's first file. `src/node/launch.ts` says why it is CommonJS. */
 const ENTRY = `#!/usr/bin/env node
 if (process.argv[2] === 'serve') require('./launch.js');
-import('../lib/main.js');
+if (process.argv[2] === 'load') require('./load.js');
+else import('../lib/main.js');
 `;
 
 const target = process.argv[2] === 'test' ? 'test' : 'build';
@@ -185,7 +189,8 @@ async function translateFiles() {
 /**
  * A thread is one file, beside the module that starts it: a dozen shared files would cost it 7 ms. The
  * command line is split, since each command needs a part of it, and shares no file with the others, so
- * that it reads few. So is the store thread, which needs the libraries of its mounts only.
+ * that it reads few. So is the store thread, which needs the libraries of its mounts only. `load` is also a
+ * file of its own, as CommonJS, which Node starts faster.
  */
 async function bundleProgram() {
   const options = {
@@ -208,6 +213,13 @@ async function bundleProgram() {
       format: 'cjs',
       banner: {},
       define: { 'import.meta.url': '__filename' },
+    }),
+    bundle({
+      ...options,
+      entryPoints: { 'cli/load': 'src/cli/load-main.ts' },
+      format: 'cjs',
+      banner: { js: COMMON_JS_BANNER },
+      define: { 'import.meta.url': 'importMetaUrl' },
     }),
   ]);
   writeFileSync(join(program, 'cli/package.json'), '{ "type": "commonjs" }\n');

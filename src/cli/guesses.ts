@@ -1,6 +1,5 @@
 /** What an unknown command or option may stand for. The parser itself finds misspellings. */
 import type { CommandSpec } from './command.ts';
-import { ROOT } from './tree.ts';
 
 /** What other tools call a command. */
 const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
@@ -25,12 +24,12 @@ const STORE_OPTIONS: Readonly<Record<string, string>> = {
 };
 
 /** @param word what follows `group` in place of one of its commands */
-export function meantBy(group: CommandSpec, word: string): string[] {
+export function meantBy(tree: CommandSpec, group: CommandSpec, word: string): string[] {
   // Before a path, the group's own name was meant as a command.
   const name = word.includes('/') ? group.name : word;
   const isMeant = (line: string): boolean => line.split(' ').at(-1) === name;
   const inGroup = linesCalled(`${group.name} ${name}`);
-  return inGroup.length > 0 ? inGroup : [...linesBelow(ROOT).filter(isMeant), ...linesCalled(name)];
+  return inGroup.length > 0 ? inGroup : [...linesBelow(tree).filter(isMeant), ...linesCalled(name)];
 }
 
 /** Undefined: the option is none with which other tools describe a store. */

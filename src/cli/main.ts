@@ -4,13 +4,13 @@
  * lost.
  */
 import { checkAddressSpace } from '../base/limits/process-limits.ts';
-import { RingloadError } from '../base/errors.ts';
 import { checkOpenFileLimit } from '../admin/config/system-limits.ts';
+import { asProgram } from './exit.ts';
 
-const { argv, env, stderr } = process;
+const { argv } = process;
 const fuse = () => import('./commands/fuse.ts');
 
-try {
+await asProgram(async () => {
   // Why before the import: with too few file descriptors, even the modules cannot be loaded.
   if (argv[2] === 'serve') {
     // SIGHUP never ends a peer, also while it starts; `runNode` gives the signal its meaning.
@@ -21,19 +21,11 @@ try {
   if (argv[2] === 'fuse' && argv[3] === 'run') await (await fuse()).runRole(argv[4]);
   else if (argv[2] === 'run-steward') await (await import('./run/steward.ts')).runSteward();
   else {
-    const [{ runCli }, { openStandardOutput }] = await Promise.all([
+    const [{ runInProcess }, { ROOT }] = await Promise.all([
       import('./program.ts'),
-      import('./terminal.ts'),
+      import('./tree.ts'),
     ]);
     const isFstab = argv[2]?.includes('://') === true && argv[4] === '-o';
-    const words = isFstab ? (await fuse()).wordsOfFstab(argv.slice(2)) : argv.slice(2);
-    const output = openStandardOutput();
-    process.exitCode = await runCli(words, { stdout: output.stream, stderr, env });
-    output.close();
+    await runInProcess(ROOT, isFstab ? (await fuse()).wordsOfFstab(argv.slice(2)) : argv.slice(2));
   }
-} catch (error) {
-  // `runCli` reports the errors of commands. This block reports earlier errors and faults of
-  // `runCli`.
-  stderr.write(`ringload: ${error instanceof Error ? error.message : String(error)}\n`);
-  process.exitCode = error instanceof RingloadError ? error.exitCode : 70;
-}
+});

@@ -11,19 +11,30 @@ import { CliContext } from './context.ts';
 import { printable } from './text/format.ts';
 import { meantBy, settingAdvice } from './guesses.ts';
 import { commonOptions, helpText } from './help.ts';
-import { Terminal, type TerminalOptions } from './terminal.ts';
-import { ROOT } from './tree.ts';
+import { openStandardOutput, Terminal, type TerminalOptions } from './terminal.ts';
 
 const USAGE_EXIT_CODE = 2;
 const NO_PEER_ADVICE =
   ": check --peer or RINGLOAD_PEER, start a peer with 'ringload serve', or use 'ringload run', which needs no cluster";
 
+/** As {@link runCli}, with the streams, the environment and the exit code of this process. */
+export async function runInProcess(tree: CommandSpec, words: readonly string[]): Promise<void> {
+  const { stderr, env } = process;
+  const output = openStandardOutput();
+  process.exitCode = await runCli(tree, words, { stdout: output.stream, stderr, env });
+  output.close();
+}
+
 /** @param words the command line without the program's name. Resolves with the exit code. */
-export async function runCli(words: readonly string[], io: TerminalOptions): Promise<number> {
-  const run = new Run(io);
+export async function runCli(
+  tree: CommandSpec,
+  words: readonly string[],
+  io: TerminalOptions,
+): Promise<number> {
+  const run = new Run(tree, io);
   try {
-    const argv = words[0] === 'help' ? helpRequest(words) : plainFlags(ROOT, words);
-    const root = await run.build([ROOT.name], ROOT, argv);
+    const argv = words[0] === 'help' ? helpRequest(words) : plainFlags(tree, words);
+    const root = await run.build([tree.name], tree, argv);
     addOptions(root, [...PEER_OPTIONS, ...OUTPUT_OPTIONS]);
     root.enablePositionalOptions();
     if (argv.some((word) => word === '-V' || word === '--version')) {
@@ -41,6 +52,7 @@ export async function runCli(words: readonly string[], io: TerminalOptions): Pro
 
 class Run {
   exitCode = 0;
+  readonly #tree: CommandSpec;
   readonly #terminal: Terminal;
   readonly #env: NodeJS.ProcessEnv;
   readonly #columns: number;
@@ -49,7 +61,8 @@ class Run {
   /** Text from the parser: a help text or the version. */
   #parserText = '';
 
-  constructor(io: TerminalOptions) {
+  constructor(tree: CommandSpec, io: TerminalOptions) {
+    this.#tree = tree;
     this.#terminal = new Terminal(io);
     this.#env = io.env;
     this.#columns = io.stdout.columns ?? 80;
@@ -83,7 +96,7 @@ class Run {
         }
         if (error.code === 'commander.unknownCommand') {
           const [word = ''] = command.args;
-          const meant = meantBy(spec, word).map((line) => `'ringload ${line}'`);
+          const meant = meantBy(this.#tree, spec, word).map((line) => `'ringload ${line}'`);
           if (meant.length > 0)
             error.message = `unknown command '${word}' (did you mean ${meant.join(' or ')}?)`;
           else if (!error.message.includes('\n'))

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { runCli } from '../../src/cli/program.ts';
+import { ROOT } from '../../src/cli/tree.ts';
 import { cleanEnvironment } from '../support/child.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { MAIN } from './support/run-cli.ts';
@@ -57,7 +58,7 @@ test.serial('output: no command succeeds when the disk is full', async (t) => {
   for (const line of commands) {
     const [stdout, stderr] = [createWriteStream('/dev/full'), new PassThrough()];
     const env = { RINGLOAD_PEER: peer.address };
-    const exitCode = await runCli(line.split(' '), { stdout, stderr, env });
+    const exitCode = await runCli(ROOT, line.split(' '), { stdout, stderr, env });
     stderr.end();
     const said = await text(stderr);
     t.true(said.includes(NO_SPACE), `${line}: ${said}`);

@@ -39,6 +39,14 @@ test.serial('start-up: neither the client nor a serving thread has zod', (t) => 
   }
 });
 
+test.serial('start-up: the bundle of load says what the whole program does', async (t) => {
+  for (const words of [['--help'], ['--endpoint', 'x'], ['--snapshot=true'], ['-V']]) {
+    const line = ['load', ...words];
+    const { stdout, stderr, exitCode } = await runInside(line);
+    t.like(await runCli(line), { stdout, stderr, exitCode });
+  }
+});
+
 test.serial('help: every command has a summary, examples and help with exit 0', async (t) => {
   const check = async (spec: CommandSpec, names: readonly string[]): Promise<void> => {
     t.true(spec.summary.length > 0 && spec.examples.length > 0, names.join(' '));

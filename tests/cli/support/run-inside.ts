@@ -2,6 +2,7 @@
 import { PassThrough } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { runCli } from '../../../src/cli/program.ts';
+import { ROOT } from '../../../src/cli/tree.ts';
 import { SUITE_CLIENT } from '../../support/suite-token.ts';
 import type { CliOptions } from './run-cli.ts';
 
@@ -12,7 +13,7 @@ export async function runInside(
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   for (const stream of [stdout, stderr]) Object.assign(stream, { isTTY: isScreen });
   const texts = Promise.all([buffer(stdout), text(stderr)]);
-  const exitCode = await runCli(words, { stdout, stderr, env: { ...SUITE_CLIENT, ...env } });
+  const exitCode = await runCli(ROOT, words, { stdout, stderr, env: { ...SUITE_CLIENT, ...env } });
   stdout.end();
   stderr.end();
   const [bytes, complained] = await texts;
