@@ -15,6 +15,7 @@ runs=(
   "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
   'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
   'load-far --rounds 3 --rows large,many --contenders ringload,s5cmd'
+  'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
   'epochs --rounds 3 --ways s3'
   'day --counts 1280000 --names flat --steps 2'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
@@ -37,7 +38,7 @@ runs=(
   'directories --seconds 5'
   'failover --runs 3 --count 1000'
   'threads --files 4 --tls off'
-  'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 1'
+  'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 3'
   'guests --rounds 3 --rows new'
 
   # From here on nothing is timed, so the host may do other work.
