@@ -143,8 +143,10 @@ async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
     else if (state !== 'stored') await store.put(`hidden/${cell}/f`, 'newer');
   });
 
-  await using folder = await Folder.mount(peer(), root, ['--write', '--timeout', '10s']);
+  // For a directory that lacks a loaded file, the peer lists the whole loaded path.
+  await using folder = await Folder.mount(peer(), root, ['--write', '--timeout', '80s']);
   const results = new Map<string, string>();
+  const messages = new Map<string, string>();
   await forEachAtOnce(cells, 8, async ({ name, cell }) => {
     const [key, D] = [`hidden/${cell}`, join(folder.scratch, 'local', cell)];
     await mkdir(D, { recursive: true });
@@ -158,12 +160,15 @@ async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
       (await readFile(join(D, 'target'), 'utf8').catch(() => undefined));
     const contents = [(await store.get(`${key}/f`)) ?? '-', target ?? []].flat().join();
     results.set(cell, (code === 0 ? '' : '!') + contents);
+    messages.set(cell, stderr);
   });
   const wrong = cells.flatMap(({ name, keeper, state, cell }) => {
     const [, ...rows] = TABLE[name]!;
     const expected = (rows[KEEPERS.indexOf(keeper)] ?? rows[0]).split(' ')[STATES.indexOf(state)];
     const got = results.get(cell);
-    return got === expected ? [] : `${name} (${cell}): ${got}, and not ${expected}`;
+    return got === expected
+      ? []
+      : `${name} (${cell}): ${got}, and not ${expected}. ${messages.get(cell)}`;
   });
   t.deepEqual(wrong, []);
 

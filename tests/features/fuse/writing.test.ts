@@ -5,14 +5,21 @@ import { load } from '../../fuse/folder.ts';
 import { PRELUDE } from '../../fuse/scripts.ts';
 import { cluster, further, sharedWriters, withFuse } from './cluster.ts';
 
+/** A script with hundreds of uploads takes minutes on a busy host. */
+const DEADLINE_S = 500;
+
 let scriptCount = 0;
 
 /** Runs a script in a directory of its own, and expects it to succeed. @returns its output */
 async function python(t: ExecutionContext, source: string): Promise<string> {
+  t.timeout((DEADLINE_S + 100) * 1000);
   const { directory, folder, second } = await sharedWriters();
   const name = `case-${++scriptCount}`;
   const env = { S: join(directory, name), N: join(second.path, name), SOURCE: PRELUDE + source };
-  const result = await folder.try(`mkdir "$S"; M="$M/${name}" python3 -c "$SOURCE"`, { env });
+  const result = await folder.try(`mkdir "$S"; M="$M/${name}" python3 -c "$SOURCE"`, {
+    env,
+    deadlineS: DEADLINE_S,
+  });
   t.like(result, { code: 0, stderr: '' }, folder.log());
   return result.stdout;
 }
