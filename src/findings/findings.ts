@@ -52,11 +52,9 @@ export function findingsOf({
     ...jobs.flatMap(jobChecks),
   ];
   const named = new Set(all.map(({ subject, path }) => subject === 'loads' && path));
-  for (const {
-    paths: [path = ''],
-    lack,
-  } of loads)
-    if (lack && !named.has(path)) all.push({ ...note('loads', lack.text, lack.remedy), path });
+  for (const { paths, lack } of loads)
+    if (lack && !paths.some((it) => named.has(it)))
+      all.push({ ...note('loads', lack.text, lack.remedy), path: paths[0] ?? '' });
   const merged = new Map<string, Finding>();
   for (const check of all) {
     const found = { at: [CLUSTER], ...check };

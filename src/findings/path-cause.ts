@@ -72,9 +72,16 @@ export async function pathCauseOf(need: Need, facts: PathFacts): Promise<Reason>
   return withLoad(['not-loaded', text], { path: directory }, asked);
 }
 
-/** Of a load that has lately failed, or is short. Undefined if a later load, or a rule, explains that. */
-export async function lackOf(load: PathRecord, facts: PathFacts): Promise<Reason | undefined> {
-  const [{ state }, [directory = '']] = [facts, load.paths];
+/**
+ * Of a load that has lately failed, or is short. Undefined if a later load, or a rule, explains that.
+ * @param directory the one of its paths that lacks something
+ */
+export async function lackOf(
+  load: PathRecord,
+  directory: string,
+  facts: PathFacts,
+): Promise<Reason | undefined> {
+  const { state } = facts;
   const isOpen =
     load.state === 'FAILED'
       ? state.jobs.has(load.jobId)

@@ -62,7 +62,7 @@ import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
-import type { PathCondition } from '../base/model/path-state.ts';
+import type { LoadCondition } from '../base/model/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/kept/path-mender.ts';
 import type { PathReport } from '../retention/kept/path-watch.ts';
 
@@ -197,7 +197,7 @@ export const PEER_CALLS = {
   pathRestored: call<null>('path.restored', 5000),
   /** These two go to the leader. */
   pathDoubt: call<null>('path.doubt', 5000),
-  pathStates: call<readonly JobId[], readonly PathCondition[]>('path.states', 2000),
+  pathStates: call<readonly JobId[], readonly LoadCondition[]>('path.states', 2000),
   repairCopy: call<readonly CopyOrder[], Results<CopyResult>>('repair.copyAll', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
   /** The same after a change of the ring: the caller also sees to the segments. */

@@ -98,6 +98,11 @@ export async function planCopies(
   return searches.map((search) => planOf(search, placement, fullPeers));
 }
 
+/** Whether a plain file lacks a further copy, or the copy of a peer that its load selects. */
+export function lacksCopies({ record, steps }: SegmentPlan): boolean {
+  return steps.some(({ isFurther }) => isFurther ?? !record.space);
+}
+
 function foundAt(search: Search): PeerId[] {
   const near = search.candidates.filter((peer) => search.copies.get(peer));
   return near.length > 0 ? near : holdersIn(search);

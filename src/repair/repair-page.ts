@@ -24,7 +24,14 @@ import {
 import type { RepairProgress } from './repair-progress.ts';
 import { segmentLengthOf } from '../cache/segment-cache.ts';
 import { sendOrders } from './copy-orders.ts';
-import { batchesOf, byFile, planCopies, type SegmentPlan, segmentCountOf } from './copy-plan.ts';
+import {
+  batchesOf,
+  byFile,
+  lacksCopies,
+  planCopies,
+  type SegmentPlan,
+  segmentCountOf,
+} from './copy-plan.ts';
 import type { CopyOrder, RecordSegment, RepairNetwork, Refusal } from './repair-network.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { type JobOrder, storeOffered } from '../versions/record-order.ts';
@@ -82,7 +89,7 @@ export interface PageOutcome {
   /** An owner has no room for a copy that is no further one, so its file is unfinished. */
   readonly waitsForRoom: boolean;
   readonly handedOverCount: number;
-  /** A file that was found without a further copy. */
+  /** A file that was found with too few copies. */
   readonly thin: string | undefined;
   /** The first copy that could not be made. */
   readonly refusal: Refusal | undefined;
@@ -206,7 +213,7 @@ export class PageRepair {
     let plans = await plan();
     const lost = plans.filter((it) => this.#care === 'fetch' && it.isMissing && !it.isWaiting);
     if (lost.length > 0) plans = await this.#copy(lost.map(fetchOf), knownFull).then(plan);
-    this.#thin ??= plans.find(({ steps }) => steps.some((it) => it.isFurther))?.record.path;
+    this.#thin ??= plans.find(lacksCopies)?.record.path;
     if (this.#care === 'count') {
       this.#leftOutCount += plans.flatMap(({ steps }) => steps).filter((it) => it.isFurther).length;
     } else {

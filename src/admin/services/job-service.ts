@@ -34,7 +34,7 @@ import {
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
-import { unproved } from '../../base/model/path-state.ts';
+import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
 import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
 import { lackOf } from '../../findings/path-cause.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
@@ -251,13 +251,13 @@ export class JobService {
     const shown: PathLoad[] = [];
     let lackCount = 0;
     for (const [at, load] of loads.entries()) {
-      const condition =
+      const { path = load.paths[0] ?? '', ...condition }: LoadCondition =
         load.state === 'SUCCEEDED'
           ? (told?.[at] ?? unproved('no leader tells its state'))
           : unproved(`its load is ${load.state}`);
       const conditionOf = () => Promise.resolve(condition);
       const [, text, remedy] =
-        (lackCount < LACK_MAX_COUNT && (await lackOf(load, { ...facts, conditionOf }))) || [];
+        (lackCount < LACK_MAX_COUNT && (await lackOf(load, path, { ...facts, conditionOf }))) || [];
       if (text) lackCount++;
       shown.push({
         ...pathLoadOf(load, condition),

@@ -9,6 +9,12 @@ export interface PathCondition {
   readonly hasAllBytes: boolean;
 }
 
+/** What the leader says of one load. */
+export interface LoadCondition extends PathCondition {
+  /** The one of its paths that lacks something, or else the first. Absent if the leader runs 0.6.0. */
+  readonly path?: string;
+}
+
 /** A pinned path, or a snapshot. */
 export interface KeptPath extends PathCondition {
   readonly path: string;

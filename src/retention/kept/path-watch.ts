@@ -15,6 +15,7 @@ import type { LostFiles } from '../../base/model/lost-files.ts';
 import {
   type KeptPath,
   NO_ROOM,
+  type LoadCondition,
   type PathCondition,
   unproved,
   pathStateText,
@@ -142,7 +143,7 @@ export class PathWatch {
   }
 
   /** Of loads that have succeeded, and of snapshots. A count that takes longer than a moment goes on for the next caller. */
-  async conditionsOf(jobIds: readonly JobId[]): Promise<PathCondition[]> {
+  async conditionsOf(jobIds: readonly JobId[]): Promise<LoadCondition[]> {
     const { clock } = this.#options;
     this.#follow();
     const whole = [...this.#entries.values()].filter(({ watched }) => !watched.isPart);
@@ -164,7 +165,11 @@ export class PathWatch {
       PATIENCE_MS,
       countAll().catch(() => undefined),
     );
-    return entries.map((it) => (it && !stale.has(it) ? this.#conditionOf(it) : UNCOUNTED));
+    return entries.map((it) =>
+      it && !stale.has(it)
+        ? { ...this.#conditionOf(it), path: pathWith(it.watched, it.finding?.at) }
+        : UNCOUNTED,
+    );
   }
 
   #keptPathOf(entry: Entry): KeptPath {

@@ -74,7 +74,7 @@ export async function testify(
   page: WitnessedPage,
 ): Promise<{ readonly next: string; readonly testimony: Testimony }> {
   const { next, lost } = await lostIn(options, page);
-  const missed = lost.filter((it) => isMissed(options, page, it));
+  const missed = page.facts ? lost.filter((it) => isMissed(options, page, it)) : [];
   const sure = missed.filter(({ record }) => !options.changes.doubts(record));
   const isUnsure = sure.length < missed.length;
   return { next, testimony: { lostCount: sure.length, example: sure[0]?.record.path, isUnsure } };
@@ -98,7 +98,7 @@ export async function bringBack(
     const { record } = each;
     const version = await versionAtStore(record.path);
     if (version === record.version) found.push(record);
-    else if (changes.doubts(record) || (page.facts && !isMissed(options, page, each))) return;
+    else if (changes.doubts(record) || !isMissed(options, page, each)) return;
     else if (version !== undefined && isSure(options, page, each) && !rules.expires(record.path))
       replaced.push(record);
     else gone ??= record.path;
@@ -152,8 +152,8 @@ function isMissed(
   { record, heldAt }: Lost,
 ): boolean {
   return (
-    facts?.missed.includes(heldAt) === true &&
-    !facts.renewed.some((root) => isAtOrBelow(root, record.path)) &&
+    facts?.missed.includes(heldAt) !== false &&
+    !facts?.renewed.some((root) => isAtOrBelow(root, record.path)) &&
     !changes.loadMarks.isPassedOver(state.current, heldAt, record)
   );
 }

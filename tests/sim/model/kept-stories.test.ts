@@ -87,6 +87,14 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
     hostCount: 2,
     steps: [load({ paths: [path, `${BUCKET}/d/b`] }), die()],
   },
+  'a path is not whole while a selected peer has no room for its copies': {
+    hostCount: 1,
+    steps: [
+      load({ replicas: 'all' }),
+      { ...admin, kind: 'rule', change: { quota: '12KiB' } },
+      { kind: 'join' },
+    ],
+  },
   'a path is whole if a load of metadata was followed by one of bytes': {
     hostCount: 1,
     steps: [
@@ -202,6 +210,25 @@ test.serial(
   },
 );
 
+test.serial(
+  'model: a failed load is not short of a file that a later one has removed',
+  async (t) => {
+    t.timeout(300_000);
+    const root = `${BUCKET}/d`;
+    const rest: Step = { kind: 'rest', followsRemedies: true };
+    const steps: Step[] = [
+      load({ path: root, keep: '86400s' }),
+      rest,
+      change([`${path}/0.bin`], 0),
+      { ...admin, kind: 'load', load: { index: `${BUCKET}/lists/inner` }, isDetached: false },
+      { kind: 'die', at: 0, count: 1 },
+      load({ path: root, snapshot: true }),
+      rest,
+    ];
+    t.is((await play({ seed: 21_393, hostCount: 2, isVersioned: true, steps })).broken, undefined);
+  },
+);
+
 /** The findings whose remedies are followed at the end. */
 async function remediesAfter(t: ExecutionContext, hostCount: number, steps: readonly Step[]) {
   t.timeout(300_000);
@@ -215,6 +242,14 @@ async function remediesAfter(t: ExecutionContext, hostCount: number, steps: read
 test.serial('model: the remedy for a short path has the filters of its load', async (t) => {
   const steps = [load({ keep: '3600s', include: ['*.bin'] }), change(files, 102), wipe];
   t.regex(await remediesAfter(t, 1, steps), /is short: .* load \S+ --include '\*\.bin'$/m);
+});
+
+test.serial('model: no remedy is for the whole one of the two paths of a load', async (t) => {
+  const other = `${BUCKET}/d/b`;
+  const steps = [load({ paths: [path, other], keep: '3600s' }), change(filesIn(other), 102), wipe];
+  const remedies = await remediesAfter(t, 1, steps);
+  t.regex(remedies, /d\/b is short/);
+  t.notRegex(remedies, /lack a part of \S+d\/a/);
 });
 
 test.serial("model: a team's pinned path is short if it lacks an admin's reload", async (t) => {

@@ -361,9 +361,12 @@ export class Model {
   /** What a file may be after the pass, for each version that the pass may have listed. */
   #outcomes({ spec, roots, sinceMs }: Pass, file: File): Content[] {
     const { path, versions } = file;
-    const outcomes = this.bucket.since(path, sinceMs).flatMap((version) => {
+    const outcomes = this.bucket.since(path, sinceMs).flatMap((version, at, all) => {
       if (passes(spec, path, version))
         return spec.fit ? [version.content, ...versions] : [version.content];
+      // An object that changes after it was listed is fetched in its new version.
+      if (version.content !== ABSENT && all.slice(0, at).some((it) => passes(spec, path, it)))
+        return [version.content, ...versions];
       if (version.content !== ABSENT || spec.keepDeleted) return [...versions];
       const pins = this.rules.pins.filter(
         (it) => isWithin(it.path, path) && it.untilMs === Infinity,
