@@ -372,6 +372,21 @@ test('driver: a voter keeps its vote if two others have died a moment ago', asyn
   await cluster.stop();
 });
 
+test('driver: a learner gets no vote if it has died a moment ago, together with a voter', async (t) => {
+  const cluster = await LocalCluster.of(4);
+  const leader = await cluster.leader();
+  await cluster.ticks(3);
+  const [learner, voter] = [...cluster.members.values()].filter(({ id }) => id !== leader.id);
+  const { consensus } = leader;
+  const change = (kind: 'demote' | 'add-voter') => consensus.changeMembership({ kind, id: learner!.id }, 600_000);
+  await Promise.all([change('demote'), cluster.ticks(3)]);
+  for (const { id } of [learner!, voter!]) cluster.isolated.add(id);
+  await Promise.all([rejects(t, change('add-voter'), 'conflict'), cluster.ticks(50)]);
+  t.is(consensus.status().voters.length, 3);
+  t.is(consensus.status().role, 'leader');
+  await cluster.stop();
+});
+
 test('driver: while one removal is not committed another one is refused, then made', async (t) => {
   const cluster = await LocalCluster.of(5);
   const leader = await cluster.leader();

@@ -152,15 +152,15 @@ export class LeaderRequests {
   }
 
   /**
-   * A voter that goes may be one that the quorum needs, because others have died a moment ago. So a quorum of the
-   * remaining voters has to respond first.
+   * Members that have died a moment ago still count as active. A change that counts on them would end the quorum
+   * for good. So a quorum of the voters that the change leads to has to respond first.
    */
   #hasFreshQuorum(open: OpenChange, core: RequestCore, { voters }: RequestView): boolean {
-    const remaining = votersAfter(voters, open.change);
-    if (remaining.length >= voters.length) return true;
+    const after = votersAfter(voters, open.change);
+    if (after.length === voters.length) return true;
     if (!open.heard) core.heartbeat();
     const heard = (open.heard ??= new Set([this.#self]));
-    return remaining.filter((id) => heard.has(id)).length >= quorumOf(remaining.length);
+    return after.filter((id) => heard.has(id)).length >= quorumOf(after.length);
   }
 
   /**
