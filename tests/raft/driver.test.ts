@@ -378,7 +378,8 @@ test('driver: a learner gets no vote if it has died a moment ago, together with 
   await cluster.ticks(3);
   const [learner, voter] = [...cluster.members.values()].filter(({ id }) => id !== leader.id);
   const { consensus } = leader;
-  const change = (kind: 'demote' | 'add-voter') => consensus.changeMembership({ kind, id: learner!.id }, 600_000);
+  const change = (kind: 'demote' | 'add-voter') =>
+    consensus.changeMembership({ kind, id: learner!.id }, 600_000);
   await Promise.all([change('demote'), cluster.ticks(3)]);
   for (const { id } of [learner!, voter!]) cluster.isolated.add(id);
   await Promise.all([rejects(t, change('add-voter'), 'conflict'), cluster.ticks(50)]);

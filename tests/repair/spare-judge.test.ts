@@ -109,10 +109,10 @@ const ROWS: Row[] = [
   ['a peer with a record is silent', 'unknown', (_a, _b, c) => (c.isSilent = true)],
   ['its owner does not know its rules', 'unknown', (a) => (a.isKnown = false)],
   ['its owner has another ring', 'unknown', (a) => (a.state = { ...a.state, epoch: 9 as Epoch })],
-  ['it is loaded and has no record', 'stays', (...all) => withRecord(all, undefined)],
+  ['it is loaded and has no record', 'lacked', (...all) => withRecord(all, undefined)],
   [
     'the record is of another version',
-    'stays',
+    'lacked',
     (...all) => withRecord(all, { ...RECORD, version: 'x' }),
   ],
   [

@@ -3,7 +3,7 @@
  *
  * Each record of the version has its own copies, and a copy has to be spare by all of them. The records are those of
  * all peers near the file, and that of a snapshot which has let go of the copy. Without any, a segment that was read
- * through has one copy, and a loaded one stays.
+ * through has one copy, and a loaded one waits for its record to be restored.
  *
  * A copy also stays
  * - while it is leased, and if a load has ended since its records were read, which may have asked for more copies;
@@ -56,7 +56,7 @@ export interface Suspect {
 
 export interface Judged {
   readonly droppedCount: number;
-  /** Their owners lack them. */
+  /** Their owners lack them, or their records. */
   readonly lacked: readonly Suspect[];
   /** A peer has not responded, or the cluster has changed. */
   readonly unknown: readonly Suspect[];
@@ -108,7 +108,7 @@ export class SpareJudge {
       const drops: Promise<boolean>[] = [];
       for (const { suspect, ownerships, keepers, isUnknown } of strays) {
         if (!isSame || isUnknown || isPromised(suspect.key)) unknown.push(suspect);
-        else if (ownerships.every((it) => isSpare(it, keepers)))
+        else if (ownerships.length > 0 && ownerships.every((it) => isSpare(it, keepers)))
           drops.push(copies.drop(suspect.key));
         else lacked.push(suspect);
       }
@@ -150,7 +150,7 @@ export class SpareJudge {
       const { suspect, ownerships, isLoaded } = each;
       each.isUnknown = !peersNearFile(ring, suspect.key.path).every((peer) => heard.has(peer));
       if (ownerships.length === 0 && !isLoaded) ownerships.push(ownership(suspect, READ_THROUGH));
-      return mayBeStray(each) && (ownerships.length > 0 || each.isUnknown);
+      return mayBeStray(each);
     });
   }
 

@@ -5,7 +5,7 @@
  * It walks the pinned segments of the cache, because the record of a file leaves with its first segment. It does
  * so after repair, for a new pin, after a start, and as a routine. Snapshots name the copies that they let go of.
  * What cannot be dropped yet waits by name, and too many names lead to another walk. What the owners still lack when
- * repair has ended is looked at again after a load, which may have brought it to them.
+ * repair has ended is looked at again after a load or a restore, which may have brought it to them.
  *
  * A spare copy is dropped, and not only unprotected. It would otherwise push out data that has no other copy, and a
  * restart would have to remember that its pin does not count.
@@ -89,7 +89,7 @@ export class SpareSweep {
     if (pinned.length > 0) void this.#request();
   }
 
-  /** A load below the root has succeeded. Empty text: anywhere. */
+  /** A load below the root has succeeded, or files were restored. Empty text: anywhere. */
   loaded(root: string): void {
     const meant = [...this.#lacked].filter(([, { key }]) => root === '' || isUnder(root, key.path));
     for (const [name, suspect] of meant) {

@@ -229,6 +229,18 @@ test.serial(
   },
 );
 
+test.serial('model: a stand-in drops its pinned copies of files that are restored', async (t) => {
+  t.timeout(300_000);
+  const steps: Step[] = [
+    pin,
+    { kind: 'wipe', at: 1, seconds: 12 },
+    load(),
+    { kind: 'die', at: 1, count: 1 },
+    { kind: 'rest', followsRemedies: false },
+  ];
+  t.is((await play({ seed: 22_281, hostCount: 3, isVersioned: true, steps })).broken, undefined);
+});
+
 /** The findings whose remedies are followed at the end. */
 async function remediesAfter(t: ExecutionContext, hostCount: number, steps: readonly Step[]) {
   t.timeout(300_000);

@@ -211,6 +211,7 @@ export function openRepairParts(context: Context): RepairParts {
   calls.pathRestored.handle(() => {
     repairer.recount();
     risks.restored();
+    spares.loaded('');
   });
   const report = (): RepairReport => ({
     ...repairer.status,
