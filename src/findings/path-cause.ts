@@ -5,7 +5,7 @@
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
 import type { PathCondition } from '../base/model/path-state.ts';
-import type { LastingFilters } from '../base/model/load-filters.ts';
+import { namesOf, type LastingFilters } from '../base/model/load-filters.ts';
 import { shellWord } from '../base/text/shell-word.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';
@@ -156,8 +156,11 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
   if (pathState === 'restoring') return ['loading', `${path} is being restored: ${reason}`];
   const hasLostMember = isProved(load) && mayHaveLost(load, state) && pathState !== 'whole';
   const how = hasLostMember ? 'a member has gone since its load' : 'it was evicted or lost';
-  if (pathState === 'short' || hasLostMember)
-    return again(['evicted', `the caches lack a part of ${path}: ${how}`]);
+  if (pathState === 'short' || hasLostMember) {
+    // A filter by size may leave out the new version of a file whose old one is lost.
+    const byName = { path, ...namesOf(load.filters ?? {}) };
+    return withLoad(['evicted', `the caches lack a part of ${path}: ${how}`], byName, asked);
+  }
   if (load.proof?.lastFree) return again(['not-loaded', `a part of ${path} was freed`]);
   if (!takesAllFiles(load) && load.part === undefined) {
     const text = `the filters of the load of ${path} have left files out`;

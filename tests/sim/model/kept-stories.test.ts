@@ -256,6 +256,12 @@ test.serial('model: the remedy for a short path has the filters of its load', as
   t.regex(await remediesAfter(t, 1, steps), /is short: .* load \S+ --include '\*\.bin'$/m);
 });
 
+test.serial('model: the remedy for a lack takes a file that has become too small', async (t) => {
+  const bySize = load({ minSize: 1000, include: ['*.bin'] });
+  const steps = [load(), change(files, 128), wipe, bySize];
+  t.regex(await remediesAfter(t, 1, steps), /lack a part of .* load \S+ --include '\*\.bin'$/m);
+});
+
 test.serial('model: no remedy is for the whole one of the two paths of a load', async (t) => {
   const other = `${BUCKET}/d/b`;
   const steps = [load({ paths: [path, other], keep: '3600s' }), change(filesIn(other), 102), wipe];
