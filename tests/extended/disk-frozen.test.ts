@@ -7,6 +7,7 @@ import { cli } from '../fault/commands.ts';
 import { expectBytes, expectBytesFromCache, metricOf } from '../fault/expect.ts';
 import { Stage } from '../fault/stage.ts';
 import { sampled } from '../support/depth.ts';
+import { untilLocked } from '../support/directory-lock.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { mountMissing, Volume } from './support/disk-tools.ts';
@@ -78,6 +79,7 @@ requires(mountMissing())(
       WAIT_MS,
     );
     await expectBytesFromCache(t, stage, keys, [peer], first.prefix);
+    await untilLocked(path);
     await t.throwsAsync(lockLevel(path, 'cache directory'), { code: 'data_dir_locked' });
     t.is(
       await metricOf(peer, 'ringload_segments_corrupt_total'),

@@ -1,8 +1,9 @@
 /** What keeps a peer from starting: an exit code, one line that says why, and nothing damaged. */
-import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { Child, type ChildExit, cleanEnvironment } from '../support/child.ts';
+import { untilLocked } from '../support/directory-lock.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -104,7 +105,7 @@ test.serial('start: a data directory in use is refused, its owner goes on', asyn
 });
 
 inCampaign(
-  'start: a cache directory in use is refused, whoever crashed lets go of it',
+  'start: a cache directory in use is refused, also after its lock was deleted, until a crash',
   async (t) => {
     const shared = place('shared-cache');
     const argsOf = async (name: string): Promise<string[]> => {
@@ -119,8 +120,14 @@ inCampaign(
       });
     const owner = await start(t, ...(await argsOf('first-of-two')));
     await isServing(owner);
-    const attempt = await serve(t, ...(await argsOf('second-of-two')));
-    expectRefusal(t, attempt, /cache directory .*shared-cache: another process uses it/);
+    const expectInUse = async (): Promise<void> => {
+      const attempt = await serve(t, ...(await argsOf('second-of-two')));
+      expectRefusal(t, attempt, /cache directory .*shared-cache: another process uses it/);
+    };
+    await expectInUse();
+    await rm(join(shared, 'lock'), { recursive: true });
+    await untilLocked(shared);
+    await expectInUse();
     t.is(owner.exit, undefined, 'its owner goes on');
     owner.kill('SIGKILL');
     await owner.exited;

@@ -36,7 +36,7 @@ export interface DiskWatchOptions {
   readonly onChange: () => void;
   /** The time from which the age of a segment counts. */
   readonly stamp: () => number;
-  /** @throws if another process has taken the directory */
+  /** Locks the directory if its lock is gone. @throws if another process has taken it */
   readonly relock: ((path: string) => Promise<void>) | undefined;
   readonly ailments: Ailments;
   readonly clock: Clock;
@@ -96,10 +96,13 @@ export class DiskWatch {
   }
 
   async #probe(): Promise<void> {
-    const { directory } = this.#options;
+    const { directory, relock } = this.#options;
     await directory.confirmFiles();
     if (directory.state !== 'ok') return;
-    await this.#write().catch((thrown: unknown) => directory.fail(cacheIoError('probe', thrown)));
+    await this.#write().then(
+      () => relock?.(directory.files.directoryPath),
+      (thrown: unknown) => directory.fail(cacheIoError('probe', thrown)),
+    );
   }
 
   async #write(): Promise<void> {

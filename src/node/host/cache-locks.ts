@@ -13,7 +13,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { toRingloadError } from '../../base/errors.ts';
 import { diskQueueOf, openDiskQueues } from '../../base/io/disk-queues.ts';
 import type { Logger } from '../../base/logger.ts';
-import { lockLevel, type Level } from '../../cache/io/catalogue/open-level.ts';
+import { lockFileIdOf, lockLevel, type Level } from '../../cache/io/catalogue/open-level.ts';
 import { makeOwnDirectory, ownDirectoryOf } from '../../cache/io/regions/own-directory.ts';
 import type { Closer } from '../closer.ts';
 
@@ -25,7 +25,7 @@ const kept = new Map<string, Level>();
 interface LockedDirectory {
   /** The configured directory, or a private one in it. */
   readonly path: string;
-  /** Locks it anew, because its disk may have been emptied or replaced. */
+  /** Locks it anew if the lock is gone, as on a disk that was emptied or replaced. */
   readonly relock: () => Promise<void>;
 }
 
@@ -44,6 +44,8 @@ export async function lockCacheDirectories(
 
 async function lock(path: string, closer: Closer, logger: Logger): Promise<LockedDirectory> {
   let own: string | undefined;
+  let lockedId: string | undefined;
+  let hasWarned = false;
   const queue = diskQueueOf(path);
   let level = kept.get(path);
   kept.delete(path);
@@ -67,18 +69,27 @@ async function lock(path: string, closer: Closer, logger: Logger): Promise<Locke
       });
     }
     await identify(path);
+    lockedId = await lockFileIdOf(own);
+    hasWarned = false;
   };
   const doWithout = (thrown: unknown): void => {
     if (isLocked(thrown)) throw thrown;
+    if (hasWarned) return;
+    hasWarned = true;
     logger.warn('cannot lock a cache directory', { path, reason: toRingloadError(thrown).message });
   };
   await queue.run('write', take).catch(doWithout);
   const retake = async (): Promise<void> => {
     await level?.close().catch(() => undefined);
-    level = undefined;
+    [level, lockedId] = [undefined, undefined];
     await take();
   };
-  return { path: (own ??= path), relock: () => queue.run('write', retake).catch(doWithout) };
+  const directory = (own ??= path);
+  const relock = async (): Promise<void> => {
+    const id = await queue.run('read', () => lockFileIdOf(directory));
+    if (id === undefined || id !== lockedId) await queue.run('write', retake);
+  };
+  return { path: directory, relock: () => relock().catch(doWithout) };
 }
 
 async function identify(path: string): Promise<void> {

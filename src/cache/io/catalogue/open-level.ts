@@ -2,7 +2,7 @@
  * Opens the LevelDB of the file catalogue after any crash or disk fault: moves damaged tables away
  * before LevelDB reads them, and repairs the rest.
  */
-import { mkdir, readdir, rename } from 'node:fs/promises';
+import { mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 
@@ -47,6 +47,13 @@ export async function lockLevel(directoryPath: string, what = 'file catalog'): P
     if (isLocked(error)) throw lockedError(directoryPath, error, what);
     throw cacheIoError(`lock the ${what} ${directoryPath}`, causeOf(error));
   }
+}
+
+/** Names the file that {@link lockLevel} locks. A lock on a file that was deleted keeps nobody out. */
+export async function lockFileIdOf(directoryPath: string): Promise<string | undefined> {
+  const path = join(directoryPath, LOCK_FOLDER, 'LOCK');
+  const found = await stat(path, { bigint: true }).catch(() => undefined);
+  return found && `${found.dev}:${found.ino}`;
 }
 
 /** @throws data_dir_locked, data_corrupt, cache_io */
