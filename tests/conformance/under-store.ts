@@ -137,12 +137,14 @@ export function testUnderStore(suite: UnderStoreSuite): void {
     for (const [index, after] of all.entries()) {
       const request = { root: fixture.root, after, limit: 1_000 };
       const page = await fixture.store.list(request, never);
+      // In a store's own order, a page may be the rest of one that the store has sent earlier.
+      t.true(page.done || hasOwnOrder);
+      const rest = page.done ? [] : await listAll(fixture.store, fixture.root, 1_000, page.cursor);
       t.deepEqual(
-        page.objects.filter(isOwn).map(({ path }) => path),
+        [...page.objects, ...rest].filter(isOwn).map(({ path }) => path),
         all.slice(index + 1),
         `after ${after}`,
       );
-      t.true(page.done);
     }
     // A path that does not exist has no place in another order.
     if (hasOwnOrder) return;
@@ -232,11 +234,12 @@ export async function listAll(
   store: UnderStore,
   root: string,
   limit: number,
+  cursor?: string,
 ): Promise<readonly UfsObject[]> {
   const objects: UfsObject[] = [];
   let page: ListPage | undefined;
   while (page?.done !== true) {
-    const after = page?.cursor;
+    const after = page ? page.cursor : cursor;
     if (page && after === undefined) throw new Error('a page that is not the last has no cursor');
     page = await store.list(after === undefined ? { root, limit } : { root, after, limit }, never);
     if (page.objects.length > limit) throw new Error('a page is larger than its limit');
