@@ -200,6 +200,13 @@ test('kept paths: an older snapshot gets its names back, also of files that were
 
 test('kept paths: a member that drains is no witness', async (t) => {
   const { story, fleet } = await kept(t);
+  const drained = story.third.catalog;
+  const putAll = drained.putAll.bind(drained);
+  const told: string[] = [];
+  drained.putAll = (records, ...rest) => {
+    told.push(...records.flatMap(({ path, space }) => (space === '$' ? path : [])));
+    return putAll(records, ...rest);
+  };
   await fleet.settle(
     'a drain',
     story.leader.services!.admin.remove(story.third.id, { force: false }),
@@ -208,6 +215,7 @@ test('kept paths: a member that drains is no witness', async (t) => {
   for (const { catalog } of [story.leader, story.second])
     for (const path of PATHS)
       t.true((await catalog.getAll([path, `$/${path}`])).some(Boolean), path);
+  t.deepEqual(told, []);
 });
 
 test('kept paths: the count follows a snapshot, a nested load and a free, and a lost member is made good', async (t) => {

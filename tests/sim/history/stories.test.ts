@@ -1,5 +1,6 @@
 /** The stories of reloads and of undone changes hold, and find each of these defects with every seed. */
 import test from 'ava';
+import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
 import { AbsentRecords } from '../../../src/read/engine/records/absent-records.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
@@ -32,10 +33,32 @@ interface Defect {
   readonly plant: () => () => void;
 }
 
+/** The serving threads of a cut-off peer pass each read to the main thread, where the next two defects are. */
+const plantIdleThreads = replaced(SharedRecords.prototype, 'takeLease', (original) => {
+  return function (this: SharedRecords, kind, leftMs) {
+    original.call(this, kind, kind === 'cutOff' ? () => 0 : leftMs);
+  };
+});
+
+function plantNoService(): () => void {
+  const undos = [
+    plantIdleThreads(),
+    replaced(Currency.prototype, 'catchUp', (original) => {
+      return function (this: Currency, isCovered) {
+        return this.isCutOff
+          ? Promise.reject(new Error('cut off'))
+          : original.call(this, isCovered);
+      };
+    })(),
+  ];
+  return () => undos.forEach((undo) => undo());
+}
+
 /** A read at a cut-off peer takes every file below a snapshot for written, and so asks the store. */
 function plantLiveBytes(): () => void {
   let isCutOff = false;
   const undos = [
+    plantIdleThreads(),
     replaced(Currency.prototype, 'catchUp', (original) => {
       return function (this: Currency, isCovered) {
         ({ isCutOff } = this);
@@ -189,13 +212,7 @@ const DEFECTS: readonly Defect[] = [
     name: 'a cut-off peer serves nothing',
     stories: ['the last member restarts without the store'],
     breaks: 'loaded stays readable',
-    plant: replaced(Currency.prototype, 'catchUp', (original) => {
-      return function (this: Currency, isCovered) {
-        return this.isCutOff
-          ? Promise.reject(new Error('cut off'))
-          : original.call(this, isCovered);
-      };
-    }),
+    plant: plantNoService,
   },
   {
     name: 'a guest does not check its records after a load',
