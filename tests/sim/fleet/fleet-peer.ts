@@ -114,6 +114,8 @@ export class FleetPeer {
   async stop(): Promise<void> {
     await this.services?.life.drain();
     await this.#closer?.close();
+    // The end of a process closes its connections.
+    await this.services?.cluster.network.close();
     this.powerOff();
   }
 
