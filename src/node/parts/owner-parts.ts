@@ -1,6 +1,5 @@
 /** Opens this peer's part in loads as an owner: the executor of its tasks, and the moves of what it holds. */
 import { sumOf } from '../../base/io/running-sum.ts';
-import { isSameCopies } from '../../base/model/copies.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
@@ -61,12 +60,9 @@ export function openExecutor(
     mayTrustCaches: (path) => reads.files.mayTrustCaches(path),
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
-    onNarrowed: (records) => {
-      // After any such request, repair compares all files of the job when that ends.
-      const lacking = records.find(({ record, written }) => !isSameCopies(record, written));
-      if (lacking) repair.repairer.request([lacking.record.path]);
-      return formerHomes.tell(records);
-    },
+    // After any such request, repair compares all files of the job when that ends.
+    onThin: ({ path }) => repair.repairer.request([path]),
+    onNarrowed: (records) => formerHomes.tell(records),
     onNew: (records) => news.note(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,

@@ -87,6 +87,16 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
     hostCount: 2,
     steps: [load({ paths: [path, `${BUCKET}/d/b`] }), die()],
   },
+  'a lost file gets all its copies again after a load of the directory above': {
+    hostCount: 2,
+    steps: [
+      load({ replicas: 2 }),
+      { ...wipe, seconds: 12 },
+      { ...wipe, at: 1 },
+      { kind: 'rest', followsRemedies: false },
+      load({ path: `${BUCKET}/d` }),
+    ],
+  },
   'a path is not whole while a selected peer has no room for its copies': {
     hostCount: 1,
     steps: [

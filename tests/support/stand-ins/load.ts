@@ -60,6 +60,7 @@ export function executorStandIns() {
     scan: nothing,
     whenFreed: ignore,
     onChanged: ignore,
+    onThin: ignore,
     onNarrowed: nothing,
     onNew: nothing,
     versionAtStore: nothing,

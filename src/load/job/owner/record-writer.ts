@@ -3,7 +3,7 @@
  * million small files do not need a million syncs.
  */
 import { withPart } from '../../../base/model/part.ts';
-import { withCopiesOf } from '../../../base/model/copies.ts';
+import { isSameCopies, withCopiesOf } from '../../../base/model/copies.ts';
 import type { JobId } from '../../../base/ids.ts';
 import { withAttributes } from '../../../base/model/object-attributes.ts';
 import {
@@ -39,6 +39,8 @@ interface Waiting extends Rules {
 export class RecordWriter {
   /** Gets the stored records in which more has changed than the number of the pass. */
   onChanged: ((records: readonly FileRecord[]) => void) | undefined;
+  /** Gets a stored record that has more copies than its task stores. */
+  onThin: ((record: FileRecord) => void) | undefined;
   /** `put` resolves only after this. Never rejects. */
   onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
   /** Gets the records whose content is new here. As `onNarrowed`. */
@@ -105,6 +107,7 @@ export class RecordWriter {
     const narrowed: Narrowed[] = [];
     const news: FileRecord[] = [];
     const brought: FileRecord[] = [];
+    let thin: FileRecord | undefined;
     for (const { records, reload, holder, overlapsFrom, keepsCopies } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -123,11 +126,13 @@ export class RecordWriter {
         if (isBrought) brought.push(record);
         if (before && isBrought && withCopiesOf(wanted, before) !== wanted)
           narrowed.push({ old: before, record, written: wanted });
+        if (!isSameCopies(record, wanted)) thin ??= record;
         held.push({ holder, record, isNew: record !== before });
       });
     }
     await this.#catalog.hold(held);
     this.onChanged?.(news);
+    if (thin) this.onThin?.(thin);
     if (brought.length > 0) await this.onNew?.(brought);
     if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;

@@ -19,6 +19,7 @@ export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
   readonly catalog: FileCatalog;
   readonly onChanged: RecordWriter['onChanged'];
+  readonly onThin: RecordWriter['onThin'];
   readonly onNarrowed: RecordWriter['onNarrowed'];
   readonly onNew: RecordWriter['onNew'];
   /** Decides between passes that overlap. Undefined: the file does not exist. */
@@ -43,6 +44,7 @@ export class TaskRecords {
     this.#options = options;
     this.writer = new RecordWriter(options.catalog);
     this.writer.onChanged = options.onChanged;
+    this.writer.onThin = options.onThin;
     this.writer.onNarrowed = options.onNarrowed;
     this.writer.onNew = options.onNew;
     this.old = new OldVersions(options);
