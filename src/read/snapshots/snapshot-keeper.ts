@@ -51,6 +51,7 @@ export interface SnapshotKeeperOptions extends SharingParts {
     leasesOf(key: SegmentKey): JobId[];
     endLease(key: SegmentKey, job: JobId): unknown;
     awaitProtection(protect: () => Promise<unknown>): void;
+    whenRead(): Promise<void>;
   };
   /** No snapshot keeps these versions any more: the judge of versions may drop them. */
   readonly onGivenUp: (records: readonly FileRecord[]) => Promise<unknown>;
@@ -82,6 +83,8 @@ export class SnapshotKeeper {
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
     options.cache.awaitProtection(() => this.#queue(() => this.#leaseAll()));
+    // The index on the disk has the leases of snapshots that were removed since.
+    void options.cache.whenRead().then(() => this.#release());
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();
     });
