@@ -13,7 +13,9 @@ import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
+  isProved,
   loadedPathsOf,
+  mayHaveLost,
   type PathRecord,
   touches,
 } from '../../cluster/state/records/loaded-paths.ts';
@@ -242,13 +244,18 @@ function bytesWantedBy(
   load: PathRecord,
   root: string,
 ): (record: FileRecord) => boolean {
-  const ofMetadata = loadedPathsOf(options.state.current)
+  const state = options.state.current;
+  const ofMetadata = loadedPathsOf(state)
     .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
     // The load has asked for the bytes of all that earlier ones have brought.
     .filter(({ number }) => !load.filters || number >= load.number)
     .map((other) => takerOf(options, other));
+  // A load of metadata makes new records in place of those of a lost member. A file that is older than the load was its own.
+  const mayBeRenewed = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
+  const ownBeforeMs = mayBeRenewed && load.filters ? load.proof.submittedMs : -Infinity;
   return (record) =>
     (load.filters ? firstNumberOf(record) <= load.number : record.loadNumber === load.number) ||
+    record.mtimeMs < ownBeforeMs ||
     !ofMetadata.some((takes) => takes(record));
 }
 

@@ -151,7 +151,7 @@ async function rest(
     obstacle ?? 'jobs keep running',
   );
   stage.world.say(
-    `at rest: ${JSON.stringify({ ...(seen as AtRest | undefined), cached: undefined, bulk: undefined })}`,
+    `at rest: ${JSON.stringify({ ...(seen as AtRest | undefined), cached: undefined, bulk: undefined, loadedNames: undefined })}`,
   );
   return seen;
 }

@@ -97,6 +97,27 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       load({ path: `${BUCKET}/d` }),
     ],
   },
+  'a removed snapshot that was restored protects nothing after a restart': {
+    hostCount: 1,
+    steps: [
+      // A start reads the index of most regions late.
+      load({ path: `${BULK}/all`, keep: '3600s', fit: 2 ** 30 }),
+      load({ path: `${BUCKET}/d2` }),
+      load({ path: `${path}/x` }),
+      load({ path: `${path}/x`, snapshot: true }),
+      wipe,
+    ],
+  },
+  'pinned files come back whose host has died during a load of their metadata': {
+    hostCount: 2,
+    steps: [
+      load({ keep: '3600s' }),
+      { kind: 'rest', followsRemedies: false },
+      { ...load({ metadataOnly: true }), isDetached: true } as Step,
+      die(),
+      { kind: 'rest', followsRemedies: false },
+    ],
+  },
   'a path is not whole while a selected peer has no room for its copies': {
     hostCount: 1,
     steps: [

@@ -252,7 +252,11 @@ export class Stage extends SimCluster {
     }
     const sumOf = (field: 'pinnedBytes' | 'leasedBytes') =>
       caches.reduce((sum, it) => sum + it.usage()[field], 0);
+    const known = await Promise.all(
+      this.hosts.filter(({ running }) => running).map(({ catalog }) => catalog.getAll(FILES)),
+    );
     return {
+      loadedNames: known.flat().flatMap((it) => (it?.loadedBy ? it.path : [])),
       cached: [...cached.values()],
       bulk,
       pinnedBytes: sumOf('pinnedBytes'),

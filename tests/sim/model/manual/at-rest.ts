@@ -141,15 +141,15 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
       : [...model.snapshots.get(snapshot)!.files];
   const mostOf = (path: string, { pass }: Held): number =>
     snapshot ? pass!.spec.replicaCount : model.files.get(path)!.mostCopies;
-  // A read brings the bytes of a lost file back, but it does not load the file again.
-  const isOnlyRead = ({ risk, deathCount, pass }: Held): boolean =>
-    !state.isKept && risk === 'name' && deathCount > 0 && model.readMs > (pass?.sinceMs ?? 0);
+  // A file whose metadata is lost is not loaded, although a read or a former owner may have left its bytes.
+  const isNameLost = (path: string, { risk, deathCount }: Held): boolean =>
+    !state.isKept && risk === 'name' && deathCount > 0 && !seen.loadedNames.includes(path);
   const mayLack = ([path, held]: readonly [string, Held]): boolean =>
     [...held.versions].some(
       (it) =>
         it !== ABSENT &&
         (held.mayBeLost ||
-          isOnlyRead(held) ||
+          isNameLost(path, held) ||
           !isIdentifiable(model, held) ||
           copiesOn(seen, path, it) < mostOf(path, held)),
     );

@@ -83,6 +83,8 @@ export interface Disks {
       readonly retired: number;
     }[];
   }[];
+  /** The files of whose load a running host has the metadata. */
+  readonly loadedNames: readonly string[];
   /** Each cached segment of the bulk. */
   readonly bulk: readonly { readonly path: string; readonly bytes: number }[];
   /** What pins protect, and what snapshots or loads protect. */
