@@ -163,7 +163,9 @@ export const RESPONSE: Parser = {
         assert.equal(rest.length, bodyBytes);
         assert.deepEqual(rest, bytes.subarray(end, end + bodyBytes));
         for (const [given, value] of fieldsIn(bytes.toString('latin1', 0, end))) {
-          assert.doesNotMatch(given, /^transfer-encoding$/i);
+          // A request to slow down is taken without its body.
+          if (/^transfer-encoding$/i.test(given))
+            assert.ok([429, 503].includes(response.head.status) && bodyBytes === 0, given);
           if (/^content-length$/i.test(given))
             assert.equal(response.head.headers['content-length'], value);
         }
