@@ -139,8 +139,10 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
     snapshot === undefined
       ? [...model.files].filter(([, file]) => concerns(state, file))
       : [...model.snapshots.get(snapshot)!.files];
-  const mostOf = (path: string, { pass }: Held): number =>
-    snapshot ? pass!.spec.replicaCount : model.files.get(path)!.mostCopies;
+  const mostOf = (path: string, held: Held): number =>
+    snapshot
+      ? Math.max(held.pass!.spec.replicaCount, leastCopies(seen, held))
+      : model.files.get(path)!.mostCopies;
   // A file whose metadata is lost is not loaded, although a read or a former owner may have left its bytes.
   const isNameLost = (path: string, { risk, deathCount }: Held): boolean =>
     !state.isKept && risk === 'name' && deathCount > 0 && !seen.loadedNames.includes(path);
