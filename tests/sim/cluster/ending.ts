@@ -31,8 +31,8 @@ const READS_MAX_MS = 100_000;
 const AGAIN_MS = 100;
 /** Longer than owners take to look for runs that are over. */
 const REST_MS = 3000;
-/** Set at once on a peer that does nothing. */
-const TIMER_MAX_COUNT = 20;
+/** Set at once on a peer that does nothing. A leader that has just evicted has one for each of 21 duties. */
+const TIMER_MAX_COUNT = 23;
 
 export class Ending {
   readonly #cluster: Cluster & { readonly clients: Clients };
