@@ -341,14 +341,17 @@ export class Reloads {
     const end = this.#checker.load(keysBelow(directory));
     const job = await this.#ask('a load to be accepted', begin);
     let isOver = false;
+    let hasListed = true;
     const ending = this.#ask(`the end of ${job}`, async (peer) => {
       const state = (await scene.jobs(peer)).get(job);
+      if (state === 'SUCCEEDED' && outageCount !== this.#outageCount)
+        hasListed = (await scene.uncomparedCount(peer, job)) === 0;
       return state !== undefined && !isActiveState(state) && state;
     }).finally(() => (isOver = true));
     const judging = ending.then((state) => {
       this.#note(`loads.${state}`, job);
       const success = outageCount === this.#outageCount ? 'succeeded' : 'succeeded blind';
-      end(state === 'SUCCEEDED' ? success : 'unfinished');
+      end(state === 'SUCCEEDED' && hasListed ? success : 'unfinished');
       // Repair may still be moving the copies of a load that a member has missed.
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;

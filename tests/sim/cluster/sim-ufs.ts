@@ -156,6 +156,8 @@ export class SimUfs {
   takesWrites = false;
   /** By root, when its last listing began. */
   readonly listedMs = new Map<string, number>();
+  /** By root, when a request for a page has last failed. */
+  readonly failedListingMs = new Map<string, number>();
   /** Makes the changes that peers ask for. Undefined bytes: a delete. */
   onWrite: (path: string, bytes: Uint8Array | undefined, life: Life) => void = () => undefined;
 
@@ -216,7 +218,10 @@ export class SimUfs {
   }
 
   async #list(life: Life, request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    await this.#reach(life, signal, `list ${request.root}`);
+    await this.#reach(life, signal, `list ${request.root}`).catch((thrown: unknown) => {
+      this.failedListingMs.set(request.root, this.#world.time.nowMs);
+      throw thrown;
+    });
     this.#checkMount(request.root);
     if (request.after === undefined) this.listedMs.set(request.root, this.#world.time.nowMs);
     const page = await this.#now.list(request, signal);
