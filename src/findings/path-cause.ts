@@ -10,7 +10,7 @@ import { shellWord } from '../base/text/shell-word.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';
 import type { Need, Reason } from '../base/waits/cause.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { isScheduled, type ClusterState } from '../cluster/state/cluster-state.ts';
 import { copyCountOf } from '../cluster/state/kept-bytes.ts';
 import { loadCommandOf } from '../cluster/state/load-command.ts';
 import { isWithin, reachOf } from '../cluster/state/records/guests.ts';
@@ -82,9 +82,11 @@ export async function lackOf(
   facts: PathFacts,
 ): Promise<Reason | undefined> {
   const { state } = facts;
+  const job = state.jobs.get(load.jobId);
+  // A schedule has a finding of its own, which no single load ends.
   const isOpen =
     load.state === 'FAILED'
-      ? state.jobs.has(load.jobId)
+      ? job !== undefined && !isScheduled(state, job)
       : (await facts.conditionOf(load))?.pathState === 'short';
   if (!isOpen || lastLoadOf(state, directory) !== load) return undefined;
   // What a rule further in lets expire, or keeps out of the caches, no load brings for good.

@@ -175,8 +175,8 @@ async function plainPage(
     (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
   const isPinned = (it: FileRecord): boolean => pins().has(it.path) && !pins().otherJobOf(it);
   // A later load with `fit` has changed the part of the record.
-  const asLoaded = (it: FileRecord): FileRecord =>
-    load.filters && firstNumberOf(it) <= load.number ? withPart(it) : it;
+  const wasTaken = takenBy(options.state.current, load);
+  const asLoaded = (it: FileRecord): FileRecord => (wasTaken(it) ? withPart(it) : it);
   const isMeant = (record: FileRecord): boolean =>
     record.loadedBy !== undefined &&
     takes(record) &&
@@ -238,6 +238,17 @@ export function takerOf(
   return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
 }
 
+/**
+ * Whether a load that chooses its files by paths and filters has had this version. Later loads make new records in
+ * place of those of a lost member, so after a loss the time of the file tells.
+ */
+function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
+  if (!load.filters) return () => false;
+  const hasLoss = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
+  const beganMs = hasLoss ? load.proof.submittedMs : -Infinity;
+  return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
+}
+
 /** False for a file that only a load of metadata may have brought. */
 function bytesWantedBy(
   options: PathMenderOptions,
@@ -250,12 +261,9 @@ function bytesWantedBy(
     // The load has asked for the bytes of all that earlier ones have brought.
     .filter(({ number }) => !load.filters || number >= load.number)
     .map((other) => takerOf(options, other));
-  // A load of metadata makes new records in place of those of a lost member. A file that is older than the load was its own.
-  const mayBeRenewed = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
-  const ownBeforeMs = mayBeRenewed && load.filters ? load.proof.submittedMs : -Infinity;
+  const wasTaken = takenBy(state, load);
   return (record) =>
-    (load.filters ? firstNumberOf(record) <= load.number : record.loadNumber === load.number) ||
-    record.mtimeMs < ownBeforeMs ||
+    (load.filters ? wasTaken(record) : record.loadNumber === load.number) ||
     !ofMetadata.some((takes) => takes(record));
 }
 

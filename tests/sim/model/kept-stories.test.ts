@@ -272,6 +272,29 @@ test.serial('model: a stand-in drops its pinned copies of files that are restore
   t.is((await play({ seed: 22_281, hostCount: 3, isVersioned: true, steps })).broken, undefined);
 });
 
+test.serial('model: pinned files come back whose names a load of a part has renewed', async (t) => {
+  t.timeout(300_000);
+  const root = `${BUCKET}/d`;
+  const detached = (at: string) => ({ ...load({ path: at }), at: 1, isDetached: true }) as Step;
+  const steps: Step[] = [
+    load({ path: root, keep: '86400s' }),
+    { kind: 'join' },
+    detached(path),
+    detached(`${path}/x`),
+    die(),
+    load({ path: root, fit: 8000 }),
+    { kind: 'rest', followsRemedies: false },
+  ];
+  t.is((await play({ seed: 27_349, hostCount: 2, isVersioned: false, steps })).broken, undefined);
+});
+
+test.serial('model: no single load is advised for a schedule that fails', async (t) => {
+  const quota: Step = { ...admin, kind: 'rule', change: { quota: '8KiB' } };
+  const remedies = await remediesAfter(t, 1, [quota, load({ every: '10s' })]);
+  t.regex(remedies, /schedule/);
+  t.notRegex(remedies, /the last load of/);
+});
+
 /** The findings whose remedies are followed at the end. */
 async function remediesAfter(t: ExecutionContext, hostCount: number, steps: readonly Step[]) {
   t.timeout(300_000);
