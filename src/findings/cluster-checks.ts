@@ -134,7 +134,16 @@ function checkMembers(view: ClusterView): readonly CheckResult[] {
   return [...results, ...checkGone(gone, view)];
 }
 
-function checkLeaving({ address }: MemberView, { repair }: ClusterView): CheckResult {
+function checkLeaving({ id, address }: MemberView, { members, repair }: ClusterView): CheckResult {
+  const others = members.filter((it) => it.id !== id && it.state !== 'left');
+  const down = others.find(({ state, role }) => state === 'down' && role !== 'learner');
+  // Without this peer, one voter of two would be left, which is no quorum.
+  if (down && others.filter(({ state }) => state !== 'down').length < 2)
+    return wrong(
+      CLUSTER,
+      `peer ${address} cannot leave while the voter ${down.address} is down`,
+      `start that one; if it is gone for good: ringload cluster remove ${down.address} --force`,
+    );
   if (!repair.some((it) => it.waitsForRoom))
     return hint(CLUSTER, `peer ${address} is leaving`, 'let it run until it ends by itself');
   return wrong(

@@ -193,6 +193,15 @@ test('cluster checks: nobody is told to wait for a repair that lacks room', (t) 
   t.regex(troublesOf({ members: down, repair: stuck }), /has not ended -> add disks or peers/);
 });
 
+test('cluster checks: a drain waits for a voter that is down', (t) => {
+  const [a, b, c] = view().members;
+  const members = [a!, { ...b!, state: 'draining' }, { ...c!, state: 'down', reachable: false }];
+  t.regex(
+    troublesOf({ members: members as MemberView[] }),
+    /wrong: peer b:19999 cannot leave while the voter c:19999 is down -> .*remove c:19999 --force/,
+  );
+});
+
 test('cluster checks: a kept path that lacks room is not advised another load', (t) => {
   const reason = `files such as s3://b/d/0 have too few copies; ${NO_ROOM.inCaches} s3://b/d/0`;
   const keptPaths = [{ path: 's3://b/d', pathState: 'short', reason, hasAllBytes: true }] as const;

@@ -89,23 +89,25 @@ export class Happenings {
     return cluster !== undefined && 2 * left.filter(isVoter).length > voters.length;
   }
 
-  /** The members of which `doctor` says that they cannot leave. */
-  async stuckMembers(): Promise<readonly string[]> {
+  /** The members of which `doctor` says that they cannot leave. @param why how its text goes on */
+  async stuckMembers(why = ''): Promise<readonly string[]> {
     const { members } = this.#stage.world.history.state;
     if (![...members.values()].some(({ state }) => state === 'draining')) return [];
     const view = await this.#stage.ask(ADMIN, 'GET /v1/cluster', {});
-    const remedies = checkCluster(view, new Map()).map(({ remedy = '' }) => remedy);
+    const texts = checkCluster(view, new Map()).map(({ text }) => text);
     return view.members.flatMap(({ id, address, state }) =>
-      state === 'draining' && remedies.some((it) => it.endsWith(`remove ${address} --force`))
+      state === 'draining' &&
+      texts.some((it) => it.startsWith(`peer ${address} cannot leave${why}`))
         ? id
         : [],
     );
   }
 
-  /** Follows the remedy that gives up their data. Resolves with whether there was such a member. */
-  async endStuckDrain(): Promise<boolean> {
-    const stuck = await this.stuckMembers();
-    if (stuck.length === 0) return false;
+  /** Follows the remedies, of which that for room gives up their data. Resolves with whether there was such a member. */
+  async endStuckDrain(mayLackRoom: boolean): Promise<boolean> {
+    const stuck = mayLackRoom ? await this.stuckMembers(', because') : [];
+    const waitsForVoter = (await this.stuckMembers(' while')).length > 0;
+    if (stuck.length === 0 && !waitsForVoter) return false;
     // The others cannot spare a voter while one is down.
     const members = [...this.#stage.world.history.state.members.values()];
     const dead = members.filter(

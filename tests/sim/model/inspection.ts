@@ -134,7 +134,7 @@ async function rest(
     if (obstacle) return false;
     const touchCount = model.touches.length;
     const mayLackRoom = model.crowdedUntilMs > nowMs || model.rules.quotas.size > 0;
-    if (mayLackRoom && (await happenings.endStuckDrain())) return false;
+    if (await happenings.endStuckDrain(mayLackRoom)) return false;
     const looked = await look(stage, mayLackRoom);
     if (typeof looked === 'string') obstacle = looked;
     else if (model.touches.length === touchCount && model.passes.size === 0) seen = looked;
