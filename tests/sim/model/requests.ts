@@ -321,9 +321,11 @@ export class Requests {
       force,
       ...(which === 'all' ? { all: true } : { id: meant[0]?.id ?? 'current' }),
     };
+    const { removingAll } = this.#model;
+    if (which === 'all') removingAll.set(path, request.by);
     return this.#removing(request, meant, force, () =>
       this.#stage.ask(request, 'POST /v1/snapshots/remove', {}, body),
-    );
+    ).finally(() => removingAll.delete(path));
   }
 
   async #hold(request: StepOf<'hold' | 'release'>): Promise<false> {

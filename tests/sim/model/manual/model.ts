@@ -148,6 +148,8 @@ export class Model {
   readonly keptParts = new Map<string, Pass>();
   /** The end of the last read. */
   readMs = NEVER;
+  /** By root, who is removing all snapshots. That takes those too that are published while the request is under way. */
+  readonly removingAll = new Map<string, string>();
   /** The hosts that have failed since the last rest, and the last time at which the members were not settled. */
   faultCount = 0;
   unsettledUntilMs = NEVER;
@@ -459,8 +461,10 @@ export class Model {
         takeCopies(snapshot, this.#lastPasses.get(entry.jobId)!);
         continue;
       }
-      const isAllowed = mayGo === 'now' || (mayGo && holders.size === 0);
-      this.require(!!isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
+      const remover = this.removingAll.get(root);
+      const isMeant = remover === 'admin' || (!!remover && remover === snapshot.pass.spec.owner);
+      const isAllowed = mayGo === 'now' || ((!!mayGo || isMeant) && holders.size === 0);
+      this.require(isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
       this.snapshots.delete(id);
       // Each file of a directory that is plain again is compared with the store.
       if (!listed.some((it) => it.root === root))
