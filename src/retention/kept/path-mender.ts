@@ -67,7 +67,7 @@ export interface MendReply {
   /** A file with bytes in no cache, and one with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
-  /** A file that lacks bytes, and whose version only a load of metadata may have brought. */
+  /** A file that lacks bytes, and whose version only a load of metadata or of a part may have brought. */
   readonly unasked?: string | undefined;
   readonly refusal?: Refusal | undefined;
   readonly testimony?: Testimony | undefined;
@@ -87,8 +87,10 @@ export interface PathMenderOptions {
 
 interface Page extends Pick<MendReply, 'next'> {
   readonly records: readonly FileRecord[];
-  /** Those of them whose bytes are only counted. */
+  /** Those of them whose bytes are not fetched. */
   readonly unasked?: ReadonlySet<FileRecord>;
+  /** Those of which the load may have asked for more bytes than are fetched. All their bytes are counted. */
+  readonly unsure?: ReadonlySet<FileRecord>;
 }
 
 /** Of records, of their segments, and of shelves. */
@@ -127,13 +129,14 @@ export async function mendPath(
     const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, asLoaded);
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
-  const { records, unasked, next } = cut(
+  const { records, unasked, unsure, next } = cut(
     await (load ? plainPage(options, request, load) : snapshotPage(options, request)),
   );
   const asked = records.filter((record) => !unasked?.has(record));
-  const others = task === 'count' ? records.filter((record) => unasked?.has(record)) : [];
+  const others = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
   const found = await careFor(options.pages, asked, task);
-  return { ...found, next, unasked: (await careFor(options.pages, others, 'count')).missing };
+  const wholes = others.map((record) => withPart(record));
+  return { ...found, next, unasked: (await careFor(options.pages, wholes, 'count')).missing };
 }
 
 async function careFor(
@@ -183,7 +186,8 @@ async function plainPage(
     sums.kindOf(record).isInForce &&
     (!isKept || isPinned(record));
   const records: FileRecord[] = [];
-  const unasked = new Set<FileRecord>();
+  const [unasked, unsure] = [new Set<FileRecord>(), new Set<FileRecord>()];
+  const isAfterLoss = hasLoss(options.state.current, load);
   let [shelfCount, readCount] = [0, 0];
   const shelves =
     span.to === nameAfter(root) ? [await sums.shelves.at(root)] : sums.shelves.within(root, span);
@@ -191,18 +195,19 @@ async function plainPage(
     if (sum.hasLaterSegments || sum.lackCountIn(segments) > 0) {
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
-        if (wantsBytes(record)) records.push(asLoaded(record));
-        else if (load.filters) {
-          records.push(record);
-          unasked.add(record);
-        }
+        const isAsked = wantsBytes(record);
+        if (!isAsked && !load.filters) continue;
+        const meant = asLoaded(record);
+        records.push(meant);
+        if (!isAsked) unasked.add(meant);
+        if (!isAsked || (isAfterLoss && meant.part !== undefined)) unsure.add(meant);
       }
       readCount += page.length;
     }
     if (Math.max(++shelfCount, readCount) >= PAGE_COUNT)
-      return { records, unasked, next: shelf.to };
+      return { records, unasked, unsure, next: shelf.to };
   }
-  return { records, unasked, next: span.to };
+  return { records, unasked, unsure, next: span.to };
 }
 
 async function snapshotPage(
@@ -238,14 +243,19 @@ export function takerOf(
   return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
 }
 
+/** Whether later loads may have made new records in place of those that this one had on a lost member. */
+function hasLoss(state: ClusterState, load: PathRecord): boolean {
+  return load.filters !== undefined && isProved(load) && mayHaveLost(load, state);
+}
+
 /**
- * Whether a load that chooses its files by paths and filters has had this version. Later loads make new records in
- * place of those of a lost member, so after a loss the time of the file tells.
+ * Whether a load that chooses its files by paths and filters has surely had this version. After a loss the time of
+ * the file tells, unless a free may have taken it.
  */
 function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
   if (!load.filters) return () => false;
-  const hasLoss = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
-  const beganMs = hasLoss ? load.proof.submittedMs : -Infinity;
+  const { proof } = load;
+  const beganMs = proof?.lastFree === 0 && hasLoss(state, load) ? proof.submittedMs : -Infinity;
   return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
 }
 

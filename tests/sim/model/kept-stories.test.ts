@@ -272,12 +272,14 @@ test.serial('model: a stand-in drops its pinned copies of files that are restore
   t.is((await play({ seed: 22_281, hostCount: 3, isVersioned: true, steps })).broken, undefined);
 });
 
-test.serial('model: pinned files come back whose names a load of a part has renewed', async (t) => {
+/** A host dies during loads of a pinned path, and a load with `fit` makes its records anew. */
+async function renewInPart(t: ExecutionContext, ...between: Step[]) {
   t.timeout(300_000);
   const root = `${BUCKET}/d`;
   const detached = (at: string) => ({ ...load({ path: at }), at: 1, isDetached: true }) as Step;
   const steps: Step[] = [
     load({ path: root, keep: '86400s' }),
+    ...between,
     { kind: 'join' },
     detached(path),
     detached(`${path}/x`),
@@ -285,7 +287,21 @@ test.serial('model: pinned files come back whose names a load of a part has rene
     load({ path: root, fit: 8000 }),
     { kind: 'rest', followsRemedies: false },
   ];
-  t.is((await play({ seed: 27_349, hostCount: 2, isVersioned: false, steps })).broken, undefined);
+  const lines: string[] = [];
+  const run = { seed: 27_349, hostCount: 2, isVersioned: false, steps };
+  const { broken } = await play(run, { log: (line) => lines.push(line) });
+  return { broken, log: lines.join('\n') };
+}
+
+test.serial('model: pinned files come back whose names a load of a part has renewed', async (t) => {
+  t.is((await renewInPart(t)).broken, undefined);
+});
+
+test.serial('model: a path is not whole if a free hides which renewed names it had', async (t) => {
+  const free: Step = { ...admin, kind: 'free', path: `${BUCKET}/d/b/4.bin`, evenPinned: true };
+  const { log } = await renewInPart(t, free);
+  t.notRegex(log, /BROKEN \{"promise":"4/);
+  t.regex(log, /"unproved".*were last loaded without their bytes/);
 });
 
 test.serial('model: no single load is advised for a schedule that fails', async (t) => {
