@@ -27,7 +27,7 @@ export class Publisher {
   readonly #options: PublisherOptions;
   /** A step is added before it is asked for, and promised when it is acknowledged or seen. */
   readonly #steps = new Timeline();
-  /** The newest two. */
+  /** The current one last, behind the one that readers were on before. */
   #snapshots: readonly Snapshot[] = [];
 
   constructor(options: PublisherOptions) {
@@ -68,7 +68,8 @@ export class Publisher {
       target.rollBack(await target.leadingPeer(), PUBLISHED, older.id),
     );
     this.#steps.promise(this.#steps.position);
-    this.#snapshots = [newer];
+    // The next load keeps the snapshots that have led to it, which the one that was left has not.
+    this.#snapshots = [older];
     this.#options.count('rollbacks');
     // A rollback changes nothing below the path of a snapshot.
     await this.#readEverywhere([]);
