@@ -14,6 +14,8 @@ const SEGMENT_BYTES = 4096;
 const TOLERANCE = 0.05;
 /** Segments in a region, at most: few of the drawn ones are short. */
 const REGION_MAX_COUNT = (2 * REGION_BYTES) / SEGMENT_BYTES;
+/** A listing has so many requests at once. */
+const VAIN_MAX_COUNT = 8;
 const FILE_MAX_BYTES = 10 * SEGMENT_BYTES;
 const BYTES = new Uint8Array(FILE_MAX_BYTES).fill(7);
 
@@ -79,6 +81,22 @@ function measure({ cluster }: Drawn): Measured[] {
   });
 }
 
+/** Counts the pages that are listed ahead beyond the last key. Their number depends on the order of the responses. */
+function countVainGuesses({ under }: PlanCluster): () => number {
+  const list = under.list.bind(under);
+  let count = 0;
+  under.list = async (request, signal) => {
+    const page = await list(request, signal);
+    if (request.isGuess && page.objects.length === 0) count += 1;
+    return page;
+  };
+  return () => {
+    const taken = count;
+    count = 0;
+    return taken;
+  };
+}
+
 /** @returns the number of segments that the load evicted; undefined when it did not fit */
 async function compare(t: ExecutionContext, seed: number): Promise<number | undefined> {
   const drawn = await open(seed);
@@ -101,7 +119,10 @@ async function compare(t: ExecutionContext, seed: number): Promise<number | unde
     await cluster.load({ ...spec, replicaCount: 1, reload: false, include: ['*[0-4]'] });
   }
 
+  const takeVainCount = countVainGuesses(cluster);
   const plan = await cluster.plan(spec);
+  const listingCount = spec.verify ? 2 : 1;
+  const plannedListCount = plan.storeRequests.list - listingCount * takeVainCount();
   const before = measure(drawn);
   const requests = { list: 0, get: 0 };
   cluster.under.onCall = ({ operation }) => {
@@ -139,7 +160,9 @@ async function compare(t: ExecutionContext, seed: number): Promise<number | unde
     const isMoved = name === 'ufsBytes' || name === 'copiedBytes';
     check(name, planned, isMoved ? movedBytes(name) : (counters[name] ?? 0), slackOf(name));
   }
-  check('list requests', plan.storeRequests.list, requests.list, 1);
+  const vainCount = takeVainCount();
+  check('list requests', plannedListCount, requests.list - vainCount, 1);
+  t.true(vainCount <= listingCount * VAIN_MAX_COUNT, `${told}: ${String(vainCount)} in vain`);
   check('get requests', plan.storeRequests.get, requests.get, slackOf('requests'));
   for (const [index, { id }] of cluster.peers.entries()) {
     const peer = plan.peers.find(({ peerId }) => peerId === id);
