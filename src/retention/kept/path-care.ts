@@ -112,11 +112,12 @@ export class PathCare {
   async count(): Promise<PathLack> {
     const { load } = this.#watched;
     if (!load) return this.#countSnapshot();
-    const names = await this.#countNames(load);
+    const judged = load.state === 'SUCCEEDED' ? await this.judgeNames(load) : undefined;
+    const names = judged ? await this.#lackOfNames(load, judged) : findingOfUnfinished(load);
     if (names.lacks === 'names' || load.metadataOnly) return names;
     if (!sharesRecords(this.#options.state.current))
       return { ...names, lacks: 'proof', reason: 'bytes are counted from cluster format 9 on' };
-    const { missing, thin, unasked } = await this.#askAll('count');
+    const { missing, thin, unasked, unaskedCount = 0 } = await this.#askAll('count');
     if (missing)
       return {
         ...names,
@@ -124,6 +125,10 @@ export class PathCare {
         at: missing,
         reason: `files such as ${missing} are not fully cached`,
       };
+    const reason = `files such as ${unasked} were last loaded without their bytes`;
+    // So many of them may be new files, which the load has never had.
+    const newCount = Math.max(0, (judged?.fileCount ?? Infinity) - load.fileCount);
+    if (unaskedCount > newCount) return { ...names, lacks: 'versions', at: unasked, reason };
     if (thin)
       return {
         ...names,
@@ -131,13 +136,7 @@ export class PathCare {
         at: thin,
         reason: `files such as ${thin} have too few copies`,
       };
-    if (unasked && !names.lacks)
-      return {
-        ...names,
-        lacks: 'proof',
-        reason: `files such as ${unasked} were last loaded without their bytes`,
-      };
-    return names;
+    return unasked && !names.lacks ? { ...names, lacks: 'proof', reason } : names;
   }
 
   /** Witnesses bring back the lost records whose versions the store still has. Resolves with why some stay lost. */
@@ -200,10 +199,9 @@ export class PathCare {
     };
   }
 
-  async #countNames(load: PathRecord): Promise<PathLack> {
-    if (load.state !== 'SUCCEEDED') return findingOfUnfinished(load);
+  async #lackOfNames(load: PathRecord, judged: JudgedNames): Promise<PathLack> {
     const { isPart, paths } = this.#watched;
-    const { verdict, facts, hasDoubts } = await this.judgeNames(load);
+    const { verdict, facts, hasDoubts } = judged;
     const { held, gone, lackingCount = 0 } = facts;
     const isRecorded = verdict.names === 'whole' ? !held.loss && lackingCount === 0 : !!held.loss;
     const common = { hasDoubts, isNews: !isPart && (gone.length > 0 || !isRecorded) };
@@ -313,6 +311,7 @@ export class PathCare {
         const reply = await this.#options.calls.pathMend.ask(peer, request);
         found.missing ??= reply.missing;
         found.unasked ??= reply.unasked;
+        found.unaskedCount = (found.unaskedCount ?? 0) + (reply.unaskedCount ?? 0);
         found.thin ??= reply.thin;
         found.refusal ??= reply.refusal;
         if (reply.testimony) found.testimony = together(reply.testimony, found.testimony);

@@ -69,6 +69,8 @@ export interface MendReply {
   readonly thin?: string | undefined;
   /** A file that lacks bytes, and whose version only a load of metadata or of a part may have brought. */
   readonly unasked?: string | undefined;
+  /** Of such files of which this member is the first home. Absent from earlier releases. */
+  readonly unaskedCount?: number | undefined;
   readonly refusal?: Refusal | undefined;
   readonly testimony?: Testimony | undefined;
 }
@@ -134,23 +136,27 @@ export async function mendPath(
   );
   const asked = records.filter((record) => !unasked?.has(record));
   const others = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
-  const found = await careFor(options.pages, asked, task);
+  const { lacking, ...found } = await careFor(options.pages, asked, task);
   const wholes = others.map((record) => withPart(record));
-  return { ...found, next, unasked: (await careFor(options.pages, wholes, 'count')).missing };
+  const { lacking: left } = await careFor(options.pages, wholes, 'count');
+  const own = left.filter((record) => checkOf(record, placement(), options.pages.self).plans);
+  const missing = lacking[0]?.path;
+  return { ...found, next, missing, unasked: left[0]?.path, unaskedCount: own.length };
 }
 
 async function careFor(
   pages: PageOptions,
   records: readonly FileRecord[],
   care: 'count' | 'fetch',
-): Promise<Pick<MendReply, 'missing' | 'thin' | 'refusal'>> {
+): Promise<Pick<MendReply, 'thin' | 'refusal'> & { readonly lacking: readonly FileRecord[] }> {
   const { missingCounts, thin, refusal } = await new PageRepair(relyingOnCopies(pages), care, {
     ring: pages.placement(),
     signal: new StopController(),
     progress: new RepairProgress(),
     fullPeers: new Set(),
   }).run(records.map((record) => ({ record, targets: [], plans: true })));
-  return { refusal, thin, missing: [...missingCounts].find(([, count]) => count > 0)?.[0].path };
+  const lacking = [...missingCounts].flatMap(([record, count]) => (count > 0 ? record : []));
+  return { refusal, thin, lacking };
 }
 
 /** A witness does not know the job of a record. It matters below a pin, where the data of others is not kept. */
@@ -187,7 +193,6 @@ async function plainPage(
     (!isKept || isPinned(record));
   const records: FileRecord[] = [];
   const [unasked, unsure] = [new Set<FileRecord>(), new Set<FileRecord>()];
-  const isAfterLoss = hasLoss(options.state.current, load);
   let [shelfCount, readCount] = [0, 0];
   const shelves =
     span.to === nameAfter(root) ? [await sums.shelves.at(root)] : sums.shelves.within(root, span);
@@ -200,7 +205,7 @@ async function plainPage(
         const meant = asLoaded(record);
         records.push(meant);
         if (!isAsked) unasked.add(meant);
-        if (!isAsked || (isAfterLoss && meant.part !== undefined)) unsure.add(meant);
+        if (!isAsked || (load.filters && meant.part !== undefined)) unsure.add(meant);
       }
       readCount += page.length;
     }
@@ -243,19 +248,14 @@ export function takerOf(
   return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
 }
 
-/** Whether later loads may have made new records in place of those that this one had on a lost member. */
-function hasLoss(state: ClusterState, load: PathRecord): boolean {
-  return load.filters !== undefined && isProved(load) && mayHaveLost(load, state);
-}
-
 /**
- * Whether a load that chooses its files by paths and filters has surely had this version. After a loss the time of
- * the file tells, unless a free may have taken it.
+ * Whether a load that chooses its files by paths and filters has surely had this version. Later loads make new records
+ * in place of those of a lost member, so after a loss the time of the file tells, unless a free may have taken it.
  */
 function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
   if (!load.filters) return () => false;
-  const { proof } = load;
-  const beganMs = proof?.lastFree === 0 && hasLoss(state, load) ? proof.submittedMs : -Infinity;
+  const hasLoss = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
+  const beganMs = hasLoss ? load.proof.submittedMs : -Infinity;
   return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
 }
 

@@ -301,8 +301,30 @@ test.serial('model: a path is not whole if a free hides which renewed names it h
   const free: Step = { ...admin, kind: 'free', path: `${BUCKET}/d/b/4.bin`, evenPinned: true };
   const { log } = await renewInPart(t, free);
   t.notRegex(log, /BROKEN \{"promise":"4/);
-  t.regex(log, /"unproved".*were last loaded without their bytes/);
+  t.regex(log, /is short: files such as \S+ were last loaded without their bytes/);
 });
+
+for (const [name, fields] of Object.entries({
+  'a part': { fit: 1 },
+  metadata: { metadataOnly: true },
+})) {
+  test.serial(
+    `model: a pinned path is short if a load of ${name} replaces its files`,
+    async (t) => {
+      const steps = [load({ keep: '3600s', replicas: 2 }), change(files, 102), load(fields)];
+      t.regex(
+        await remediesAfter(t, 3, steps),
+        /is short: .* were last loaded without their bytes/,
+      );
+    },
+  );
+
+  test.serial(`model: a pinned path is not short if a load of ${name} adds files`, async (t) => {
+    const pinned = load({ keep: '3600s', replicas: 2 });
+    const steps = [change(files, 0), pinned, change(files, 102), load(fields)];
+    t.notRegex(await remediesAfter(t, 3, steps), /is short/);
+  });
+}
 
 test.serial('model: no single load is advised for a schedule that fails', async (t) => {
   const quota: Step = { ...admin, kind: 'rule', change: { quota: '8KiB' } };
