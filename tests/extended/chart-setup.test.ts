@@ -118,6 +118,10 @@ async function renderedWith(values: string): Promise<string> {
 requires(missing)('chart: it refuses values that cannot work', async (t) => {
   for (const [values, message] of [
     ['{ secrets: { access: a }, loads: [{ name: a, path: x }] }', /loads needs loadToken/],
+    ['loads: [{ name: a, path: x }, { name: a, path: z }]', /has the name a twice/],
+    ['{ replicas: 1, loads: [{ name: a, path: x, options: [--replicas=2] }] }', /2 copies/],
+    ['loads: [{ name: a, path: x, options: [--snapshot, --replicas, "4"] }]', /4 copies/],
+    ['settings: { cluster: { expect: 5 } }', /would never form/],
     ['image: { repository: "host:5000/ringload:0.7.0" }', /put the tag into image\.tag/],
     ['image: { repository: "ringload@sha256:0f" }', /put the tag into image\.tag/],
     ['settings: { peer: { restPort: 8080 } }', /settings\.peer\.restPort must stay 19999/],
@@ -131,6 +135,7 @@ requires(missing)('chart: it refuses values that cannot work', async (t) => {
     'image: { repository: "host:5000/ringload@sha256", tag: 0f }',
     "settings: { peer: { restPort: 19999 }, cache: { sendfile: 'off' } }",
     'enabled: true',
+    'loads: [{ name: a, path: x, options: [--replicas=3] }, { name: b, path: z }]',
   ])
     await t.notThrowsAsync(renderedWith(values), values);
 });

@@ -8,6 +8,22 @@
 {{- if and $secrets.access .Values.loads (not .Values.loadToken) }}
 {{- fail "loads needs loadToken, a secret with a token of the role load, because secrets.access is set" }}
 {{- end }}
+{{- $peerCount := int .Values.replicas }}
+{{- $names := list }}
+{{- range .Values.loads }}
+{{- if has .name $names }}
+{{- fail (printf "loads has the name %v twice: each load needs its own" .name) }}
+{{- end }}
+{{- $names = append $names .name }}
+{{- $copies := regexFind " --replicas[= ][0-9]+" (printf " %s" (join " " .options)) | regexFind "[0-9]+" | atoi }}
+{{- if gt $copies $peerCount }}
+{{- fail (printf "the load %v asks for %d copies, and replicas is %d: each copy needs a peer" .name $copies $peerCount) }}
+{{- end }}
+{{- end }}
+{{- $expected := int ((.Values.settings).cluster).expect }}
+{{- if gt $expected $peerCount }}
+{{- fail (printf "settings.cluster.expect is %d, and replicas is %d: the cluster would never form" $expected $peerCount) }}
+{{- end }}
 {{- if and $secrets.access .Values.setup (not .Values.setupToken) }}
 {{- fail "setup needs setupToken, a secret with the token of an admin, because secrets.access is set" }}
 {{- end }}
