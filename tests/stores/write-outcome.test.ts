@@ -35,7 +35,9 @@ test.serial('write outcome: a store that dies over a request may have changed', 
     server.close();
     socket.destroy();
   });
-  const error = await t.throwsAsync(writer.delete(PATH, never), { message: /ECONNREFUSED/ });
+  const error = await t.throwsAsync(writer.delete(PATH, never), {
+    message: /ECONNREFUSED; the store cannot be reached/,
+  });
   t.false(leftUntouched(error));
 });
 

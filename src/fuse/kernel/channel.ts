@@ -168,7 +168,7 @@ export class Channel {
       this.#endKilled(this.#nextToInspect(nowMs - DEADLINE_CHECK_MS));
       for (const request of this.#pending) {
         if (request.deadlineMs > nowMs) continue;
-        const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, do not respond`;
+        const message = `no peer has served the request within ${timeoutMs} ms: the peers, or the store behind them, do not respond`;
         onFailure(request, new RingloadError('deadline_exceeded', message));
         request.fail(ERRNO.EIO);
       }

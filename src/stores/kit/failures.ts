@@ -106,6 +106,8 @@ interface ForeignError extends ServiceError {
   readonly proxy?: unknown;
 }
 
+const NOT_CONNECTED = /^E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH)$/;
+
 /**
  * Classifies an error that a request or the stream of its body threw.
  * @param action names the call in the message, for example `read s3://bucket/key`.
@@ -120,6 +122,7 @@ export function classifyFailure(thrown: unknown, action: string, dialect: StoreD
   const name = tokenOf(foreign.name) ?? 'Error';
   const code = tokenOf(foreign.code) ?? name;
   const verdict = explained(thrown) ?? {
+    ...(NOT_CONNECTED.test(code) && { hint: 'the store cannot be reached' }),
     ...proxyHint(foreign),
     ...transportVerdict(code),
     ...lookupHint(foreign),
