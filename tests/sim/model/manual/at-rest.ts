@@ -143,9 +143,14 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
     snapshot
       ? Math.max(held.pass!.spec.replicaCount, leastCopies(seen, held))
       : model.files.get(path)!.mostCopies;
+  const isReplacedBehindSnapshot = (path: string, { versions }: Held): boolean =>
+    !snapshot && model.snapshotsOf(path).length > 0 && !versions.has(model.bucket.has(path));
   // A file whose metadata is lost is not loaded, although a read or a former owner may have left its bytes.
-  const isNameLost = (path: string, { risk, deathCount }: Held): boolean =>
-    !state.isKept && risk === 'name' && deathCount > 0 && !seen.loadedNames.includes(path);
+  const isNameLost = (path: string, held: Held): boolean =>
+    (!state.isKept || isReplacedBehindSnapshot(path, held)) &&
+    held.risk === 'name' &&
+    held.deathCount > 0 &&
+    !seen.loadedNames.includes(path);
   const mayLack = ([path, held]: readonly [string, Held]): boolean =>
     [...held.versions].some(
       (it) =>
