@@ -19,7 +19,7 @@ runs=(
   'epochs --rounds 3 --ways s3'
   'day --counts 1280000 --names flat --steps 2'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
-  'fuse --pairs 1 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
+  'fuse --pairs 3 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
   'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
 
   # Beside other systems.
