@@ -267,8 +267,8 @@ export class PathWatch {
     for (const it of all) this.#entries.set(it.key, entryOf(it, old.get(it.key)));
     this.#snapshots.follow(sets, entryOf, !isSameRing);
     for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
-    // Such a load replaces versions, and brings none of their bytes.
-    if (all.some((it) => it.load?.metadataOnly && !knownJobs.has(jobOf(it)))) this.doubt();
+    // Such a load replaces versions, and does not bring all their bytes.
+    if (all.some((it) => leavesBytesOut(it) && !knownJobs.has(jobOf(it)))) this.doubt();
     // What is not kept any more makes room.
     if (
       [...old].some(
@@ -402,6 +402,10 @@ function isKept({ watched, isMain }: Entry): boolean {
 function smallFirst(entries: Entry[]): Entry[] {
   const countOf = ({ watched }: Entry): number => (watched.load ?? watched.snapshot).fileCount;
   return entries.sort((a, b) => countOf(a) - countOf(b));
+}
+
+function leavesBytesOut({ load }: WatchedPath): boolean {
+  return load?.metadataOnly === true || load?.part !== undefined;
 }
 
 function isLacking({ finding }: Entry): boolean {

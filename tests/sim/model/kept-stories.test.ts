@@ -319,6 +319,15 @@ for (const [name, fields] of Object.entries({
     },
   );
 
+  test.serial(`model: the state follows a load of ${name} without a restart`, async (t) => {
+    const rest: Step = { kind: 'rest', followsRemedies: false };
+    const steps = [load({ keep: '3600s' }), change(files, 102), load(fields), rest];
+    const lines: string[] = [];
+    const run = { seed: 1, hostCount: 3, isVersioned: false, steps };
+    t.is((await play(run, { log: (line) => lines.push(line) })).broken, undefined);
+    t.regex(lines.find((line) => line.includes('at rest: ')) ?? '', /"short".*without their bytes/);
+  });
+
   test.serial(`model: a pinned path is not short if a load of ${name} adds files`, async (t) => {
     const pinned = load({ keep: '3600s', replicas: 2 });
     const steps = [change(files, 0), pinned, change(files, 102), load(fields)];
