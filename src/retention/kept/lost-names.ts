@@ -16,7 +16,7 @@ import { type FileRecord, WITNESS_SPACE, nameOf } from '../../cache/file-catalog
 import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
-import { takerOf } from './path-mender.ts';
+import { takerOf } from './load-files.ts';
 import type { WatchedPath } from './watched-paths.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
 import type { CountParts } from '../../repair/verify/ring-names.ts';

@@ -38,7 +38,8 @@ import {
 import type { LossFacts } from './witnessed-names.ts';
 import { restoreNames, type LostNamesOptions } from './lost-names.ts';
 import type { MendRequest, MendReply } from './path-mender.ts';
-import { pathWith, type WatchedPath } from './watched-paths.ts';
+import { hasItsFiles, withFileSum } from './load-files.ts';
+import { pathWith, watchedLoadOf, type WatchedPath } from './watched-paths.ts';
 import type { Refusal } from '../../repair/repair-network.ts';
 import { type CopyCountParts, countCopies } from '../../repair/snapshots/copy-counts.ts';
 import { ringNamesOf } from '../../repair/verify/ring-names.ts';
@@ -85,6 +86,9 @@ interface JudgedNames {
   readonly repairedUpTo: number;
 }
 
+export const ONLY_OWN_FILES =
+  'the pin of a team with maxKept brings back no file that another principal has loaded';
+
 const REFUSALS: Readonly<Record<Refusal['result'], string>> = {
   gone: 'the store does not have the loaded version of',
   'store-failed': 'the store fails to send',
@@ -117,7 +121,7 @@ export class PathCare {
     if (names.lacks === 'names' || load.metadataOnly) return names;
     if (!sharesRecords(this.#options.state.current))
       return { ...names, lacks: 'proof', reason: 'bytes are counted from cluster format 9 on' };
-    const { missing, thin, unasked, unaskedCount = 0 } = await this.#askAll('count');
+    const { missing, thin, ...later } = await this.#askAll('count');
     if (missing)
       return {
         ...names,
@@ -125,10 +129,8 @@ export class PathCare {
         at: missing,
         reason: `files such as ${missing} are not fully cached`,
       };
-    const reason = `files such as ${unasked} were last loaded without their bytes`;
-    // So many of them may be new files, which the load has never had.
-    const newCount = Math.max(0, (judged?.fileCount ?? Infinity) - load.fileCount);
-    if (unaskedCount > newCount) return { ...names, lacks: 'versions', at: unasked, reason };
+    const ofLater = judged && (await this.#lackOfLater(load, later));
+    if (ofLater?.lacks === 'versions') return { ...names, ...ofLater };
     if (thin)
       return {
         ...names,
@@ -136,7 +138,23 @@ export class PathCare {
         at: thin,
         reason: `files such as ${thin} have too few copies`,
       };
-    return unasked && !names.lacks ? { ...names, lacks: 'proof', reason } : names;
+    return names.lacks ? names : { ...names, ...ofLater };
+  }
+
+  /** Later versions without their bytes are no lack if they have replaced no file of the load. */
+  async #lackOfLater(
+    load: PathRecord,
+    { unasked, foreign }: Pick<MendReply, 'unasked' | 'foreign'>,
+  ): Promise<PathLack | undefined> {
+    const at = unasked ?? foreign;
+    if (at === undefined) return undefined;
+    const reason = unasked
+      ? `files such as ${at} were last loaded without their bytes`
+      : `files such as ${at} are not fully cached; ${ONLY_OWN_FILES}`;
+    const all = new PathCare(this.#options, watchedLoadOf(load), this.#signal);
+    const { sum } = knowsDataSets(this.#options.state.current) ? await all.#askAll('sum') : {};
+    const hasAll = sum && hasItsFiles(load, sum);
+    return hasAll ? undefined : { lacks: hasAll === false ? 'versions' : 'proof', reason, at };
   }
 
   /** Witnesses bring back the lost records whose versions the store still has. Resolves with why some stay lost. */
@@ -311,7 +329,8 @@ export class PathCare {
         const reply = await this.#options.calls.pathMend.ask(peer, request);
         found.missing ??= reply.missing;
         found.unasked ??= reply.unasked;
-        found.unaskedCount = (found.unaskedCount ?? 0) + (reply.unaskedCount ?? 0);
+        found.foreign ??= reply.foreign;
+        if (reply.sum) found.sum = withFileSum(reply.sum, found.sum);
         found.thin ??= reply.thin;
         found.refusal ??= reply.refusal;
         if (reply.testimony) found.testimony = together(reply.testimony, found.testimony);

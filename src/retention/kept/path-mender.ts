@@ -12,14 +12,7 @@ import { type SegmentCache, segmentKeyOf } from '../../cache/segment-cache.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import {
-  isProved,
-  loadedPathsOf,
-  mayHaveLost,
-  type PathRecord,
-  touches,
-} from '../../cluster/state/records/loaded-paths.ts';
-import { RootSet } from '../../cluster/state/root-set.ts';
+import { loadedPathsOf, type PathRecord } from '../../cluster/state/records/loaded-paths.ts';
 import { segmentCountOf } from '../../repair/copy-plan.ts';
 import { spanIn } from '../../repair/differences.ts';
 import type { RepairLoop } from '../../repair/repair-loop.ts';
@@ -29,6 +22,14 @@ import { type PageOptions, PageRepair, checkOf } from '../../repair/repair-page.
 import { RepairProgress } from '../../repair/repair-progress.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import type { Witnesses } from '../../versions/loads/witnesses.ts';
+import {
+  bytesWantedBy,
+  type FileSum,
+  fileSumOf,
+  laterThan,
+  takenBy,
+  takerOf,
+} from './load-files.ts';
 import type { Testimony } from './name-verdict.ts';
 import {
   bringBack,
@@ -52,10 +53,10 @@ export interface MendRequest {
   /** Only pinned ones. */
   readonly isKept: boolean;
   /**
-   * `names`: the member brings back the lost records of which it is the witness. `testify`, from cluster format 10
-   * on: it only counts them.
+   * `names`: the member brings back the lost records of which it is the witness. From cluster format 10 on,
+   * `testify`: it only counts them. `sum`: it adds up the records that are as old as the load, where it is the first home.
    */
-  readonly task: 'count' | 'fetch' | 'names' | 'testify';
+  readonly task: 'count' | 'fetch' | 'names' | 'testify' | 'sum';
   /** Absent: only the versions that the store has now come back. */
   readonly facts?: LossFacts | undefined;
   readonly epoch: number;
@@ -67,10 +68,11 @@ export interface MendReply {
   /** A file with bytes in no cache, and one with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
-  /** A file that lacks bytes, and whose version only a load of metadata or of a part may have brought. */
+  /** A later version that lacks bytes, which are not fetched: a load of metadata or of a part may have brought it. */
   readonly unasked?: string | undefined;
-  /** Of such files of which this member is the first home. Absent from earlier releases. */
-  readonly unaskedCount?: number | undefined;
+  /** The same for a version that another principal has loaded below the pin of a team with a limit. */
+  readonly foreign?: string | undefined;
+  readonly sum?: FileSum | undefined;
   readonly refusal?: Refusal | undefined;
   readonly testimony?: Testimony | undefined;
 }
@@ -91,7 +93,7 @@ interface Page extends Pick<MendReply, 'next'> {
   readonly records: readonly FileRecord[];
   /** Those of them whose bytes are not fetched. */
   readonly unasked?: ReadonlySet<FileRecord>;
-  /** Those of which the load may have asked for more bytes than are fetched. All their bytes are counted. */
+  /** The later versions of which fewer bytes are fetched than the load would have asked for. */
   readonly unsure?: ReadonlySet<FileRecord>;
 }
 
@@ -131,17 +133,19 @@ export async function mendPath(
     const { next, gone } = await bringBack(witnessed, { root, span, takes, facts }, asLoaded);
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
+  if (task === 'sum') return load ? sumPage(options, request, load) : { next: span.to };
   const { records, unasked, unsure, next } = cut(
     await (load ? plainPage(options, request, load) : snapshotPage(options, request)),
   );
   const asked = records.filter((record) => !unasked?.has(record));
-  const others = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
   const { lacking, ...found } = await careFor(options.pages, asked, task);
-  const wholes = others.map((record) => withPart(record));
-  const { lacking: left } = await careFor(options.pages, wholes, 'count');
-  const own = left.filter((record) => checkOf(record, placement(), options.pages.self).plans);
-  const missing = lacking[0]?.path;
-  return { ...found, next, missing, unasked: left[0]?.path, unaskedCount: own.length };
+  const later = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
+  const wanted = later.map((record) => withPart(record, load?.part));
+  const [left] = (await careFor(options.pages, wanted, 'count')).lacking;
+  const isForeign = left && request.isKept && options.pages.pins().otherJobOf(left);
+  const isPartial = later.some((it) => it.path === left?.path && it.part !== undefined);
+  const lack = isForeign && !isPartial ? { foreign: left.path } : { unasked: left?.path };
+  return { ...found, ...lack, next, missing: lacking[0]?.path };
 }
 
 async function careFor(
@@ -178,19 +182,19 @@ async function plainPage(
   const { sums, cache } = options;
   const { self, catalog, placement, pins } = options.pages;
   const [segments, ring] = [await cache.hashed(), placement()];
-  const [takes, wantsBytes] = [takerOf(options, load), bytesWantedBy(options, load, root)];
+  const state = options.state.current;
+  const [takes, wantsBytes] = [takerOf(options, load), bytesWantedBy(options, state, load, root)];
   const isOpen = (record: FileRecord): boolean =>
     (record.sizeBytes > 0 && !segments.has(hashSegmentKey(segmentKeyOf(record, 0)))) ||
     (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
-  const isPinned = (it: FileRecord): boolean => pins().has(it.path) && !pins().otherJobOf(it);
   // A later load with `fit` has changed the part of the record.
-  const wasTaken = takenBy(options.state.current, load);
+  const [wasTaken, isLater] = [takenBy(state, load), laterThan(state, load)];
   const asLoaded = (it: FileRecord): FileRecord => (wasTaken(it) ? withPart(it) : it);
   const isMeant = (record: FileRecord): boolean =>
     record.loadedBy !== undefined &&
     takes(record) &&
     sums.kindOf(record).isInForce &&
-    (!isKept || isPinned(record));
+    (!isKept || pins().has(record.path));
   const records: FileRecord[] = [];
   const [unasked, unsure] = [new Set<FileRecord>(), new Set<FileRecord>()];
   let [shelfCount, readCount] = [0, 0];
@@ -200,12 +204,12 @@ async function plainPage(
     if (sum.hasLaterSegments || sum.lackCountIn(segments) > 0) {
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
-        const isAsked = wantsBytes(record);
-        if (!isAsked && !load.filters) continue;
+        const isAsked = wantsBytes(record) && !(isKept && pins().otherJobOf(record));
+        if (!isAsked && !isLater(record)) continue;
         const meant = asLoaded(record);
         records.push(meant);
         if (!isAsked) unasked.add(meant);
-        if (!isAsked || (load.filters && meant.part !== undefined)) unsure.add(meant);
+        if (isLater(record) && (!isAsked || record.part !== undefined)) unsure.add(meant);
       }
       readCount += page.length;
     }
@@ -213,6 +217,24 @@ async function plainPage(
       return { records, unasked, unsure, next: shelf.to };
   }
   return { records, unasked, unsure, next: span.to };
+}
+
+async function sumPage(
+  options: PathMenderOptions,
+  { root, span }: MendRequest,
+  load: PathRecord,
+): Promise<MendReply> {
+  const { self, catalog, placement } = options.pages;
+  const page = await recordsIn((it) => catalog.scan(it), root, span, PAGE_COUNT);
+  const [takes, isLater] = [takerOf(options, load), laterThan(options.state.current, load)];
+  const [last, ring] = [page[PAGE_COUNT - 1], placement()];
+  const counts = (it: FileRecord): boolean =>
+    it.loadedBy !== undefined &&
+    !isLater(it) &&
+    takes(it) &&
+    options.sums.kindOf(it).isInForce &&
+    checkOf(it, ring, self).plans === true;
+  return { sum: fileSumOf(page.filter(counts)), next: last ? nameAfter(last.path) : span.to };
 }
 
 async function snapshotPage(
@@ -237,44 +259,6 @@ function cut(page: Page): Page {
   const end = records.findIndex((record) => (count += segmentCountOf(record)) >= PAGE_COUNT) + 1;
   const first = end > 0 && records[end];
   return first ? { ...page, records: records.slice(0, end), next: first.path } : page;
-}
-
-/** Whether the paths and filters of the load have a file. */
-export function takerOf(
-  { compileFilters }: Pick<PathMenderOptions, 'compileFilters'>,
-  { paths, filters = {} }: PathRecord,
-): ReturnType<CompileFilters> {
-  const accepts = compileFilters(filters);
-  return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
-}
-
-/**
- * Whether a load that chooses its files by paths and filters has surely had this version. Later loads make new records
- * in place of those of a lost member, so after a loss the time of the file tells, unless a free may have taken it.
- */
-function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
-  if (!load.filters) return () => false;
-  const hasLoss = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
-  const beganMs = hasLoss ? load.proof.submittedMs : -Infinity;
-  return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
-}
-
-/** False for a file that only a load of metadata may have brought. */
-function bytesWantedBy(
-  options: PathMenderOptions,
-  load: PathRecord,
-  root: string,
-): (record: FileRecord) => boolean {
-  const state = options.state.current;
-  const ofMetadata = loadedPathsOf(state)
-    .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
-    // The load has asked for the bytes of all that earlier ones have brought.
-    .filter(({ number }) => !load.filters || number >= load.number)
-    .map((other) => takerOf(options, other));
-  const wasTaken = takenBy(state, load);
-  return (record) =>
-    (load.filters ? wasTaken(record) : record.loadNumber === load.number) ||
-    !ofMetadata.some((takes) => takes(record));
 }
 
 /**

@@ -26,7 +26,13 @@ import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-stat
 import { repeatCommandOf } from '../../cluster/state/load-command.ts';
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
-import { PathCare, type PathLack, silence, findingOfUnfinished } from './path-care.ts';
+import {
+  ONLY_OWN_FILES,
+  PathCare,
+  type PathLack,
+  silence,
+  findingOfUnfinished,
+} from './path-care.ts';
 import {
   type WatchedPath,
   watchedLoadsOf,
@@ -88,8 +94,6 @@ const PATIENCE_MS = 1000;
 const STUCK_COUNT = 4;
 /** A path has the worst state of its loads. */
 const BEST_FIRST = ['whole', 'unproved', 'restoring', 'short'];
-const ONLY_OWN_FILES =
-  'the pin of a team with maxKept brings back no file that another principal has loaded';
 const UNCOUNTED = unproved('it has not been counted yet');
 
 export class PathWatch {

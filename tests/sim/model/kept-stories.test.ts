@@ -304,37 +304,6 @@ test.serial('model: a path is not whole if a free hides which renewed names it h
   t.regex(log, /is short: files such as \S+ were last loaded without their bytes/);
 });
 
-for (const [name, fields] of Object.entries({
-  'a part': { fit: 1 },
-  metadata: { metadataOnly: true },
-})) {
-  test.serial(
-    `model: a pinned path is short if a load of ${name} replaces its files`,
-    async (t) => {
-      const steps = [load({ keep: '3600s', replicas: 2 }), change(files, 102), load(fields)];
-      t.regex(
-        await remediesAfter(t, 3, steps),
-        /is short: .* were last loaded without their bytes/,
-      );
-    },
-  );
-
-  test.serial(`model: the state follows a load of ${name} without a restart`, async (t) => {
-    const rest: Step = { kind: 'rest', followsRemedies: false };
-    const steps = [load({ keep: '3600s' }), change(files, 102), load(fields), rest];
-    const lines: string[] = [];
-    const run = { seed: 1, hostCount: 3, isVersioned: false, steps };
-    t.is((await play(run, { log: (line) => lines.push(line) })).broken, undefined);
-    t.regex(lines.find((line) => line.includes('at rest: ')) ?? '', /"short".*without their bytes/);
-  });
-
-  test.serial(`model: a pinned path is not short if a load of ${name} adds files`, async (t) => {
-    const pinned = load({ keep: '3600s', replicas: 2 });
-    const steps = [change(files, 0), pinned, change(files, 102), load(fields)];
-    t.notRegex(await remediesAfter(t, 3, steps), /is short/);
-  });
-}
-
 test.serial('model: no single load is advised for a schedule that fails', async (t) => {
   const quota: Step = { ...admin, kind: 'rule', change: { quota: '8KiB' } };
   const remedies = await remediesAfter(t, 1, [quota, load({ every: '10s' })]);

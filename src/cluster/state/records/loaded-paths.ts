@@ -278,21 +278,26 @@ function placesOf({ spec }: JobRecord): {
   };
 }
 
-/** @param followsSnapshots the load of a snapshot, which gets no record, changes those of other loads */
+/**
+ * @param knowsDataSets the load of a snapshot, which gets no record, changes those of other loads; and a load with
+ *   `fit` leaves the proof of a full load in place
+ */
 export function withEndedRun(
   records: readonly PathRecord[],
   job: JobRecord,
   state: LoadedState,
-  followsSnapshots = false,
+  knowsDataSets = false,
 ): readonly PathRecord[] {
   const { snapshot } = job.spec;
-  if ((snapshot && !followsSnapshots) || (job.follows && !job.numbers)) return records;
+  if ((snapshot && !knowsDataSets) || (job.follows && !job.numbers)) return records;
   const added = recordOf(job);
   const hasSucceeded = job.state === 'SUCCEEDED';
   const { loadedFiles = 0, skippedFiles = 0, removedFiles = 0 } = job.checkpoint?.counters ?? {};
   const newCount = added.isScattered ? 0 : hasSucceeded ? loadedFiles : added.fileCount;
   const search = new RootSearch(added.paths);
-  const replaced = records.filter((record) => !snapshot && replaces(added, record));
+  const asksLess = (old: PathRecord): boolean =>
+    knowsDataSets && isProved(old) && added.part !== undefined && old.part === undefined;
+  const replaced = records.filter((it) => !snapshot && replaces(added, it) && !asksLess(it));
   const others = records
     .filter((record) => !replaced.includes(record))
     .map((record) => {

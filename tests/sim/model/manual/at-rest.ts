@@ -9,7 +9,10 @@ import { ABSENT, BULK, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
 const FURTHER_COPIES_MS = 20_000;
 
 export function checkAtRest(model: Model, seen: AtRest): void {
-  for (const file of model.files.values()) checkFile(model, seen, file);
+  for (const file of model.files.values()) {
+    checkFile(model, seen, file);
+    checkDisplaced(model, seen, file);
+  }
   checkSnapshots(model, seen);
   for (const state of seen.states) checkAlarm(model, seen, state);
   checkProtection(model, seen);
@@ -103,6 +106,21 @@ function checkFile(model: Model, seen: AtRest, file: File): void {
   if (isKept) model.require(states.length > 0, '4 a pinned path has a state', path, 'it has none');
   const isCalledWhole = states.length > 0 && states.every((it) => it.pathState === 'whole');
   model.require(isCached || !isCalledWhole, '4 a whole path lacks nothing', path, text);
+}
+
+/** A partial load has replaced a pinned file that was loaded in full. */
+function checkDisplaced(model: Model, seen: AtRest, file: File): void {
+  const { path, versions, displaced: pass } = file;
+  if (!pass || pass.spec.index || versions.has(ABSENT) || model.snapshotsOf(path).length > 0)
+    return;
+  if (!isPinned(model, { ...file, pass })) return;
+  model.require(
+    [...versions].some((it) => copiesOn(seen, path, it) > 0) ||
+      seen.states.some((it) => it.isKept && concerns(it, file) && it.pathState !== 'whole'),
+    '4 a whole path lacks nothing',
+    path,
+    'a partial load has replaced it',
+  );
 }
 
 function checkSnapshots(model: Model, seen: AtRest): void {

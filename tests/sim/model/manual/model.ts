@@ -52,6 +52,8 @@ export interface File extends Held {
   readonly path: string;
   /** Of all loads that have covered it. */
   readonly roots: Set<string>;
+  /** The load that had asked for all its bytes, until a partial load brought another version. */
+  displaced?: Pass | undefined;
   mostCopies: number;
   /** A peer has last written it, may have written it, and has forgotten what it knew of it. */
   writtenMs: number;
@@ -356,6 +358,7 @@ export class Model {
 
   #forget(file: File, isSure: boolean): void {
     file.versions = new Set([ABSENT, ...(isSure ? [] : file.versions)]);
+    file.displaced = undefined;
     if (isSure) file.forgottenMs = this.nowMs();
     this.touches.push({ path: file.path, atMs: this.nowMs(), isByPeer: true });
   }
@@ -429,8 +432,10 @@ export class Model {
         spec.on || !spec.segmented ? Infinity : spec.replicaCount,
       );
       if (isComplete && isTaken && !spec.metadataOnly && !spec.fit)
-        Object.assign(file, this.#fresh(pass));
+        Object.assign(file, this.#fresh(pass), { displaced: undefined });
       else if (only(file) !== before || before === ABSENT) {
+        const full = before === ABSENT ? file.displaced : (file.pass ?? file.displaced);
+        file.displaced = isComplete && isTaken ? full : undefined;
         file.pass = undefined;
         file.risk ??= this.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
       }
