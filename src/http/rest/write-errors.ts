@@ -1,5 +1,5 @@
 /** The errors of the routes that write. Each has the code of the S3 port for the same fault in its details. */
-import { type ErrorCode, RingloadError } from '../../base/errors.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import { toWriteError } from '../s3/s3-error.ts';
 import { isAfterPause } from '../../write/objects/refusals.ts';
@@ -13,16 +13,17 @@ const CODE_OF_STATUS: Readonly<Record<number, ErrorCode>> = {
   404: 'ufs_not_found',
   405: 'method_not_allowed',
   412: 'ufs_changed',
-  500: 'internal',
   501: 'method_not_allowed',
   503: 'ufs_unavailable',
 };
 
 export function writeErrorOf(thrown: unknown): RingloadError {
   const cause = toWriteError(thrown);
+  // S3 has no code for faults such as a lost snapshot.
+  const own = cause.status === 500 ? toRingloadError(cause.cause).code : undefined;
   const code = isAfterPause(thrown)
     ? 'peer_paused'
-    : (CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status]);
+    : (own ?? CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status]);
   const details = { s3Code: cause.code, ...(isHiddenRefusal(thrown) && { isHidden: true }) };
   return new RingloadError(code ?? 'invalid_argument', cause.message, { cause, details });
 }

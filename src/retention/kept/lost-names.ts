@@ -12,7 +12,12 @@ import { withPart } from '../../base/model/part.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { DigestSum, recordDigestText } from '../../cache/digest.ts';
-import { type FileRecord, WITNESS_SPACE, nameOf } from '../../cache/file-catalog.ts';
+import {
+  type FileRecord,
+  type WitnessedRecord,
+  WITNESS_SPACE,
+  nameOf,
+} from '../../cache/file-catalog.ts';
 import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
@@ -21,6 +26,7 @@ import type { WatchedPath } from './watched-paths.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
 import type { CountParts } from '../../repair/verify/ring-names.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import { newestRecord, firstNumberOf } from '../../versions/record-order.ts';
 import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
@@ -29,6 +35,7 @@ import { handToHomes, type WitnessesOptions } from '../../versions/loads/witness
 
 export interface LostNamesOptions extends CountParts {
   readonly state: ClusterState;
+  readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly compileFilters: CompileFilters;
   /** For a path of which neither a record nor the job is left. */
@@ -57,9 +64,9 @@ export async function restoreNames(
     : load.proof?.files;
   // A free wins.
   if (!proof || load?.proof?.lastFree) return false;
-  const hints = [...(snapshot ? [undefined] : []), WITNESS_SPACE].map((it) =>
-    recordsOf(options, it),
-  );
+  const hints = snapshot
+    ? [recordsOf(options, undefined), recordsOf(options, WITNESS_SPACE)]
+    : [witnessedOf(options)];
   const listing: Source = (root) => listed(options, watched, root);
   const { jobs, snapshots } = options.state;
   const next =
@@ -137,6 +144,17 @@ function recordsOf({ network, placement }: CountParts, space: string | undefined
     for await (const { records } of new MergedCatalogue([root], network, placement).files()) {
       const record = newestRecord(records.values(), () => undefined) as FileRecord;
       if (space ?? record.loadedBy) yield record;
+    }
+  };
+}
+
+/** Without the files that a load has passed over while their owner was away: the store may have deleted them. */
+function witnessedOf(options: LostNamesOptions): Source {
+  const { state, changes } = options;
+  return async function* (root): Records {
+    for await (const record of recordsOf(options, WITNESS_SPACE)(root)) {
+      const { space: _, heldAt, ...plain } = record as WitnessedRecord;
+      if (!changes.loadMarks.isPassedOver(state, heldAt, plain)) yield record;
     }
   };
 }

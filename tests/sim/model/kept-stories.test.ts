@@ -272,6 +272,31 @@ test.serial('model: a stand-in drops its pinned copies of files that are restore
   t.is((await play({ seed: 22_281, hostCount: 3, isVersioned: true, steps })).broken, undefined);
 });
 
+test.serial('model: no deleted file comes back that a load has passed over', async (t) => {
+  t.timeout(300_000);
+  const root = `${BUCKET}/d2`;
+  const rest: Step = { kind: 'rest', followsRemedies: false };
+  const part = { ...load({ path: root, fit: true, keep: '20s' }), at: 2, isDetached: true };
+  const steps: Step[] = [
+    { ...admin, kind: 'drain', path: BUCKET, at: 2 },
+    { ...load({ path: root }), at: 1 } as Step,
+    { kind: 'wipe', at: 1, seconds: 4 },
+    rest,
+    change([`${root}/0.bin`], 0),
+    { ...part, by: 'speech' } as Step,
+    { kind: 'crash', at: 1, seconds: 12 },
+    rest,
+  ];
+  t.is((await play({ seed: 40_122, hostCount: 3, isVersioned: true, steps })).broken, undefined);
+});
+
+test.serial('model: a copy of a lost file of a snapshot fails with its cause', async (t) => {
+  const [source = '', target = ''] = files;
+  const copy: Step = { ...admin, kind: 'copy', path: target, source };
+  const steps = [load({ snapshot: true }), change([source], 0), wipe, copy];
+  t.regex(await remediesAfter(t, 1, steps), /refused: snapshot_lost: no reachable peer/);
+});
+
 /** A host dies during loads of a pinned path, and a load with `fit` makes its records anew. */
 async function renewInPart(t: ExecutionContext, ...between: Step[]) {
   t.timeout(300_000);

@@ -26,6 +26,7 @@ const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string
     'admin',
     'short',
   ],
+  'has another segment size': [[load({ ...keep, segmentSize: 65_536 })], 'admin', 'whole'],
   'changes nothing': [[load(keep)], 'admin', 'whole'],
   'adds files': [[change(others, 0), load(keep), change(others, 102)], 'admin', 'whole'],
   'adds files and replaces one': [

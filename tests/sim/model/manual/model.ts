@@ -87,6 +87,14 @@ const NEVER = -Infinity;
 export const only = ({ versions }: Held): Content =>
   versions.size === 1 ? [...versions][0]! : ABSENT;
 
+/** A load that cuts a file in another way gives it its own copies, as it would to a new version. */
+function afterCut(pass: Pass, { segmentSizeBytes, segmented, replicaCount, on }: Spec): Pass {
+  if (pass.spec.segmentSizeBytes === segmentSizeBytes && pass.spec.segmented === segmented)
+    return pass;
+  const fewest = Math.min(replicaCount, pass.spec.replicaCount);
+  return { ...pass, spec: { ...pass.spec, replicaCount: fewest, on: on && pass.spec.on } };
+}
+
 export function passes(spec: Spec, path: string, { content, mtimeMs }: Version): boolean {
   const name = path.slice(path.lastIndexOf('/') + 1);
   const matches = (glob: string): boolean => name.endsWith(glob.slice('*'.length));
@@ -438,7 +446,7 @@ export class Model {
         file.displaced = isComplete && isTaken ? full : undefined;
         file.pass = undefined;
         file.risk ??= this.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
-      }
+      } else if (isTaken && file.pass) file.pass = afterCut(file.pass, spec);
     }
     for (const path of roots) this.touches.push({ path, atMs: this.nowMs(), isByPeer: true, pass });
     this.#lastPasses.set(id, pass);
