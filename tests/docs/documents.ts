@@ -2,6 +2,7 @@
 import { configurationPage, errorsPage } from './configuration-page.ts';
 import { metricsPage } from './metrics-page.ts';
 import { plantedDefectsPage } from '../planted/planted-page.ts';
+import { chartNames } from './chart-names.ts';
 import { commandPage } from './command-page.ts';
 import { restPage } from './rest-page.ts';
 
@@ -16,6 +17,7 @@ const ROOT = new URL('../../../', import.meta.url);
 
 export function generatedDocuments(): GeneratedDocument[] {
   const pages = {
+    'deploy/kubernetes/ringload/names.txt': chartNames(),
     'docs/reference/commands.md': commandPage(),
     'docs/reference/configuration.md': configurationPage(),
     'docs/reference/errors.md': errorsPage(),

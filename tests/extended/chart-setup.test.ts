@@ -129,12 +129,26 @@ requires(missing)('chart: it refuses values that cannot work', async (t) => {
     ['settings: { peer: { host: 127.0.0.1 } }', /loopback/],
     ['settings: { tls: { required: true } }', /needs secrets\.tls/],
     ['settings: { cache: { sendfile: off } }', /write 'off' in quotes/],
+    ['settings: { cache: { restor: false } }', /settings\.cache\.restor is no setting/],
+    ['guests: { settings: { level: debug } }', /guests\.settings\.level is no setting/],
+    ['loads: [{ name: a, path: x, options: [--snapshots] }]', /unknown option '--snapshots'/],
+    ['loads: [{ name: a, path: x, options: [--keep 1h] }]', /write a value as --option=value/],
+    ['resources: { requests: { memory: 8Gi } }', /is 8Gi, which is above resources\.limits/],
+    ['jobs: { resources: { requests: { cpu: 2 }, limits: { cpu: 1500m } } }', /raise the limit/],
+    ['csi: { spoolSize: 50 gigs }', /spoolSize/],
+    ['guests: { disks: [{ path: /mnt, size: half }] }', /size/],
   ] as const)
     await t.throwsAsync(renderedWith(values), { message }, values);
   for (const values of [
     'image: { repository: "host:5000/ringload@sha256", tag: 0f }',
     "settings: { peer: { restPort: 19999 }, cache: { sendfile: 'off' } }",
     'enabled: true',
+    'settings: { preset: local, cache: , log: {} }',
+    'loads: [{ name: a, path: x, options: [-q, --no-segmented, --keep, 1h, --json] }]',
+    'resources: { requests: { memory: 4096Mi, cpu: 500m }, limits: { cpu: 1 } }',
+    'resources: { requests: { memory: 4000000000 } }',
+    'resources: { requests: { memory: 8Gi }, limits: { memory: } }',
+    '{ csi: { spoolSize: 1.5 GB, readAhead: 64Mi }, guests: { disks: [{ path: /m, size: 50% }] } }',
     'loads: [{ name: a, path: x, options: [--replicas=3] }, { name: b, path: z }]',
   ])
     await t.notThrowsAsync(renderedWith(values), values);

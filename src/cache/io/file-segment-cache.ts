@@ -382,10 +382,6 @@ export class FileSegmentCache implements SegmentCache {
     return this.#parts.reading.done;
   }
 
-  /**
-   * Jobs that hold leases here. After a start these include jobs that ended while the peer was
-   * down, and some are missing until {@link readRest} resolves.
-   */
   /** Of {@link leaseHolders}, those that are not settled. */
   openLeaseHolders(): JobId[] {
     return this.#parts.table.openLeaseHolders();
@@ -396,6 +392,10 @@ export class FileSegmentCache implements SegmentCache {
     this.#parts.table.settleLease(job);
   }
 
+  /**
+   * Jobs that hold leases here. After a start these include jobs that ended while the peer was
+   * down, and some are missing until {@link readRest} resolves.
+   */
   leaseHolders(): ReadonlySet<JobId> {
     return this.#parts.table.leaseHolders();
   }

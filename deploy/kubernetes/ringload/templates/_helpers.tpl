@@ -123,3 +123,10 @@ spec:
       - { scopeName: PriorityClass, operator: In, values: [{{ index . 2 | quote }}] }
 {{- end }}
 {{- end }}
+
+{{/* A quantity of Kubernetes, such as 4Gi or 500m, as a number. 0 for any other text. */}}
+{{- define "ringload.quantity" -}}
+{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $unit := regexFind "[A-Za-z]+$" (toString .) -}}
+{{- mulf (trimSuffix $unit (toString .) | float64) (get $factors $unit | default 0) -}}
+{{- end }}

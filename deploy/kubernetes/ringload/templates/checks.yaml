@@ -9,12 +9,19 @@
 {{- fail "loads needs loadToken, a secret with a token of the role load, because secrets.access is set" }}
 {{- end }}
 {{- $peerCount := int .Values.replicas }}
+{{- $known := .Files.Lines "names.txt" }}
 {{- $names := list }}
 {{- range .Values.loads }}
 {{- if has .name $names }}
 {{- fail (printf "loads has the name %v twice: each load needs its own" .name) }}
 {{- end }}
 {{- $names = append $names .name }}
+{{- $load := .name }}
+{{- range .options }}
+{{- if and (regexMatch "^--." .) (not (has (splitList "=" . | first) $known)) }}
+{{- fail (printf "the load %v has the unknown option '%s': see 'ringload load --help', and write a value as --option=value" $load .) }}
+{{- end }}
+{{- end }}
 {{- $copies := regexFind " --replicas[= ][0-9]+" (printf " %s" (join " " .options)) | regexFind "[0-9]+" | atoi }}
 {{- if gt $copies $peerCount }}
 {{- fail (printf "the load %v asks for %d copies, and replicas is %d: each copy needs a peer" .name $copies $peerCount) }}
@@ -28,6 +35,18 @@
 {{- fail "setup needs setupToken, a secret with the token of an admin, because secrets.access is set" }}
 {{- end }}
 {{- range $name, $settings := dict "settings" .Values.settings "guests.settings" (.Values.guests).settings }}
+{{- range $section, $content := $settings }}
+{{- $keys := list $section }}
+{{- if kindIs "map" $content }}
+{{- $keys = list }}
+{{- range keys $content }}{{ $keys = append $keys (printf "%s.%s" $section .) }}{{ end }}
+{{- end }}
+{{- range $keys }}
+{{- if not (or (has . $known) (kindIs "invalid" $content)) }}
+{{- fail (printf "%s.%s is no setting: docs/reference/configuration.md lists them" $name .) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- range $key, $port := dict "peer.restPort" 19999 "s3.port" 29998 }}
 {{- $given := get (get ($settings | default dict) (splitList "." $key | first) | default dict) (splitList "." $key | last) }}
 {{- if not (has (toString $given) (list "" (toString $port))) }}
@@ -43,6 +62,16 @@
 {{- range $key := list "sendfile" "directIo" "localSocket" }}
 {{- if kindIs "bool" (get (($settings).cache | default dict) $key) }}
 {{- fail (printf "%s.cache.%s is true or false, as Helm reads the words on and off: write 'off' in quotes" $name $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $all := dict "resources" .Values.resources "jobs.resources" (.Values.jobs).resources "guests.resources" (.Values.guests).resources "csi.resources" (.Values.csi).resources }}
+{{- range $name, $resources := $all }}
+{{- range $kind, $limit := ($resources).limits }}
+{{- $request := get (($resources).requests | default dict) $kind }}
+{{- $most := include "ringload.quantity" $limit | float64 }}
+{{- if and $most (gt (include "ringload.quantity" $request | float64) $most) }}
+{{- fail (printf "%s.requests.%s is %v, which is above %s.limits.%s of %v: raise the limit too" $name $kind $request $name $kind $limit) }}
 {{- end }}
 {{- end }}
 {{- end }}
