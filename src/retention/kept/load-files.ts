@@ -55,10 +55,10 @@ export function bytesWantedBy(
     // The load has asked for the bytes of all that earlier ones have brought.
     .filter(({ number }) => !load.filters || number >= load.number)
     .map((other) => takerOf(options, other));
-  const wasTaken = takenBy(state, load);
-  return (record) =>
-    (load.filters ? wasTaken(record) : record.loadNumber === load.number) ||
-    !ofMetadata.some((takes) => takes(record));
+  const isOfItsPass = (record: FileRecord): boolean =>
+    load.number > 0 && [record.loadNumber, firstNumberOf(record)].includes(load.number);
+  const wasTaken = load.filters ? takenBy(state, load) : isOfItsPass;
+  return (record) => wasTaken(record) || !ofMetadata.some((takes) => takes(record));
 }
 
 /** Whether the version has come after the load. */

@@ -37,7 +37,7 @@ import {
 } from './name-verdict.ts';
 import type { LossFacts } from './witnessed-names.ts';
 import { restoreNames, type LostNamesOptions } from './lost-names.ts';
-import type { MendRequest, MendReply } from './path-mender.ts';
+import type { LeftFiles, MendRequest, MendReply } from './path-mender.ts';
 import { hasItsFiles, withFileSum } from './load-files.ts';
 import { pathWith, watchedLoadOf, type WatchedPath } from './watched-paths.ts';
 import type { Refusal } from '../../repair/repair-network.ts';
@@ -144,17 +144,27 @@ export class PathCare {
   /** Later versions without their bytes are no lack if they have replaced no file of the load. */
   async #lackOfLater(
     load: PathRecord,
-    { unasked, foreign }: Pick<MendReply, 'unasked' | 'foreign'>,
+    { unasked, foreign, unknown }: LeftFiles,
   ): Promise<PathLack | undefined> {
+    const withoutBytes = (at: string): string =>
+      `files such as ${at} were last loaded without their bytes`;
     const at = unasked ?? foreign;
-    if (at === undefined) return undefined;
+    const hasAll = at === undefined || (await this.#hasItsFiles(load));
+    if (hasAll)
+      return unknown ? { lacks: 'proof', reason: withoutBytes(unknown), at: unknown } : undefined;
     const reason = unasked
-      ? `files such as ${at} were last loaded without their bytes`
+      ? withoutBytes(at)
       : `files such as ${at} are not fully cached; ${ONLY_OWN_FILES}`;
-    const all = new PathCare(this.#options, watchedLoadOf(load), this.#signal);
-    const { sum } = knowsDataSets(this.#options.state.current) ? await all.#askAll('sum') : {};
-    const hasAll = sum && hasItsFiles(load, sum);
-    return hasAll ? undefined : { lacks: hasAll === false ? 'versions' : 'proof', reason, at };
+    return { lacks: hasAll === false ? 'versions' : 'proof', reason, at };
+  }
+
+  /** All files of the load count, also where only some are pinned. */
+  async #hasItsFiles(load: PathRecord): Promise<boolean | undefined> {
+    if (!knowsDataSets(this.#options.state.current)) return undefined;
+    const { sum } = await new PathCare(this.#options, watchedLoadOf(load), this.#signal).#askAll(
+      'sum',
+    );
+    return sum && hasItsFiles(load, sum);
   }
 
   /** Witnesses bring back the lost records whose versions the store still has. Resolves with why some stay lost. */
@@ -330,6 +340,7 @@ export class PathCare {
         found.missing ??= reply.missing;
         found.unasked ??= reply.unasked;
         found.foreign ??= reply.foreign;
+        found.unknown ??= reply.unknown;
         if (reply.sum) found.sum = withFileSum(reply.sum, found.sum);
         found.thin ??= reply.thin;
         found.refusal ??= reply.refusal;

@@ -62,16 +62,22 @@ export interface MendRequest {
   readonly epoch: number;
 }
 
-export interface MendReply {
+/** An example of each kind of file that lacks bytes which are not fetched. */
+export interface LeftFiles {
+  /** A later version that a load of metadata or of a part may have brought. */
+  readonly unasked?: string | undefined;
+  /** A later version that another principal has loaded below the pin of a team with a limit. */
+  readonly foreign?: string | undefined;
+  /** An earlier version, of which a later load of metadata hides whether the load has taken it. */
+  readonly unknown?: string | undefined;
+}
+
+export interface MendReply extends LeftFiles {
   /** Where the span goes on. */
   readonly next: string;
   /** A file with bytes in no cache, and one with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
-  /** A later version that lacks bytes, which are not fetched: a load of metadata or of a part may have brought it. */
-  readonly unasked?: string | undefined;
-  /** The same for a version that another principal has loaded below the pin of a team with a limit. */
-  readonly foreign?: string | undefined;
   readonly sum?: FileSum | undefined;
   readonly refusal?: Refusal | undefined;
   readonly testimony?: Testimony | undefined;
@@ -93,7 +99,7 @@ interface Page extends Pick<MendReply, 'next'> {
   readonly records: readonly FileRecord[];
   /** Those of them whose bytes are not fetched. */
   readonly unasked?: ReadonlySet<FileRecord>;
-  /** The later versions of which fewer bytes are fetched than the load would have asked for. */
+  /** Those of which the load may have asked for more bytes than are fetched. */
   readonly unsure?: ReadonlySet<FileRecord>;
 }
 
@@ -139,13 +145,28 @@ export async function mendPath(
   );
   const asked = records.filter((record) => !unasked?.has(record));
   const { lacking, ...found } = await careFor(options.pages, asked, task);
-  const later = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
-  const wanted = later.map((record) => withPart(record, load?.part));
-  const [left] = (await careFor(options.pages, wanted, 'count')).lacking;
-  const isForeign = left && request.isKept && options.pages.pins().otherJobOf(left);
-  const isPartial = later.some((it) => it.path === left?.path && it.part !== undefined);
-  const lack = isForeign && !isPartial ? { foreign: left.path } : { unasked: left?.path };
-  return { ...found, ...lack, next, missing: lacking[0]?.path };
+  const open = task === 'count' ? records.filter((record) => unsure?.has(record)) : [];
+  const left = load && (await leftAmong(options, request, load, open));
+  return { ...found, ...left, next, missing: lacking[0]?.path };
+}
+
+/** Finds files that lack bytes which nobody fetches, and tells why. */
+async function leftAmong(
+  { pages, state }: PathMenderOptions,
+  { isKept }: MendRequest,
+  load: PathRecord,
+  records: readonly FileRecord[],
+): Promise<LeftFiles> {
+  const wanted = new Map(records.map((record) => [withPart(record, load.part), record]));
+  const { lacking } = await careFor(pages, [...wanted.keys()], 'count');
+  const isLater = laterThan(state.current, load);
+  const left: { -readonly [Kind in keyof LeftFiles]: string } = {};
+  for (const record of lacking.map((it) => wanted.get(it) ?? it)) {
+    const isForeign = isKept && record.part === undefined && pages.pins().otherJobOf(record);
+    if (isLater(record)) left[isForeign ? 'foreign' : 'unasked'] ??= record.path;
+    else left.unknown ??= record.path;
+  }
+  return left;
 }
 
 async function careFor(
@@ -205,11 +226,15 @@ async function plainPage(
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
         const isAsked = wantsBytes(record) && !(isKept && pins().otherJobOf(record));
-        if (!isAsked && !isLater(record)) continue;
+        const isRelisted = !load.filters && (record.loadNumber ?? 0) > load.number;
+        const isUnsure = isLater(record)
+          ? !isAsked || record.part !== undefined
+          : isRelisted && !wantsBytes(record);
+        if (!isAsked && !isUnsure) continue;
         const meant = asLoaded(record);
         records.push(meant);
         if (!isAsked) unasked.add(meant);
-        if (isLater(record) && (!isAsked || record.part !== undefined)) unsure.add(meant);
+        if (isUnsure) unsure.add(meant);
       }
       readCount += page.length;
     }

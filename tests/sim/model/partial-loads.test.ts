@@ -16,6 +16,7 @@ const change = (paths: readonly string[], content: number): Step => ({
   contents: Object.fromEntries(paths.map((it) => [it, content])),
 });
 const keep = { keep: '3600s' };
+const byTime = load({ ...keep, modifiedAfter: 1 });
 const pin: Step = { by: 'admin', at: 0, path, kind: 'rule', change: { pinned: true } };
 
 /** The steps before the partial load, who runs it, and the state that follows. */
@@ -39,11 +40,7 @@ const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string
     'admin',
     'short',
   ],
-  'replaces files that were chosen by their time': [
-    [load({ ...keep, modifiedAfter: 1 }), change(files, 102)],
-    'admin',
-    'short',
-  ],
+  'replaces files that were chosen by their time': [[byTime, change(files, 102)], 'admin', 'short'],
   "of a colleague replaces a team's files": [
     [load(keep, 'speech'), change(files, 102)],
     'vision',
@@ -82,6 +79,25 @@ test.serial('model: a pinned part is short if a load of metadata replaces its fi
   const steps = [load({ ...keep, fit: 8000 }), change(files, 102), load({ metadataOnly: true })];
   t.deepEqual(await statesAfter(steps), { broken: undefined, states: ['short'] });
 });
+
+const ofNames = load({ metadataOnly: true });
+const die: Step = { kind: 'die', at: 1, count: 1 };
+
+test.serial(
+  'model: files that a load by time has brought come back after one of metadata',
+  async (t) => {
+    const seen = await statesAfter([byTime, ofNames, die]);
+    t.deepEqual(seen, { broken: undefined, states: ['whole'] });
+  },
+);
+
+test.serial(
+  'model: a load by time between two of metadata is not whole after a loss',
+  async (t) => {
+    const { states } = await statesAfter([ofNames, byTime, ofNames, die]);
+    t.deepEqual(states, ['unproved']);
+  },
+);
 
 test.serial("model: a team's pinned path is short if it lacks a load of its parent", async (t) => {
   const lost: Step = { kind: 'wipe', at: 1, seconds: 1 };

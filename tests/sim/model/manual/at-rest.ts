@@ -72,7 +72,8 @@ function isIdentifiable(model: Model, held: Held): boolean {
     it.atMs >= pass.sinceMs &&
     it.pass?.spec !== pass.spec &&
     pass.roots.some((root) => overlaps(root, it.path));
-  return !pass.spec.index && !model.touches.some(isLater);
+  const wasSnapshot = 'path' in held && pass.spec.snapshot;
+  return !pass.spec.index && !wasSnapshot && !model.touches.some(isLater);
 }
 
 /** Where the bulk has the room, a kept file stays, but need not come back or move. */
