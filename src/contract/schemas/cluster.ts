@@ -134,7 +134,10 @@ export const cluster = named('Cluster', {
         snapshot: optional(text, 'its id'),
         pathState: choice(PATH_STATES),
         reason: optional(text),
-        hasAllBytes: flag,
+        hasAllBytes: described(
+          flag,
+          'true if the caches have each byte that its load has asked for',
+        ),
         command: optional(text, 'repeats the load of a short path, if that has filtered by name'),
       }),
     ),

@@ -32,12 +32,17 @@ export function takerOf(
   return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
 }
 
+/** Whether the load has brought the bytes of every file that its paths and filters take. */
+export function isComplete({ filters, state }: PathRecord): boolean {
+  return filters !== undefined && state === 'SUCCEEDED';
+}
+
 /**
- * Whether a load that chooses its files by paths and filters has surely had this version. Later loads make new records
+ * Whether a complete load has surely had this version. Later loads make new records
  * in place of those of a lost member, so after a loss the time of the file tells, unless a free may have taken it.
  */
 export function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
-  if (!load.filters) return () => false;
+  if (!isComplete(load)) return () => false;
   const hasLoss = isProved(load) && load.proof.lastFree === 0 && mayHaveLost(load, state);
   const beganMs = hasLoss ? load.proof.submittedMs : -Infinity;
   return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
@@ -53,12 +58,17 @@ export function bytesWantedBy(
   const ofMetadata = loadedPathsOf(state)
     .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
     // The load has asked for the bytes of all that earlier ones have brought.
-    .filter(({ number }) => !load.filters || number >= load.number)
+    .filter(({ number }) => !isComplete(load) || number >= load.number)
     .map((other) => takerOf(options, other));
   const isOfItsPass = (record: FileRecord): boolean =>
     load.number > 0 && [record.loadNumber, firstNumberOf(record)].includes(load.number);
-  const wasTaken = load.filters ? takenBy(state, load) : isOfItsPass;
+  const wasTaken = isComplete(load) ? takenBy(state, load) : isOfItsPass;
   return (record) => wasTaken(record) || !ofMetadata.some((takes) => takes(record));
+}
+
+/** For a record that does not show the load's number: a later load may have changed that, or it never had one. */
+export function mayHaveTaken(load: PathRecord, { loadNumber = 0 }: FileRecord): boolean {
+  return load.wasSnapshot === true || loadNumber > load.number;
 }
 
 /** Whether the version has come after the load. */
@@ -86,5 +96,5 @@ export function withFileSum(one: FileSum, other: FileSum | undefined): FileSum {
  */
 export function hasItsFiles(load: PathRecord, found: FileSum): boolean | undefined {
   if (found.digest === load.proof?.files?.digest) return true;
-  return load.filters || found.fileCount < load.fileCount ? false : undefined;
+  return isComplete(load) || found.fileCount < load.fileCount ? false : undefined;
 }

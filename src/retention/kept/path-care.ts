@@ -146,16 +146,18 @@ export class PathCare {
     load: PathRecord,
     { unasked, foreign, unknown }: LeftFiles,
   ): Promise<PathLack | undefined> {
-    const withoutBytes = (at: string): string =>
-      `files such as ${at} were last loaded without their bytes`;
-    const at = unasked ?? foreign;
-    const hasAll = at === undefined || (await this.#hasItsFiles(load));
-    if (hasAll)
-      return unknown ? { lacks: 'proof', reason: withoutBytes(unknown), at: unknown } : undefined;
-    const reason = unasked
-      ? withoutBytes(at)
-      : `files such as ${at} are not fully cached; ${ONLY_OWN_FILES}`;
-    return { lacks: hasAll === false ? 'versions' : 'proof', reason, at };
+    const later = unasked ?? foreign;
+    if ((later ?? unknown) === undefined) return undefined;
+    const hasAll = await this.#hasItsFiles(load);
+    const at = hasAll ? unknown : (later ?? unknown);
+    if (at === undefined) return undefined;
+    const reason =
+      at === foreign
+        ? `files such as ${at} are not fully cached; ${ONLY_OWN_FILES}`
+        : `files such as ${at} were last loaded without their bytes`;
+    // If the earlier records are exactly those of the load, the unknown one is among them.
+    const isSure = hasAll === true || (hasAll === false && later !== undefined);
+    return { lacks: isSure ? 'versions' : 'proof', reason, at };
   }
 
   /** All files of the load count, also where only some are pinned. */

@@ -27,6 +27,7 @@ import {
   type FileSum,
   fileSumOf,
   laterThan,
+  mayHaveTaken,
   takenBy,
   takerOf,
 } from './load-files.ts';
@@ -40,6 +41,7 @@ import {
 import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
 import { withCopiesOf } from '../../base/model/copies.ts';
+import { namesOf } from '../../base/model/load-filters.ts';
 import { withPart } from '../../base/model/part.ts';
 import { othersAt } from '../../cluster/state/narrow-pins.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
@@ -211,9 +213,11 @@ async function plainPage(
   // A later load with `fit` has changed the part of the record.
   const [wasTaken, isLater] = [takenBy(state, load), laterThan(state, load)];
   const asLoaded = (it: FileRecord): FileRecord => (wasTaken(it) ? withPart(it) : it);
+  // A later version may have a size that the filters leave out.
+  const hasName = takerOf(options, { ...load, filters: namesOf(load.filters ?? {}) });
   const isMeant = (record: FileRecord): boolean =>
     record.loadedBy !== undefined &&
-    takes(record) &&
+    (isLater(record) ? hasName(record) : takes(record)) &&
     sums.kindOf(record).isInForce &&
     (!isKept || pins().has(record.path));
   const records: FileRecord[] = [];
@@ -225,11 +229,11 @@ async function plainPage(
     if (sum.hasLaterSegments || sum.lackCountIn(segments) > 0) {
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
-        const isAsked = wantsBytes(record) && !(isKept && pins().otherJobOf(record));
-        const isRelisted = !load.filters && (record.loadNumber ?? 0) > load.number;
+        const isOwn = takes(record) && !(isKept && pins().otherJobOf(record));
+        const isAsked = isOwn && wantsBytes(record);
         const isUnsure = isLater(record)
           ? !isAsked || record.part !== undefined
-          : isRelisted && !wantsBytes(record);
+          : isOwn && !isAsked && mayHaveTaken(load, record);
         if (!isAsked && !isUnsure) continue;
         const meant = asLoaded(record);
         records.push(meant);

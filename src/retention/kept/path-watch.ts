@@ -39,6 +39,7 @@ import {
   mainLoadsAmong,
   pathWith,
   exceedsLimits,
+  isBehindSnapshots,
 } from './watched-paths.ts';
 import { Recounts, type RecountsOptions } from './recounts.ts';
 import type { Duty } from '../../repair/repair-loop.ts';
@@ -200,7 +201,16 @@ export class PathWatch {
     return { ...condition, reason: `${condition.reason ?? ''}; ${ONLY_OWN_FILES}` };
   }
 
-  #conditionOf({ finding, failure, watched }: Entry): PathCondition {
+  #conditionOf(entry: Entry): PathCondition {
+    const found = this.#foundConditionOf(entry);
+    const isHidden =
+      found.pathState === 'short' && isBehindSnapshots(this.#options.state.current, entry.watched);
+    return isHidden
+      ? unproved(`readers get a later snapshot; behind it, ${found.reason ?? ''}`)
+      : found;
+  }
+
+  #foundConditionOf({ finding, failure, watched }: Entry): PathCondition {
     if (!finding && !failure) return UNCOUNTED;
     const lacks = finding?.lacks;
     const reason = [finding?.reason, failure].filter(Boolean).join('; ');

@@ -8,7 +8,11 @@ import {
 } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { pathsUpwards, RuleBook } from '../../cluster/state/rule-book.ts';
-import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  type SnapshotRecord,
+  snapshotSetAt,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { keptItems, sumOfBytes, copyCountOf } from '../../cluster/state/kept-bytes.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -72,6 +76,15 @@ export function watchedLoadsOf(state: ClusterState): WatchedPath[] {
 
 export function watchedSnapshotOf(root: string, snapshot: SnapshotRecord): WatchedPath {
   return { key: snapshot.space, path: root, paths: [root], roots: [root], isKept: true, snapshot };
+}
+
+/** Whether readers get later snapshots in place of all files of a plain load. */
+export function isBehindSnapshots(state: ClusterState, { load, paths }: WatchedPath): boolean {
+  const loadedMs = load?.proof?.submittedMs ?? Infinity;
+  return paths.every((path) => {
+    const set = snapshotSetAt(state, path);
+    return set !== undefined && currentOf(set).createdAtMs > loadedMs;
+  });
 }
 
 /** The one of its paths that has the file which lacks something. A remedy names this path. */

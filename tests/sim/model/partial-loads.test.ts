@@ -1,5 +1,6 @@
 /** The state of a pinned path after loads with `fit` or `metadataOnly`, played against the model. */
 import test from 'ava';
+import { BETWEEN_FILES_MS } from './declared.ts';
 import type { AtRest } from './manual/reports.ts';
 import { BUCKET, filesIn, type Load, type Step } from './manual/steps.ts';
 import { play } from './play.ts';
@@ -18,6 +19,8 @@ const change = (paths: readonly string[], content: number): Step => ({
 const keep = { keep: '3600s' };
 const byTime = load({ ...keep, modifiedAfter: 1 });
 const pin: Step = { by: 'admin', at: 0, path, kind: 'rule', change: { pinned: true } };
+
+const PARTIAL = { fit: { fit: 1 }, metadata: { metadataOnly: true } };
 
 /** The steps before the partial load, who runs it, and the state that follows. */
 const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string]>> = {
@@ -41,6 +44,11 @@ const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string
     'short',
   ],
   'replaces files that were chosen by their time': [[byTime, change(files, 102)], 'admin', 'short'],
+  'replaces files by versions that its filter by size leaves out': [
+    [change(files, 104), load({ ...keep, maxSize: 500 }), change(files, 107)],
+    'admin',
+    'short',
+  ],
   "of a colleague replaces a team's files": [
     [load(keep, 'speech'), change(files, 102)],
     'vision',
@@ -54,17 +62,23 @@ const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string
 };
 
 /** The states of the kept paths at the first rest, which no restart precedes. The remedies must work too. */
-async function statesAfter(steps: readonly Step[]) {
+async function restAfter(steps: readonly Step[]) {
   const lines: string[] = [];
   const all: Step[] = [...steps, { kind: 'rest', followsRemedies: true }];
   const run = { seed: 1, hostCount: 3, isVersioned: false, steps: all };
   const { broken } = await play(run, { log: (line) => lines.push(line) });
   const [, text = '{}'] = lines.find((it) => it.includes('at rest: '))?.split('at rest: ') ?? [];
-  const { states = [] } = JSON.parse(text) as Partial<AtRest>;
-  return { broken, states: states.filter((it) => it.isKept).map((it) => it.pathState) };
+  const { states = [], pinnedBytes } = JSON.parse(text) as Partial<AtRest>;
+  const pinned = states.filter((it) => it.isKept && !it.snapshot);
+  return { broken, states: pinned.map((it) => it.pathState), pinnedBytes };
 }
 
-for (const [kind, fields] of Object.entries({ fit: { fit: 1 }, metadata: { metadataOnly: true } }))
+async function statesAfter(steps: readonly Step[]) {
+  const { broken, states } = await restAfter(steps);
+  return { broken, states };
+}
+
+for (const [kind, fields] of Object.entries(PARTIAL))
   for (const [name, [steps, by, state]] of Object.entries(STORIES))
     test.serial(
       `model: a pinned path is ${state} if a partial load ${name} (${kind})`,
@@ -91,16 +105,39 @@ test.serial(
   },
 );
 
-test.serial(
-  'model: a load by time between two of metadata is not whole after a loss',
-  async (t) => {
-    const { states } = await statesAfter([ofNames, byTime, ofNames, die]);
-    t.deepEqual(states, ['unproved']);
-  },
-);
+test.serial('model: a load by time between two of metadata is short after a loss', async (t) => {
+  const seen = await statesAfter([ofNames, byTime, ofNames, die]);
+  t.deepEqual(seen, { broken: undefined, states: ['short'] });
+});
+
+test.serial('model: a load of some files by time is unproved until it is repeated', async (t) => {
+  const some = load({ ...keep, modifiedAfter: BETWEEN_FILES_MS });
+  const steps = [ofNames, some, ofNames];
+  t.deepEqual(await statesAfter(steps), { broken: undefined, states: ['unproved'] });
+  t.deepEqual(await statesAfter([...steps, some]), { broken: undefined, states: ['whole'] });
+});
 
 test.serial("model: a team's pinned path is short if it lacks a load of its parent", async (t) => {
   const lost: Step = { kind: 'wipe', at: 1, seconds: 1 };
   const steps = [load(keep, 'speech'), change(files, 102), load({ path: parent }), lost];
   t.deepEqual(await statesAfter(steps), { broken: undefined, states: ['short'] });
 });
+
+test.serial('model: a pinned path is not short behind a later snapshot', async (t) => {
+  const steps = [load(keep), load({ path: parent, snapshot: true }), change(files, 102), ofNames];
+  t.deepEqual(await statesAfter(steps), { broken: undefined, states: ['unproved'] });
+});
+
+for (const [kind, fields] of Object.entries(PARTIAL))
+  test.serial(
+    `model: a load that has failed restores nothing that it lacked (${kind})`,
+    async (t) => {
+      const quota = (size: string | null): Step => ({ ...pin, change: { quota: size } }) as Step;
+      const before = [change(others, 0), load(keep), change(others, 102), load(fields)];
+      const failing = [...before, quota('8KiB'), load({}), quota(null)];
+      const { pinnedBytes } = await restAfter(failing);
+      const seen = await restAfter([...failing, load(fields)]);
+      t.deepEqual([seen.broken, seen.pinnedBytes], [undefined, pinnedBytes]);
+      t.true(seen.states.includes('unproved'), 'the load has failed');
+    },
+  );

@@ -166,7 +166,9 @@ export class Opening<Opened extends Closable> {
   #failed(attempt: Try, error: RingloadError): void {
     if (this.#isOver) return;
     this.#leave(attempt);
-    if (!this.#isFinal && error.code !== 'not_found') this.#failure = error;
+    // A read needs no room in a cache, so that refusal explains less than any other failure.
+    const explains = error.code === 'cache_full' ? !this.#failure : error.code !== 'not_found';
+    if (!this.#isFinal && explains) this.#failure = error;
     this.#isFinal ||= this.#options.onFailed(error);
     this.#goOn();
   }

@@ -130,6 +130,13 @@ test('opening: a failure gives way to the next at once, the last one is told', a
   t.is(await new Ways().open(), 'ufs_bad_response at 0');
 });
 
+test('opening: a cache without room does not hide that the store has failed', async (t) => {
+  const ways = new Ways();
+  const codes = ['cache_full', 'ufs_unavailable', 'cache_full'] as const;
+  const all = codes.map((code) => ways.way(code, { ms: 10, code }));
+  t.is(await ways.open(...all), 'ufs_unavailable at 30');
+});
+
 test('opening: what no other way can mend ends it', async (t) => {
   const ways = new Ways();
   ways.isHopeless = (code) => code === 'ufs_changed';

@@ -82,9 +82,18 @@ function lacksRoom(model: Model, { risk, pass }: Held): boolean {
   return mayHaveLost && model.crowdedUntilMs > model.nowMs();
 }
 
+/** A load of metadata hides which files a load has taken that did not choose by paths and filters alone. */
+function mayBeHidden(model: Model, path: string, { pass }: Held): boolean {
+  const { index, modifiedAfterMs, modifiedBeforeMs, snapshot } = pass?.spec ?? {};
+  return (
+    (index ?? modifiedAfterMs ?? modifiedBeforeMs ?? snapshot) !== undefined &&
+    model.touches.some((it) => it.pass?.spec.metadataOnly && overlaps(it.path, path))
+  );
+}
+
 function isOwed(model: Model, path: string, held: Held): boolean {
   const isRefused = model.rules.of(path, 'quota') ?? model.rules.of(path, 'freshness') === 'skip';
-  if (lacksRoom(model, held)) return false;
+  if (lacksRoom(model, held) || ('path' in held && mayBeHidden(model, path, held))) return false;
   return isAsked(held) && !held.mayBeLost && !isRefused && isIdentifiable(model, held);
 }
 
@@ -182,9 +191,12 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
   const isUncounted =
     model.hasLostHost ||
     files.some(([, held]) => !held.pass && [...held.versions].some((it) => it !== ABSENT));
+  const isBehindSnapshot = !snapshot && model.snapshotsOf(root).length > 0;
   const isTrue =
     pathState === 'unproved'
-      ? isUncounted || /its load is/.test(reason ?? '')
+      ? isUncounted ||
+        /its load is/.test(reason ?? '') ||
+        files.some((it) => mayLack(it) && (isBehindSnapshot || mayBeHidden(model, ...it)))
       : pathState === 'short' && files.some(mayLack);
   model.require(isTrue, `4 a path is ${pathState} only for a reason`, root, reason ?? '', snapshot);
 }
