@@ -132,7 +132,7 @@ for (const [kind, fields] of Object.entries(PARTIAL))
   test.serial(
     `model: a load that has failed restores nothing that it lacked (${kind})`,
     async (t) => {
-      const quota = (size: string | null): Step => ({ ...pin, change: { quota: size } }) as Step;
+      const quota = (size: string | null): Step => ({ ...pin, change: { quota: size } });
       const before = [change(others, 0), load(keep), change(others, 102), load(fields)];
       const failing = [...before, quota('8KiB'), load({}), quota(null)];
       const { pinnedBytes } = await restAfter(failing);
