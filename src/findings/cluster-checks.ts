@@ -317,7 +317,7 @@ function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
       ? { command: kept.command }
       : replacementOf(view, path, snapshot);
     const remedy = command
-      ? `if you cannot undo that, load the files that the store has now: ${command}`
+      ? `if you cannot undo that, and want the files that the store has now, run: ${command}`
       : `remove the cause; ${obstacle}`;
     return { ...wrong('loads', text, remedy), path };
   });
