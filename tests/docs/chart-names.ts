@@ -9,6 +9,7 @@ export function chartNames(): string {
   const flags = [...(load.options as OptionSpec[]), ...commonOptions(load)].flatMap(
     (it) => it.flags.match(/--[\w-]+/g) ?? [],
   );
-  const names = ['preset', ...CONFIG_OPTIONS.map(({ key }) => key), ...flags];
+  const keys = CONFIG_OPTIONS.flatMap(({ key, sources }) => (sources.includes('file') ? key : []));
+  const names = ['preset', ...keys, ...flags];
   return `# Generated from the source; \`npm run docs\` writes it anew.\n${names.join('\n')}\n`;
 }

@@ -135,6 +135,9 @@ requires(missing)('chart: it refuses values that cannot work', async (t) => {
     ['loads: [{ name: a, path: x, options: [--keep 1h] }]', /write a value as --option=value/],
     ['resources: { requests: { memory: 8Gi } }', /is 8Gi, which is above resources\.limits/],
     ['jobs: { resources: { requests: { cpu: 2 }, limits: { cpu: 1500m } } }', /raise the limit/],
+    ['settings: { cache.restore: false }', /write it as \{ cache: \{ restore: VALUE \} \}/],
+    ['settings: { cluster: { secret: x } }', /cluster\.secret is no setting/],
+    ['resources: { limits: { memory: 4GiB } }', /4GiB, which is no quantity/],
     ['csi: { spoolSize: 50 gigs }', /spoolSize/],
     ['guests: { disks: [{ path: /mnt, size: half }] }', /size/],
   ] as const)
@@ -152,6 +155,8 @@ requires(missing)('chart: it refuses values that cannot work', async (t) => {
     'loads: [{ name: a, path: x, options: [--replicas=3] }, { name: b, path: z }]',
   ])
     await t.notThrowsAsync(renderedWith(values), values);
+  const numbered = await renderedWith('loads: [{ name: a, path: x, options: [--replicas, 2] }]');
+  t.true(numbered.includes('["load","x","--replicas","2"]'));
 });
 
 requires(missing)('chart: an empty value means its default, or is named as missing', async (t) => {

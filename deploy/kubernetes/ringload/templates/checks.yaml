@@ -17,7 +17,7 @@
 {{- end }}
 {{- $names = append $names .name }}
 {{- $load := .name }}
-{{- range .options }}
+{{- range toStrings .options }}
 {{- if and (regexMatch "^--." .) (not (has (splitList "=" . | first) $known)) }}
 {{- fail (printf "the load %v has the unknown option '%s': see 'ringload load --help', and write a value as --option=value" $load .) }}
 {{- end }}
@@ -36,6 +36,9 @@
 {{- end }}
 {{- range $name, $settings := dict "settings" .Values.settings "guests.settings" (.Values.guests).settings }}
 {{- range $section, $content := $settings }}
+{{- if contains "." $section }}
+{{- fail (printf "%s has the key %s: write it as { %s }" $name $section (replace "." ": { " $section | printf "%s: VALUE }")) }}
+{{- end }}
 {{- $keys := list $section }}
 {{- if kindIs "map" $content }}
 {{- $keys = list }}
@@ -43,7 +46,7 @@
 {{- end }}
 {{- range $keys }}
 {{- if not (or (has . $known) (kindIs "invalid" $content)) }}
-{{- fail (printf "%s.%s is no setting: docs/reference/configuration.md lists them" $name .) }}
+{{- fail (printf "%s.%s is no setting of a configuration file: docs/reference/configuration.md lists them" $name .) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -67,6 +70,13 @@
 {{- end }}
 {{- $all := dict "resources" .Values.resources "jobs.resources" (.Values.jobs).resources "guests.resources" (.Values.guests).resources "csi.resources" (.Values.csi).resources }}
 {{- range $name, $resources := $all }}
+{{- range $side := list "requests" "limits" }}
+{{- range $kind, $amount := get ($resources | default dict) $side | default dict }}
+{{- if and $amount (not (regexMatch "^[0-9.]+([eE][-+]?[0-9]+|[numkMGTPE]|[KMGTPE]i)?$" (toString $amount))) }}
+{{- fail (printf "%s.%s.%s is %v, which is no quantity of Kubernetes, such as 4Gi or 500m" $name $side $kind $amount) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- range $kind, $limit := ($resources).limits }}
 {{- $request := get (($resources).requests | default dict) $kind }}
 {{- $most := include "ringload.quantity" $limit | float64 }}
