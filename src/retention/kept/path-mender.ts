@@ -42,7 +42,7 @@ import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
 import { withCopiesOf } from '../../base/model/copies.ts';
 import { namesOf } from '../../base/model/load-filters.ts';
-import { withPart } from '../../base/model/part.ts';
+import { WHOLE_PART, withPart } from '../../base/model/part.ts';
 import { othersAt } from '../../cluster/state/narrow-pins.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
@@ -231,11 +231,10 @@ async function plainPage(
       for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
         const isOwn = takes(record) && !(isKept && pins().otherJobOf(record));
         const isAsked = isOwn && wantsBytes(record);
-        const isUnsure = isLater(record)
-          ? !isAsked || record.part !== undefined
-          : isOwn && !isAsked && mayHaveTaken(load, record);
-        if (!isAsked && !isUnsure) continue;
         const meant = asLoaded(record);
+        const getsLess = !isAsked || (meant.part ?? WHOLE_PART) < (load.part ?? WHOLE_PART);
+        const isUnsure = getsLess && (isLater(record) || (isOwn && mayHaveTaken(load, record)));
+        if (!isAsked && !isUnsure) continue;
         records.push(meant);
         if (!isAsked) unasked.add(meant);
         if (isUnsure) unsure.add(meant);

@@ -62,10 +62,10 @@ const STORIES: Readonly<Record<string, readonly [readonly Step[], string, string
 };
 
 /** The states of the kept paths at the first rest, which no restart precedes. The remedies must work too. */
-async function restAfter(steps: readonly Step[]) {
+async function restAfter(steps: readonly Step[], hostCount = 3) {
   const lines: string[] = [];
   const all: Step[] = [...steps, { kind: 'rest', followsRemedies: true }];
-  const run = { seed: 1, hostCount: 3, isVersioned: false, steps: all };
+  const run = { seed: 1, hostCount, isVersioned: false, steps: all };
   const { broken } = await play(run, { log: (line) => lines.push(line) });
   const [, text = '{}'] = lines.find((it) => it.includes('at rest: '))?.split('at rest: ') ?? [];
   const { states = [], pinnedBytes } = JSON.parse(text) as Partial<AtRest>;
@@ -109,6 +109,15 @@ test.serial('model: a load by time between two of metadata is short after a loss
   const seen = await statesAfter([ofNames, byTime, ofNames, die]);
   t.deepEqual(seen, { broken: undefined, states: ['short'] });
 });
+
+test.serial(
+  'model: a load by time is not whole if a load of a part restores its names',
+  async (t) => {
+    const steps: Step[] = [byTime, load({ fit: 1 }), { kind: 'wipe', at: 0, seconds: 1 }];
+    const { broken, states } = await restAfter(steps, 1);
+    t.deepEqual([broken, states], [undefined, ['short']]);
+  },
+);
 
 test.serial('model: a load of some files by time is unproved until it is repeated', async (t) => {
   const some = load({ ...keep, modifiedAfter: BETWEEN_FILES_MS });

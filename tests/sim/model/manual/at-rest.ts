@@ -82,12 +82,14 @@ function lacksRoom(model: Model, { risk, pass }: Held): boolean {
   return mayHaveLost && model.crowdedUntilMs > model.nowMs();
 }
 
-/** A load of metadata hides which files a load has taken that did not choose by paths and filters alone. */
+/** A partial load hides which files a load has taken that did not choose by paths and filters alone. */
 function mayBeHidden(model: Model, path: string, { pass }: Held): boolean {
   const { index, modifiedAfterMs, modifiedBeforeMs, snapshot } = pass?.spec ?? {};
   return (
     (index ?? modifiedAfterMs ?? modifiedBeforeMs ?? snapshot) !== undefined &&
-    model.touches.some((it) => it.pass?.spec.metadataOnly && overlaps(it.path, path))
+    model.touches.some(
+      (it) => (it.pass?.spec.fit ?? it.pass?.spec.metadataOnly) && overlaps(it.path, path),
+    )
   );
 }
 

@@ -54,6 +54,8 @@ export interface File extends Held {
   readonly roots: Set<string>;
   /** The load that had asked for all its bytes, until a partial load brought another version. */
   displaced?: Pass | undefined;
+  /** When its directory has last become plain again. What a load has listed earlier is compared too. */
+  plainMs?: number;
   mostCopies: number;
   /** A peer has last written it, may have written it, and has forgotten what it knew of it. */
   writtenMs: number;
@@ -440,7 +442,10 @@ export class Model {
         spec.on || !spec.segmented ? Infinity : spec.replicaCount,
       );
       if (isComplete && isTaken && !spec.metadataOnly && !spec.fit)
-        Object.assign(file, this.#fresh(pass), { displaced: undefined });
+        Object.assign(file, this.#fresh(pass), {
+          displaced: undefined,
+          isCompared: (file.plainMs ?? NEVER) >= sinceMs,
+        });
       else if (only(file) !== before || before === ABSENT) {
         const full = before === ABSENT ? file.displaced : (file.pass ?? file.displaced);
         file.displaced = isComplete && isTaken ? full : undefined;
@@ -482,7 +487,7 @@ export class Model {
       // Each file of a directory that is plain again is compared with the store.
       if (!listed.some((it) => it.root === root))
         for (const file of this.filesIn(root))
-          Object.assign(file, { risk: 'name', isCompared: true });
+          Object.assign(file, { risk: 'name', isCompared: true, plainMs: this.nowMs() });
     }
     for (const [{ root, pass }, countBefore] of made) {
       const own = this.#ownSnapshots(pass.spec);
