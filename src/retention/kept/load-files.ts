@@ -38,8 +38,8 @@ export function isComplete({ filters, state }: PathRecord): boolean {
 }
 
 /**
- * Whether a complete load has surely had this version. Later loads make new records
- * in place of those of a lost member, so after a loss the time of the file tells, unless a free may have taken it.
+ * Whether a complete load has surely had this version. Later loads make new records in place of those of a lost
+ * member, so after a loss the time of the file tells, unless a free may have taken it.
  */
 export function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
   if (!isComplete(load)) return () => false;

@@ -55,8 +55,9 @@ export interface MendRequest {
   /** Only pinned ones. */
   readonly isKept: boolean;
   /**
-   * `names`: the member brings back the lost records of which it is the witness. From cluster format 10 on,
-   * `testify`: it only counts them. `sum`: it adds up the records that are as old as the load, where it is the first home.
+   * - `names`: the member brings back the lost records of which it is the witness.
+   * - `testify`, from cluster format 10 on: it only counts them.
+   * - `sum`, from that format on: it adds up the records that are not later than the load, if it is their first home.
    */
   readonly task: 'count' | 'fetch' | 'names' | 'testify' | 'sum';
   /** Absent: only the versions that the store has now come back. */
@@ -70,7 +71,7 @@ export interface LeftFiles {
   readonly unasked?: string | undefined;
   /** A later version that another principal has loaded below the pin of a team with a limit. */
   readonly foreign?: string | undefined;
-  /** An earlier version, of which a later load of metadata hides whether the load has taken it. */
+  /** An earlier version, of which a later partial load hides whether the load has taken it. */
   readonly unknown?: string | undefined;
 }
 
