@@ -274,7 +274,16 @@ export class Requests {
     const goesOn = schedules.some(
       ({ spec, paused }) => spec.path === path && spec.snapshot && !paused,
     );
-    const isShown = model.snapshots.get(id ?? shown.id)?.current === true;
+    // A new snapshot of the same files may have pushed out the one that was meant.
+    const showsSameFiles = async (): Promise<boolean> =>
+      (await stage.ask(ADMIN, 'GET /v1/snapshots', {})).snapshots.some(
+        (it) =>
+          it.root === path &&
+          it.current &&
+          it.fileCount === shown.fileCount &&
+          it.bytes === shown.bytes,
+      );
+    const isShown = model.snapshots.get(id ?? shown.id)?.current ?? (await showsSameFiles());
     model.require(isShown && !goesOn, '3 a rollback stays', path, `to ${shown.id}`);
     const snapshot = model.snapshots.get(shown.id);
     if (snapshot) checkStaying(model, snapshot, shown.written);
