@@ -150,3 +150,15 @@ for (const [kind, fields] of Object.entries(PARTIAL))
       t.true(seen.states.includes('unproved'), 'the load has failed');
     },
   );
+
+test.serial('model: bytes outside a later part are read from their former owner', async (t) => {
+  const root = `${parent}/b`;
+  const steps: Step[] = [
+    load({ ...keep, path: root }),
+    load({ path: parent, fit: 8000 }),
+    change(filesIn(root), 0),
+    { kind: 'join' },
+    { by: 'admin', at: 1, path: root, kind: 'read' },
+  ];
+  t.is((await play({ seed: 43_469, hostCount: 2, isVersioned: false, steps })).broken, undefined);
+});

@@ -15,6 +15,7 @@
 import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { firstNumberOf } from '../../../versions/record-order.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { type PeerId, isGuestId } from '../../../base/ids.ts';
 import { isInPart } from '../../../base/model/part.ts';
@@ -142,6 +143,12 @@ export class SourceWays {
     if (!isInPart(record, slice.index)) {
       // An owner has it if it was pinned or leased when the part was chosen.
       for (const peer of awake.slice(0, 1)) yield this.#peerWay(progress, peer);
+      // What an earlier load has brought may also lie at another owner, or at a former one.
+      const former = near.filter(
+        (peer) => peer !== awake[0] && isOther(placement, peer) && !choice.isQuiet(peer),
+      );
+      if (former.length > 0 && firstNumberOf(record) < (record.loadNumber ?? 0))
+        yield this.#holderWay(progress, former, undefined);
       yield this.#storeWay(progress);
       // A body that breaks is asked for once more, from the byte that was reached.
       if (progress.done > 0) yield this.#storeWay(progress);
