@@ -40,6 +40,8 @@ export type ReleasedExports = [
       openRest?: readonly unknown[];
       snapshotsAtRisk?: readonly unknown[];
       keptPaths?: readonly unknown[];
+      nextSnapshots?: readonly unknown[];
+      unlistedSnapshots?: number;
       losses?: readonly unknown[];
       lossesUncounted?: boolean;
       failedLoads?: readonly unknown[];
@@ -61,6 +63,7 @@ export type ReleasedExports = [
       not_found: object;
       method_not_allowed: object;
       conflict: object;
+      pending: object;
       limit_exceeded: object;
       payload_too_large: object;
       range_not_satisfiable: object;
@@ -273,6 +276,7 @@ export type ReleasedExports = [
       mounts: object;
       clusterId: string | undefined;
       checkWrite: (...values: never) => unknown;
+      tellAppend: (...values: never) => unknown;
       submit: (...values: never) => unknown;
       plan: (...values: never) => unknown;
       job: (...values: never) => unknown;
@@ -299,6 +303,7 @@ export type ReleasedExports = [
       usage: (...values: never) => unknown;
       rules: (...values: never) => unknown;
       setRule: (...values: never) => unknown;
+      changeRule: (...values: never) => unknown;
       stat: (...values: never) => unknown;
       lookUp: (...values: never) => unknown;
       placement: (...values: never) => unknown;
@@ -335,6 +340,7 @@ export type ReleasedExports = [
   Takes<
     {
       keep?: string;
+      ifMissing?: boolean;
       path?: string;
       paths?: readonly string[];
       replicas?: number | 'all';
@@ -362,6 +368,7 @@ export type ReleasedExports = [
       snapshot?: boolean;
       keepSnapshots?: number;
       when?: string;
+      ignoreNew?: boolean;
       bandwidth?: string | number;
       batchSize?: number;
     },

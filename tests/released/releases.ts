@@ -57,6 +57,11 @@ export const RELEASES: readonly Release[] = [
     commit: '8dfca0fbe8134a122ad3af843f77aeded502331b',
     version: '0.6.0',
   },
+  // Cluster state 10, `last-reads.json` 1.
+  {
+    commit: 'c4d087d1a3b42b62d6c8d70773a6c74a9ff6c349',
+    version: '0.7.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */
