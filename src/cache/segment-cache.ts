@@ -24,7 +24,7 @@ export interface SegmentKey {
 
 /** A segment that a peer is asked for. */
 export interface AskedKey extends SegmentKey {
-  /** The asker relies on the copy from now on, so the peer revives it if it is retired. 0.6.0 ignores that. */
+  /** The asker relies on the copy from now on, so the peer revives it if it is retired. */
   readonly isCounted?: true;
 }
 

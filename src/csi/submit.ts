@@ -2,7 +2,7 @@
  * Asks the cluster for the load of a volume. With `load: missing` the peers decide whether there is one.
  *
  * A volume needs less than they do to start its pod: any snapshot, also one that is short or lacks the path, and a
- * token that may only read. Peers of 0.6.0 do not decide at all. So after a refusal the driver looks by itself.
+ * token that may only read. So after a refusal the driver looks by itself.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -50,16 +50,9 @@ export async function submit(call: LoadCall): Promise<SubmitAnswer | undefined> 
     if (!(answer instanceof RingloadError))
       return answer.outcome === 'present' ? undefined : answer;
     if (await isCached(call)) return undefined;
-    if (isOfOldPeers(answer)) return send().catch(fail);
     if (answer.code !== 'pending') return fail(answer);
     await pause(call, `waiting for ${load.path}: ${answer.message}`);
   }
-}
-
-/** The peer does not know the field, or the cluster cannot use the format that it needs. */
-function isOfOldPeers({ code, message }: RingloadError): boolean {
-  if (code === 'conflict') return message.includes('needs a newer version');
-  return code === 'invalid_argument' && message.includes('ifMissing');
 }
 
 /**

@@ -22,7 +22,7 @@ function checkRuns({ spec: { path }, behind, failure }: ScheduleStatus): CheckRe
   return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
 }
 
-/** For a schedule that a rollback has paused. Peers of 0.6.0 do not tell its command. */
+/** For a schedule that a rollback has paused. */
 export function resumeAdviceOf({ command }: ScheduleStatus): string {
   const step = command === undefined ? 'repeat the command that has set it' : `run: ${command}`;
   return `when the store is fixed, ${step}`;

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { errorFields, invalidArgument, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotNamed, snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
 import { accessOf } from './access.ts';
 import type { Hold, FuseSettings } from './settings.ts';
@@ -28,12 +28,9 @@ export async function takeHold(
     throw invalidArgument(`${path} is in a snapshot: use ${place.livePath} with --snapshot`);
   // A mount that ends late must not release the hold of the next one at its folder.
   const holder = `${hostname()}:${mountpoint.slice(-FOLDER_MAX_LENGTH)} (${randomUUID().slice(0, 8)})`;
-  const { snapshots, stale } = await client.snapshots.list(path);
+  const { stale } = await client.snapshots.list(path);
   // Without a leader, a renewal takes the hold.
-  // Peers of 0.6.0 refuse the question for an id, and know only those that they list.
-  const known = stale
-    ? await client.snapshots.named(path, id).catch(() => snapshotNamed(snapshots, id))
-    : undefined;
+  const known = stale ? await client.snapshots.named(path, id) : undefined;
   const snapshot = known ?? (await client.snapshots.hold({ path, id, holder, lease: LEASE }));
   return {
     ...settings,

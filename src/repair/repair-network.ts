@@ -21,7 +21,7 @@ export interface CopyOrder extends Pick<FileSegments, 'record'> {
   readonly sources: readonly PeerId[];
   /** Another owner has the segment or gets it, so a copy that finds no room is left out. */
   readonly isFurther?: boolean;
-  /** With `isFurther`, which is all that peers of 0.6.0 know: it evicts no loaded data at all. */
+  /** Only with `isFurther`: the copy evicts no loaded data at all. */
   readonly isSparing?: true;
   /** The copy counts as loaded by this job, and so not toward a pin. */
   readonly job?: JobId;

@@ -69,7 +69,7 @@ export function versioningIn(
 
 /**
  * Whether the store keeps, and bills, the objects that writes replace. In doubt it does.
- * @param hasVersionId undefined: the store does not tell, or the peer is of 0.6.0
+ * @param hasVersionId undefined: the store does not tell
  */
 export function keepsReplaced(path: string, hasVersionId: boolean | undefined): boolean {
   return kindOf(path)?.keepsReplaced !== undefined && hasVersionId !== false;

@@ -134,10 +134,10 @@ test('loaded paths: commands and volumes pass on the warnings of a submit', asyn
   t.like(events[0], { type: 'Warning', message: 'other filters' });
 });
 
-test('loaded paths: with peers of 0.6.0, a volume that loads what is missing submits only for a path that is short', async (t) => {
+test('loaded paths: after a refusal, a volume that loads what is missing starts unless the path is short or being restored', async (t) => {
   const world = new World();
   world.ifMissing = () => {
-    throw new RingloadError('invalid_argument', "field 'ifMissing' is unknown");
+    throw new RingloadError('forbidden', 'the token may only read');
   };
   await using peer = await TestPeer.start(world);
   await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
@@ -166,7 +166,7 @@ test('loaded paths: with peers of 0.6.0, a volume that loads what is missing sub
     );
     seen.push(`${starts} ${world.submitted.length}`);
   }
-  t.deepEqual(seen, ['true 0', 'true 0', 'false 0', 'false 1']);
+  t.deepEqual(seen, ['true 0', 'true 0', 'false 0', 'false 0']);
 });
 
 test('loaded paths: a volume that loads what is missing follows the peers, and starts after their refusal if it can', async (t) => {
@@ -189,10 +189,6 @@ test('loaded paths: a volume that loads what is missing follows the peers, and s
   world.loads = [{ ...LOAD, state: 'SUCCEEDED', isWhole: true, hasAllBytes: true }];
   await wait();
   t.deepEqual(world.submitted, []);
-  world.loads = [];
-  refuse('conflict', 'this needs a newer version of Ringload on c:1');
-  await t.throwsAsync(wait, { code: 'deadline_exceeded' });
-  t.like(world.submitted, [{ path: PATH, ifMissing: undefined }]);
 });
 
 test('loaded paths: load --if-missing waits, and prints nothing but the id of the snapshot', async (t) => {

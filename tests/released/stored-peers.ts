@@ -22,6 +22,7 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { KIB } from '../../src/base/units.ts';
+import type { Usage } from '../../src/contract/schemas/usage.ts';
 import type { MountList, SelfView } from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sha256Of } from '../support/sample-objects.ts';
@@ -72,6 +73,8 @@ export interface Answers {
   readonly loads?: unknown;
   /** From 0.5.0 on: the response to a repeat of a stored request. */
   readonly repeated?: { readonly jobId: string };
+  /** From 0.7.0 on: the time of a read before the peers' start. */
+  readonly lastReadAtMs?: number | undefined;
 }
 
 /** What a guest does on the cache that it has kept. */
@@ -249,10 +252,11 @@ async function write(): Promise<Written> {
     await ends(first, selected.jobId, 'SUCCEEDED');
     await untilFilled(guest);
     await readThroughAt(peers);
+    await first.api.readFile(`${ROOT}/loaded/one byte`);
 
     await using other = await FaultyOrigin.start();
     const mount = { path: MOUNTED, endpoint: other.endpoint, credentials: { kind: 'anonymous' } };
-    const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'through' };
+    const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'through', protectHidden: true };
     await first.api.json('POST', '/v1/mounts', named);
     written[`${MOUNTED}/kept/file`] = sha256Of(other.objects.put('mounted/kept/file', 70_000));
     const kept = await first.api.submit({ path: `${MOUNTED}/kept`, replicas: 2, keep: '30d' });
@@ -267,7 +271,8 @@ async function write(): Promise<Written> {
     // The last snapshot repeats the one before it, and shares its records.
     for (const name of ['first', 'second', undefined]) {
       if (name) put(`snapshots/${name}`, 4_000);
-      const made = await first.api.submit({ path: SNAPSHOTS, replicas: 2, snapshot: true });
+      const settings = { snapshot: true, keepSnapshots: 3, exclude: ['*.tmp'] };
+      const made = await first.api.submit({ path: SNAPSHOTS, replicas: 2, ...settings });
       await ends(first, made.jobId, 'SUCCEEDED');
     }
 
@@ -425,9 +430,11 @@ async function read(): Promise<Answers> {
   const peers = peersOf(NO_STORE);
   const found = await summaryTimes();
   const guestAlone = existsSync(join(GUEST_DATA, 'guest-state.json')) && (await readAtLoneGuest());
+  const hasReadDates = existsSync(join(peers[0]!.dataDir, 'last-reads.json'));
   try {
     for (const peer of peers) await peer.start();
     for (const peer of peers) await peer.waitReady(DEADLINE_MS);
+    const lastRead = hasReadDates && { lastReadAtMs: await lastReadAt(peers[0]!) };
     const responses = await settledAnswers(peers);
     const withGuest = existsSync(GUEST_DATA) && {
       readThrough: await readThroughAt(peers),
@@ -438,6 +445,7 @@ async function read(): Promise<Answers> {
     return {
       ...responses,
       ...withGuest,
+      ...lastRead,
       summaries,
       ...(notes && { access: await accessOf(peers[0]!, notes) }),
       ...(existsSync(SETUP_FILE) && { setup: await setupOf(peers[0]!) }),
@@ -454,6 +462,11 @@ async function read(): Promise<Answers> {
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
+}
+
+async function lastReadAt({ api }: Peer): Promise<number | undefined> {
+  const { paths } = await api.json<Usage>('GET', '/v1/cache/usage');
+  return paths.find(({ path }) => path === `${ROOT}/loaded`)?.lastReadAtMs;
 }
 
 function readThroughAt(peers: readonly Peer[]): Promise<Answers['files']> {

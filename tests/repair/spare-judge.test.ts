@@ -136,14 +136,6 @@ const ROWS: Row[] = [
     },
   ],
   [
-    'its owner runs 0.6.0',
-    'lacked',
-    (_, b) => {
-      const old = memberOf(IDS[0]!, 9);
-      b.state = { ...b.state, members: new Map(b.state.members).set(old.id, old) };
-    },
-  ],
-  [
     'the ring changes meanwhile',
     'unknown',
     (a, b) => (a.afterReply = () => void (b.state = { ...b.state, epoch: 9 as Epoch })),

@@ -120,7 +120,10 @@ export class UsageService {
   }
 
   /** A row for each path that has bytes, reads, a pin or a quota. */
-  #paths({ cached, reads, lookups }: PeerUsage, isShown: (name: string) => boolean): PathUsage[] {
+  #paths(
+    { cached, reads, lookups }: Omit<PeerUsage, 'room'>,
+    isShown: (name: string) => boolean,
+  ): PathUsage[] {
     const { state, principals, reads: book } = this.#options;
     const rules = this.#options.rules();
     // A path under which a peer has counted may have lost its name since.
@@ -188,8 +191,8 @@ export class UsageService {
 
 /** Undefined unless all have told of theirs. */
 function roomOf(results: readonly PeerUsage[]): Usage['room'] {
-  const rooms = results.flatMap(({ room }) => room ?? []);
-  if (rooms.length === 0 || rooms.length < results.length) return undefined;
+  const rooms = results.map(({ room }) => room);
+  if (rooms.length === 0) return undefined;
   const sumOf = (of: (room: CacheRoomFigures) => number): number =>
     rooms.reduce((sum, room) => sum + of(room), 0);
   const shares = rooms.map((it) => Math.min(1, it.protectedBytes / Math.max(1, it.capacityBytes)));

@@ -1,6 +1,6 @@
 /**
  * What a FUSE mount with `--write` tells a peer about its own readers. The kernel serves them from the page
- * cache, so no peer sees these reads. It is a header, because peers of 0.6.0 would refuse a parameter.
+ * cache, so no peer sees these reads. It is sent as a header.
  */
 import { invalidArgument, toRingloadError } from '../errors.ts';
 

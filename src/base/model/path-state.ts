@@ -11,7 +11,7 @@ export interface PathCondition {
 
 /** What the leader says of one load. */
 export interface LoadCondition extends PathCondition {
-  /** The one of its paths that lacks something, or else the first. Absent if the leader runs 0.6.0. */
+  /** The one of its paths that lacks something, or else the first. */
   readonly path?: string;
 }
 

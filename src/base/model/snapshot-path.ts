@@ -77,19 +77,6 @@ export function asSeenFrom(from: string, path: string): string {
   return snapshotPathOf(place.root, place.id) + path.slice(place.root.length);
 }
 
-/**
- * Among listed snapshots. Only a peer knows the ids that have outlasted theirs: see `snapshot-ids.ts`.
- * @param name `current`, an id, or the number with which an id begins
- */
-export function snapshotNamed<T extends { readonly id: string; readonly current: boolean }>(
-  all: readonly T[],
-  name: string,
-): T | undefined {
-  return all.find(({ id, current }) =>
-    name === 'current' ? current : id === name || id.startsWith(`${name}-`),
-  );
-}
-
 /** Ends the space of a snapshot that shares the plain records (`cache/sharing`). */
 export const SHARED_END = '.s';
 

@@ -74,7 +74,7 @@ const unread = named('UnreadSnapshots', {
 });
 
 export const usage = named('Usage', {
-  room: optional(room, 'of the members that have responded; absent while one runs 0.6.0'),
+  room: optional(room, 'of the members that have responded'),
   sparedBytes: optional(
     count,
     'the sum of `hitBytes`: what readers got from the caches in place of the under store',

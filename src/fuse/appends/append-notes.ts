@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { errorFields, toRingloadError } from '../../base/errors.ts';
+import { errorFields } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import {
   type Append,
@@ -47,8 +47,6 @@ export class AppendNotes {
     const append = { path, logId, ...sized(after), earlier: all };
     this.#last.set(path, append);
     const telling = client.tellAppend(append).catch((thrown: unknown) => {
-      // A peer of 0.6.0 lacks the route.
-      if (['not_found', 'method_not_allowed'].includes(toRingloadError(thrown).code)) return;
       logger.warn('readers at other mounts may miss an append', { path, ...errorFields(thrown) });
     });
     await Promise.race([telling, delay(APPEND_TELL_MS, undefined, { ref: false })]);

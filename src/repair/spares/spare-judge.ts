@@ -20,7 +20,6 @@ import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KeptCopies, KeptCopy, SegmentKey } from '../../cache/segment-cache.ts';
 import { PromisedSegments } from '../../cache/sharing/promised-segments.ts';
-import { DATA_SETS_FORMAT, readsFormat } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
 import { peersOn } from '../ring-moves.ts';
@@ -158,13 +157,9 @@ export class SpareJudge {
     strays: readonly Case[],
     { epoch, isReachable }: RepairPlacement,
   ): Promise<void> {
-    const { calls, state } = this.#options;
-    const canTell = (peer: PeerId): boolean => {
-      const member = state.current.members.get(peer);
-      return member !== undefined && readsFormat(member, DATA_SETS_FORMAT);
-    };
+    const { calls } = this.#options;
     const byOwner = groupBy(strays, ({ ownerships, isUnknown }) =>
-      isUnknown ? [] : [...new Set(ownerships.flatMap(({ owners }) => owners))].filter(canTell),
+      isUnknown ? [] : [...new Set(ownerships.flatMap(({ owners }) => owners))],
     );
     const { responses } = await gather([...byOwner.keys()].filter(isReachable), (owner) => {
       const keys = byOwner.get(owner)?.map(({ suspect }) => suspect.key) ?? [];

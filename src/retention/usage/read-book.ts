@@ -60,8 +60,7 @@ export interface PeerUsage {
   readonly cached: readonly CachedBytes[];
   readonly reads: readonly BookedReads[];
   readonly lookups: readonly BookedLookups[];
-  /** Absent from peers of 0.6.0. */
-  readonly room?: CacheRoomFigures;
+  readonly room: CacheRoomFigures;
 }
 
 export class ReadBook {

@@ -25,7 +25,7 @@ const DAY_MS = 86_400_000;
  */
 export function unreadSnapshotsOf(
   state: SnapshotState,
-  peers: readonly PeerUsage[],
+  peers: readonly Pick<PeerUsage, 'cached' | 'reads'>[],
   { wallMs, isShown, isPinned }: Choice,
 ): UnreadSnapshots[] {
   const sinceMs = wallMs - UNREAD_DAYS * DAY_MS;

@@ -37,7 +37,7 @@ export async function writeImages(archive: string, drive: string): Promise<void>
   const base = await layer('files-are-on-the-drive', '');
   const images = [
     {
-      names: ['registry.example/ringload:latest', 'registry.example/ringload:0.7.0'],
+      names: ['registry.example/ringload:latest', 'registry.example/ringload:0.8.0'],
       config: {
         User: settings.user,
         Env: [PATH, ...Object.entries(settings.env).map(([name, value]) => `${name}=${value}`)],

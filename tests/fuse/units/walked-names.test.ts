@@ -94,7 +94,7 @@ for (const [name, order] of Object.entries(ORDERS)) {
   });
 }
 
-test('few listings, large directories and a peer of 0.6.0 bring no page of a walk', async (t) => {
+test('few listings, large directories and a peer that offers no walk bring no page of a walk', async (t) => {
   const few = mountOf(tree(100, 2));
   for (const path of ['c1', 'c50', 'c9']) await few.list(`${ROOT}/${path}`);
   t.deepEqual(few.cost(), { levels: 3, pages: 0 });

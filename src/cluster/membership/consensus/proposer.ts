@@ -153,9 +153,9 @@ export class Proposer {
     const command = this.#limited(given);
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
-    // No load begins a format that a guest does not read.
-    const isEarly = state().format < format && formatsWantedBy(command).includes(format);
-    if (isEarly && (await this.#options.hasOldGuests())) throw tooOld('the guests', format);
+    // No command begins a format that a guest does not read.
+    const isNew = format > Math.max(state().format, PREVIOUS_RELEASE.format);
+    if (isNew && (await this.#options.hasOldGuests())) throw tooOld('the guests', format);
     await this.#useFormat(command.limits ? Math.max(format, OWNERS_FORMAT) : format, deadlineMs);
     const owner = command.kind === 'cache.free' ? command.owner : accountOf(state(), command);
     if (state().format < SHARES_FORMAT && isPrincipal(owner)) {

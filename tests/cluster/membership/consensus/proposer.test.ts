@@ -37,7 +37,7 @@ async function pair(members: readonly Member[] = []) {
       leader: () => leader.id,
       state: () => shared.state,
     });
-    return { consensus, proposer };
+    return { consensus, proposer, calls };
   });
   if (!a || !b) throw new Error('two peers');
   mesh(peers);
@@ -221,24 +221,22 @@ test('commit: the cluster changes its format first, whatever release a member th
   await world.close();
 });
 
-test('commit: a load with ifMissing is refused while a member or a guest would ignore that', async (t) => {
-  const { world, a, b, shared } = await pair([reading('a', 10), reading('b', 9)]);
-  const command: Command = {
-    kind: 'job.submit',
-    jobId: jobId('j'),
-    spec: { path: 's3://b/d', replicaCount: 1 },
-    ifMissing: { lackingUpTo: 0 },
-    activeMaxCount: 1,
-    atMs: 0,
+test('commit: a guest of the previous release prevents only the formats that it does not read', async (t) => {
+  const { world, a, b, shared } = await pair([
+    reading('a', CLUSTER_FORMAT),
+    reading('b', CLUSTER_FORMAT),
+  ]);
+  shared.hasOldGuests = true;
+  b.consensus.onPropose = (text) => {
+    shared.state = apply(shared.state, JSON.parse(text) as Command).state;
+    return Promise.resolve({ ok: true, value: null });
   };
-  const refusal = () => errorOf(world.settle(a.proposer.commit(command, 5000)));
-  t.regex((await refusal()).message, /newer version of Ringload on b:1$/);
-  Object.assign(shared, {
-    state: stateOf([reading('a', 10), reading('b', 10)]),
-    hasOldGuests: true,
-  });
-  t.like(await refusal(), { code: 'conflict', details: { format: 10 } });
-  t.deepEqual(b.consensus.proposed, []);
+  const proposeIn = (format: number) =>
+    world.settle(a.calls.proposeInFormat.ask(idOf('b'), { command: COMMAND, format }));
+  await proposeIn(PREVIOUS_RELEASE.format);
+  const format = PREVIOUS_RELEASE.format + 1;
+  t.like(await errorOf(proposeIn(format)), { code: 'conflict', details: { format } });
+  t.is(shared.state.format, PREVIOUS_RELEASE.format);
   await world.close();
 });
 
@@ -260,11 +258,11 @@ test('commit: a member that starts again meanwhile is looked at again', async (t
 
 test('commit: a peer that is too old is neither admitted nor announced, and hears what to do', async (t) => {
   const { world, a, b } = await pair();
-  const member = announcementOf('c', { reads: { format: 8, generation: 1 } });
+  const member = announcementOf('c', { reads: { format: 9, generation: 1 } });
   for (const kind of ['member.admit', 'member.announce'] as const) {
     const error = await errorOf(world.settle(a.proposer.commit({ kind, member, atMs: 0 }, 5000)));
     t.is(error.code, 'peer_refused');
-    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.6\.0 first/);
+    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.7\.0 first/);
   }
   t.deepEqual(b.consensus.proposed, []);
   await world.close();
