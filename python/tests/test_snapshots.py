@@ -40,6 +40,26 @@ def test_an_open_file_goes_on_while_a_snapshot_has_it(work: str, fs: RingloadFil
         ringload.remove_snapshots(work, all=True)
 
 
+def test_a_tag_keeps_a_snapshot_by_name(work: str, fs: RingloadFileSystem) -> None:
+    def publish(text: bytes) -> None:
+        put(f"{work}/file", text)
+        ringload.load(work, snapshot=True, keep_snapshots=1).wait(timeout=60, progress=False)
+
+    publish(b"A")
+    try:
+        assert ringload.tag(work, "paper").tags == ["paper"]
+        publish(b"BB")
+        with ringload.hold(work, "paper") as held:
+            assert fs.cat_file(f"{held.path}/file") == b"A"
+        with pytest.raises(ringload.RingloadError, match="has the tag paper already"):
+            ringload.tag(work, "paper")
+        assert ringload.untag(work, "paper")
+        ringload.tag(work, "last")
+    finally:
+        with pytest.warns(RuntimeWarning, match="ended the tag last"):
+            ringload.remove_snapshots(work, all=True, force=True)
+
+
 def test_a_load_warns_if_it_has_other_filters_than_the_snapshot(work: str) -> None:
     put(f"{work}/file.bin")
     ringload.load(work, snapshot=True).wait(timeout=60, progress=False)

@@ -1,5 +1,5 @@
 /** The client's calls about schedules, snapshots and the setup. */
-import { RingloadError } from '../base/errors.ts';
+import { errorText, RingloadError } from '../base/errors.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';
@@ -7,6 +7,7 @@ import * as snapshots from '../contract/schemas/snapshots.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { ifNotFound } from './responses.ts';
 import { call, send, sender, type Routes } from './route-calls.ts';
+import type { EndedTag } from '../retention/cache-report.ts';
 import type { SetupEntry } from '../contract/values.ts';
 
 /** A check looks at every file, and each store of a setup waits for all peers. */
@@ -34,16 +35,30 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     const list = await send(caller, request, check ? LONG : {}).catch(ifNotFound);
     return list ?? { snapshots: [], stale: false };
   },
-  /** The snapshot that an id or a number means. It works without a leader. Undefined: there is none. */
+  /** The snapshot that an id, a number or a tag means. It works without a leader. Undefined: there is none. */
   named: async (path: string, id: string) => {
     const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, id });
     return (await send(caller, request)).snapshots.at(0);
   },
   rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
-  remove: async (body: Routes['POST /v1/snapshots/remove']['body']) => {
+  /** Resolves with the ids. @param onEndedTags gets the tags that have ended with these snapshots, if any have */
+  remove: async (
+    body: Routes['POST /v1/snapshots/remove']['body'],
+    onEndedTags?: (tags: readonly EndedTag[]) => void,
+  ) => {
     const request = call('POST /v1/snapshots/remove', snapshots.snapshotsRemoved, {}, body);
-    return (await send(caller, request)).removed;
+    const { removed, endedTags } = await send(caller, request);
+    if (endedTags) onEndedTags?.(endedTags);
+    return removed;
   },
+  tag: (body: Routes['POST /v1/snapshots/tag']['body']) =>
+    send(caller, call('POST /v1/snapshots/tag', snapshots.snapshot, {}, body)).catch(
+      ifNoRoute('tags'),
+    ),
+  untag: (body: Routes['POST /v1/snapshots/untag']['body']) =>
+    send(caller, call('POST /v1/snapshots/untag', snapshots.snapshotUntagged, {}, body)).catch(
+      ifNoRoute('tags'),
+    ),
   /** Takes or renews a hold. */
   hold: sender(caller, 'POST /v1/snapshots/hold', snapshots.snapshot),
   release: async (body: Routes['POST /v1/snapshots/release']['body']) => {
@@ -77,5 +92,13 @@ function ifTooOld(what: string): (thrown: unknown) => never {
     ifNotFound(thrown);
     const message = `the peer is too old for ${what}: this needs a newer version of Ringload on all peers`;
     throw new RingloadError('conflict', message);
+  };
+}
+
+/** As {@link ifTooOld}, for a route that also responds with `not_found` by itself. */
+function ifNoRoute(what: string): (thrown: unknown) => never {
+  return (thrown) => {
+    if (!errorText(thrown).includes('there is no route for ')) throw thrown;
+    return ifTooOld(what)(thrown);
   };
 }

@@ -44,7 +44,7 @@ export interface VolumeOrder {
   readonly keepWritten: boolean;
   /** A duration with its unit. */
   readonly maxLogPause?: string | undefined;
-  /** `current`, or an id. */
+  /** `current`, a tag, or an id. */
   readonly snapshot?: string | undefined;
   /** In octal digits. */
   readonly fileMode?: string | undefined;

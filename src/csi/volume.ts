@@ -1,4 +1,5 @@
 /** Reads a request of kubelet. Whoever may create a pod writes its attributes, so all others are refused. */
+import { isTagName } from '../base/model/snapshot-path.ts';
 import { isSelector, LABEL_FORM } from '../base/model/copies.ts';
 import type { SubmitRequest } from '../client/client.ts';
 import { invalidArgument } from '../base/errors.ts';
@@ -98,8 +99,12 @@ export function volumeOf(request: PublishRequest): Volume {
   if (on !== undefined && !(loads && isSelector(on))) {
     throw invalidArgument(`the attribute on needs load, and must be ${LABEL_FORM}`);
   }
-  if (snapshot !== undefined && !/^(?:current|\d{1,15}(?:-[\da-f]{12})?)$/.test(snapshot)) {
-    const rule = 'must be current, or the id of a snapshot';
+  if (
+    snapshot !== undefined &&
+    !isTagName(snapshot) &&
+    !/^(?:current|\d{1,15}(?:-[\da-f]{12})?)$/.test(snapshot)
+  ) {
+    const rule = 'must be current, a tag, or the id of a snapshot';
     throw invalidArgument(`the attribute snapshot ${rule}, not ${quoted(snapshot)}`);
   }
   if (snapshot !== undefined && (loads || writes)) {

@@ -39,6 +39,10 @@ const freedAtPeer = object({
 });
 
 export const freeProgress = object(counts('files', 'peersDone', 'peersAsked'));
+export const endedTags = optional(
+  listOf(object({ root: path, name: text, by: text })),
+  'the tags that have ended with their snapshots, if there were any',
+);
 /** Its amounts count each copy. */
 export const freeReport = object({
   path,
@@ -46,6 +50,7 @@ export const freeReport = object({
   ...amounts,
   peers: listOf(freedAtPeer),
   complete: described(flag, 'true if all peers that are not down have removed everything'),
+  endedTags,
 });
 export const freeStatus = object({
   path: text,
@@ -61,6 +66,7 @@ export type FreedAtPeer = ValueOf<typeof freedAtPeer>;
 export type FreedAmounts = Omit<FreedAtPeer, 'id' | 'error'>;
 export type FreeProgress = ValueOf<typeof freeProgress>;
 export type FreeReport = ValueOf<typeof freeReport>;
+export type EndedTag = NonNullable<FreeReport['endedTags']>[number];
 export type FreeStatus = ValueOf<typeof freeStatus>;
 export type FreeEvent = { readonly progress: FreeProgress } | { readonly report: FreeReport };
 

@@ -14,6 +14,7 @@ import {
   NOTHING_FREED,
   plus,
   type Amount,
+  type EndedTag,
   type FreedAtPeer,
   type FreeEvent,
   type FreeReport,
@@ -37,7 +38,7 @@ export interface FreeParts extends CountParts {
   readonly agree: (
     request: FreeRequest,
     files: number,
-  ) => Promise<{ number: number; files: number }>;
+  ) => Promise<{ number: number; files: number; endedTags?: readonly EndedTag[] }>;
 }
 
 /** Number of files between two progress messages. */
@@ -76,7 +77,9 @@ export async function* freePath(
     reported = peersDone;
     yield { progress: { files, peersDone, peersAsked: members.length } };
   }
-  yield { report: reportOf(request.path, files, await Promise.all(asked), parts) };
+  const { endedTags = [] } = agreed;
+  const report = reportOf(request.path, files, await Promise.all(asked), parts);
+  yield { report: { ...report, ...(endedTags.length > 0 && { endedTags }) } };
 }
 
 /** Never rejects. */

@@ -97,6 +97,17 @@ test.serial('remedies: reads that fail, then skip the caches, then lack a load',
   await mend(t, TOP, /is not loaded/);
 });
 
+test.serial('remedies: the snapshot of a pinned versioned path is gone', async (t) => {
+  stage.script();
+  const { path } = stage.addFiles({ count: 1, below: 'pinned data/' });
+  await cli(stage, 'load', path, '--snapshot');
+  const { snapshots } = await somePeer(stage).api.json<SnapshotList>('GET', '/v1/snapshots');
+  t.like(await cli(stage, 'cache', 'pin', snapshots[0]!.path), { exitCode: 0, stderr: '' });
+  t.regex((await cli(stage, 'snapshot', 'remove', path, '--all')).stderr, /a pin keeps it/);
+  await cli(stage, 'snapshot', 'remove', path, '--all', '--force');
+  await mend(t, DOCTOR, /keeps nothing, because that snapshot is gone/);
+});
+
 test.serial(
   'remedies: snapshots fill the cache, and a restart has not made the read one unread',
   async (t) => {

@@ -226,7 +226,7 @@ further(
         { attributes: { path, load: 'true', on: 'team' } },
         /^INVALID.*on needs load, and must be LABEL=/,
       ],
-      [{ attributes: { path, snapshot: 'newest' } }, /^INVALID.*snapshot must be current.*newest/],
+      [{ attributes: { path, snapshot: '7up' } }, /^INVALID.*snapshot must be current.*7up/],
       [{ attributes: { path, snapshot: '1', load: 'true' } }, /^INVALID.*snapshot excludes load/],
       [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
       [{ attributes: { path, maxLogPause: '1m' } }, /^INVALID.*maxLogPause needs write/],
@@ -368,8 +368,10 @@ further(
       return list.snapshots.map((each) => each.holders.length);
     };
     const attributes = { path, snapshot: 'current' };
-    const [early, late] = [volumeOf('early', { attributes }), volumeOf('late', { attributes })];
+    const early = volumeOf('early', { attributes: { path, snapshot: 'paper' } });
+    const late = volumeOf('late', { attributes });
     await publish('first');
+    await cluster.peers[0]!.api.json('POST', '/v1/snapshots/tag', { path, tag: 'paper' });
     t.is(await node.publish(early), 'OK');
     await publish('the second');
     t.deepEqual([await node.publish(early), await node.publish(late)], ['OK', 'OK']);

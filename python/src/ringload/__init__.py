@@ -9,7 +9,7 @@ from ringload.batch import batches, read_many
 from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.holds import Hold, hold
 from ringload.jobs import Job, Schedule, load, schedules
-from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots
+from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots, tag, untag
 
 __all__ = [
     "ChangedError",
@@ -27,5 +27,7 @@ __all__ = [
     "rollback",
     "schedules",
     "snapshots",
+    "tag",
+    "untag",
 ]
 __version__ = "0.8.0"

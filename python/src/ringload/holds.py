@@ -156,7 +156,7 @@ def hold(
     """Holds a snapshot. The ``path`` of the result shows the files below ``path`` in that snapshot.
 
     :param path: a snapshot directory, a path below it, or a path in a snapshot
-    :param id: an id, or the number that it begins with
+    :param id: an id, the number that it begins with, or a tag
     """
     path = full_path(path).rstrip("/")
     if found := snapshot_of(path):

@@ -32,6 +32,7 @@ class Snapshot:
         self.file_count: int = status["fileCount"]
         self.bytes: int = status["bytes"]
         self.holders: list[str] = [each["name"] for each in status["holders"]]
+        self.tags: list[str] = [each["name"] for each in status.get("tags", [])]
 
     def __repr__(self) -> str:
         return f"Snapshot({self.path!r}, current={self.current})"
@@ -53,6 +54,41 @@ def snapshots(
     return [Snapshot(each) for each in found["snapshots"]]
 
 
+def tag(
+    path: str,
+    name: str,
+    id: str | int | None = None,
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> Snapshot:
+    """Gives a snapshot a name, and keeps it until :func:`untag`. Returns that snapshot.
+
+    :param name: begins with a letter. It is refused if it names other files already
+    :param id: an id, the number that it begins with, or a tag; default: the current snapshot
+    """
+    request = {**_naming(path, id), "tag": name}
+    peers = Peers.of(peer, token, ca_file)
+    return Snapshot(peers.call("POST", "/v1/snapshots/tag", body=request))
+
+
+def untag(
+    path: str,
+    name: str,
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> bool:
+    """Removes a tag. Returns true if nothing else has kept its snapshot, so that it is gone."""
+    request = {"path": full_path(path), "tag": name}
+    peers = Peers.of(peer, token, ca_file)
+    release_unused()
+    removed: bool = peers.call("POST", "/v1/snapshots/untag", body=request)["removed"]
+    return removed
+
+
 def rollback(
     path: str,
     id: str | int | None = None,
@@ -65,7 +101,7 @@ def rollback(
 
     It warns if files stay as they were written or deleted through a peer.
 
-    :param id: an id, or the number that it begins with; default: the one that readers had before
+    :param id: an id, its number, or a tag; default: the snapshot that readers had before
     """
     peers = Peers.of(peer, token, ca_file)
     status = peers.call("POST", "/v1/snapshots/rollback", body=_naming(path, id))
@@ -87,12 +123,16 @@ def remove_snapshots(
     """Removes the snapshot with this id, or all of the path. Returns their ids.
 
     :param all: also the current one, and the load and the schedule that would make more
-    :param force: also those that somebody holds
+    :param force: also those that are held, tagged or pinned. It warns of each tag that ends
     """
     request = {**_naming(path, id), "force": force, **({"all": True} if all else {})}
     peers = Peers.of(peer, token, ca_file)
     release_unused()
-    removed: list[str] = peers.call("POST", "/v1/snapshots/remove", body=request)["removed"]
+    response = peers.call("POST", "/v1/snapshots/remove", body=request)
+    for each in response.get("endedTags", []):
+        text = f"ended the tag {each['name']} of {each['root']}, which {each['by']} has made"
+        warnings.warn(text, RuntimeWarning, stacklevel=2)
+    removed: list[str] = response["removed"]
     return removed
 
 

@@ -12,6 +12,7 @@ import type {
 } from '../../contract/values.ts';
 import { inTime } from '../../findings/check.ts';
 import { checkCluster, leastOffset } from '../../findings/cluster-checks.ts';
+import { checkVersionedPins } from '../../findings/pin-checks.ts';
 import { checkSchedules } from '../../findings/schedule-checks.ts';
 import { checkQuorum } from '../../findings/quorum-check.ts';
 import { withHostCheck } from './host-checks.ts';
@@ -141,6 +142,7 @@ export class DoctorService {
         ...checkCluster(view, offsets),
         ...checkQuorum(view, machines),
         ...checkSchedules(this.#options.schedules()),
+        ...checkVersionedPins(state.current),
         ...checkTeams(this.#options.principals(), state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),

@@ -36,7 +36,8 @@ import type { FileService } from '../../read/engine/door.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
-import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import { namedTagsOf, setsAround } from '../../cluster/state/records/snapshot-record.ts';
 import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
@@ -266,11 +267,17 @@ export class CacheService {
     attempt: Attempt,
   ): ReturnType<FreeParts['agree']> {
     const command = { kind: 'cache.free', path, evenPinned, ...(owner && { owner }) } as const;
+    if (evenPinned) await catchUp(this.#options);
+    const endedTags = setsAround(this.#options.state.current, path)
+      .filter(({ root }) => evenPinned && isAtOrBelow(path, root))
+      .flatMap(({ root, snapshots }) =>
+        snapshots.flatMap(namedTagsOf).map((tag) => ({ root, ...tag })),
+      );
     let number = 0;
     const files = await attempt.responding(counted, async (it) => {
       ({ number } = (await it.commit(this.#options.proposer, command)) as { number: number });
     });
-    return { number, files };
+    return { number, files, endedTags };
   }
 
   async #notify(number: number): Promise<void> {

@@ -5,6 +5,7 @@ import { copiesOf } from '../../base/model/copies.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
+  namedTagsOf,
   ownerOf,
   type SnapshotRecord,
   type SnapshotSet,
@@ -20,6 +21,7 @@ import type { LaterWrites } from '../../read/snapshots/written-files.ts';
 import { stayingWritesOf, type StayingWrites } from './staying-writes.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { expiryWarnings, type Expiry } from '../../load/job/report/snapshot-warnings.ts';
+import { checkVersionedPins } from '../../findings/pin-checks.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import type { SnapshotStatus, SnapshotList } from '../../contract/values.ts';
 
@@ -83,7 +85,7 @@ export class SnapshotService {
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
   }
 
-  /** The snapshot that an id, a number or `current` means, as this peer knows it, and the id that was named. */
+  /** The snapshot that an id, a number, a tag or `current` means, as this peer knows it, and the id that was named. */
   named(
     root: string,
     name: string,
@@ -96,6 +98,12 @@ export class SnapshotService {
   /** Says that snapshots of the path outlast the expiry. Undefined: it has none. */
   expiryWarning(expiry: Expiry | undefined, path: string): string | undefined {
     return expiryWarnings(this.#options.state.current, expiry, [path])[0];
+  }
+
+  /** Says that the pin of this versioned path keeps no snapshot. Undefined: it does, or there is no such pin. */
+  pinWarning(path: string): string | undefined {
+    const [found] = checkVersionedPins(this.#options.state.current, path);
+    return found && `${found.text}: ${found.remedy ?? ''}`;
   }
 
   #page({ limit = Infinity, after, isShown }: PageRequest): Omit<SnapshotList, 'stale'> {
@@ -169,6 +177,16 @@ export class SnapshotService {
     await attempt.commit(this.#options.proposer, { kind: 'snapshot.release', root, id, ...holder });
   }
 
+  /** @returns the id of the snapshot that has the tag @throws conflict, limit_exceeded */
+  async tag({ root, id }: SnapshotStatus, tag: Holder, attempt = NO_CLIENT): Promise<string> {
+    const command = { kind: 'snapshot.tag', root, id, ...tag } as const;
+    return (await attempt.commit(this.#options.proposer, command)) as string;
+  }
+
+  async untag(root: string, tag: Holder, attempt = NO_CLIENT): Promise<void> {
+    await attempt.commit(this.#options.proposer, { kind: 'snapshot.untag', root, ...tag });
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -221,6 +239,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
   const { root, current } = set;
   const { id, jobId, createdAtMs, fileCount, bytes, madeBy, predecessor, holders } = snapshot;
   const path = snapshotPathOf(root, id);
+  const tags = namedTagsOf(snapshot);
   const counts = { fileCount, bytes, ...copiesOf(snapshot) };
   return {
     id,
@@ -234,5 +253,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
     owner: ownerOf(set),
     ...(predecessor !== undefined && { predecessor }),
     holders,
+    ...(tags.length > 0 && { tags }),
+    ...(snapshot.tags?.some(({ isPin }) => isPin) && { pinned: true }),
   };
 }

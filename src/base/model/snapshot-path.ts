@@ -77,6 +77,14 @@ export function asSeenFrom(from: string, path: string): string {
   return snapshotPathOf(place.root, place.id) + path.slice(place.root.length);
 }
 
+export const TAG_RULE =
+  'must begin with a letter, have at most 64 letters, digits, dots, hyphens and underscores, and not be current';
+
+/** Ids and their numbers begin with a digit, so no tag is taken for one. */
+export function isTagName(name: string): boolean {
+  return name !== 'current' && /^[A-Za-z][\w.-]{0,63}$/.test(name);
+}
+
 /** Ends the space of a snapshot that shares the plain records (`cache/sharing`). */
 export const SHARED_END = '.s';
 

@@ -31,7 +31,7 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--snapshot <id>',
     description:
-      'stay on this snapshot, and keep it from being removed; `current` selects the current one',
+      'stay on this snapshot, and keep it from being removed; give an id, a tag, or `current`',
   },
   { flags: '--write', description: 'let programs write files; the store needs writes=through' },
   { flags: '--keep-written', description: 'with --write: load what was written into the caches' },

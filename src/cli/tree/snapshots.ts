@@ -2,10 +2,12 @@
 import type { CommandSpec } from '../command.ts';
 
 const PATH = { name: '<path>', description: 'a path that was loaded with --snapshot' } as const;
+const ID = { name: '[id]', description: 'id of a snapshot, its number, or a tag' } as const;
 
 export const snapshot: CommandSpec = {
   name: 'snapshot',
-  summary: 'versions of a whole directory, made by load --snapshot: list, rollback, remove',
+  summary:
+    'versions of a whole directory, made by load --snapshot: list, tag, diff, rollback, remove',
   examples: [
     { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its versioned path' },
     { line: 'snapshot rollback s3://bucket/data', does: 'switch back to the previous snapshot' },
@@ -14,7 +16,7 @@ export const snapshot: CommandSpec = {
     {
       name: 'list',
       summary:
-        'list snapshots, oldest first: id, time, files, bytes, principal, holders and versioned path',
+        'list snapshots, oldest first: id, time, files, bytes, principal, holders, tags and versioned path',
       examples: [
         { line: 'snapshot list', does: 'of all paths' },
         { line: 'snapshot list s3://bucket/data --check', does: 'exit 1 if files are lost' },
@@ -23,6 +25,34 @@ export const snapshot: CommandSpec = {
       options: [{ flags: '--check', description: 'look for every file on the peers' }],
       run: async (context, input) =>
         (await import('../commands/data/snapshot.ts')).runSnapshotList(context, input),
+    },
+    {
+      name: 'tag',
+      summary: 'give a snapshot a name, and keep it until that tag is removed',
+      examples: [
+        { line: 'snapshot tag s3://bucket/data paper', does: 'the current snapshot' },
+        {
+          line: 'snapshot tag s3://bucket/data baseline 7',
+          does: 'the one whose id begins with 7-',
+        },
+      ],
+      arguments: [
+        PATH,
+        { name: '<tag>', description: 'a name that begins with a letter' },
+        { ...ID, description: `${ID.description}; default: the current snapshot` },
+      ],
+      run: async (context, input) =>
+        (await import('../commands/data/snapshot.ts')).runSnapshotTag(context, input),
+    },
+    {
+      name: 'untag',
+      summary: 'remove a tag, and with it a snapshot that nothing else keeps',
+      examples: [
+        { line: 'snapshot untag s3://bucket/data paper', does: 'as its maker or an admin' },
+      ],
+      arguments: [PATH, { name: '<tag>', description: 'a tag of that path' }],
+      run: async (context, input) =>
+        (await import('../commands/data/snapshot.ts')).runSnapshotUntag(context, input),
     },
     {
       name: 'rollback',
@@ -37,7 +67,7 @@ export const snapshot: CommandSpec = {
           does: 'to the one whose id begins with 7-',
         },
       ],
-      arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
+      arguments: [PATH, ID],
       run: async (context, input) =>
         (await import('../commands/data/snapshot.ts')).runSnapshotRollback(context, input),
     },
@@ -51,13 +81,13 @@ export const snapshot: CommandSpec = {
           does: 'turn it into an ordinary path again',
         },
       ],
-      arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
+      arguments: [PATH, ID],
       options: [
         {
           flags: '--all',
           description: 'remove all snapshots, and end the load and the schedule that make more',
         },
-        { flags: '--force', description: 'also remove snapshots that a reader holds' },
+        { flags: '--force', description: 'also remove snapshots that are held, tagged or pinned' },
       ],
       run: async (context, input) =>
         (await import('../commands/data/snapshot.ts')).runSnapshotRemove(context, input),

@@ -18,6 +18,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { FORMAT_2_SETTINGS } from '../../stores/settings.ts';
 import { CHANGES_FORMAT, LOADS_FORMAT } from './records/changes.ts';
 import type { Command } from './commands.ts';
@@ -47,6 +48,9 @@ const REPEATS_FORMAT = 9;
 const HIDDEN_FORMAT = 10;
 /** The first format in which the cluster knows how a data set was published, and loads only what is missing. */
 export const DATA_SETS_FORMAT = 10;
+
+/** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
+export const TAGS_FORMAT = 11;
 
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
@@ -101,6 +105,8 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'snapshot.remove': 6,
   'snapshot.hold': 6,
   'snapshot.release': 6,
+  'snapshot.tag': TAGS_FORMAT,
+  'snapshot.untag': TAGS_FORMAT,
 };
 
 /** The format that the cluster has to use before the command may be written to the log. */
@@ -121,7 +127,9 @@ export function formatNeededBy(command: Command): number {
  * The formats that serve the command, best first. The cluster switches to the best one that every
  * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
-export function formatsWantedBy({ kind, request }: Command): readonly number[] {
+export function formatsWantedBy(command: Command): readonly number[] {
+  const { kind, request } = command;
+  if (pinsSnapshot(command)) return [TAGS_FORMAT, LOADS_FORMAT];
   if (STARTS_OF_LOADS.includes(kind))
     return [DATA_SETS_FORMAT, SHARED_RECORDS_FORMAT, LOADS_FORMAT];
   return request ? [LOADS_FORMAT] : [];
@@ -133,6 +141,13 @@ const STARTS_OF_LOADS: readonly Command['kind'][] = [
   'schedule.set',
   'schedule.run',
 ];
+
+function pinsSnapshot(command: Command): boolean {
+  if (command.kind === 'rule.set')
+    return command.changes.pinned === true && snapshotPlaceOf(command.path) !== undefined;
+  const isPin = command.kind === 'rule.keep' && command.untilMs !== null;
+  return isPin && snapshotPlaceOf(command.path) !== undefined;
+}
 
 function ownsPins(command: Command): boolean {
   if (command.kind === 'rule.set') return command.owner !== undefined;

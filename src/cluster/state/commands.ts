@@ -235,6 +235,20 @@ type Change =
       readonly renewedAtMs?: number;
     }
   | {
+      readonly kind: 'snapshot.tag';
+      readonly root: string;
+      readonly id: string;
+      readonly name: string;
+      readonly by: string;
+    }
+  /** `by` is the maker of the tag, so that the command spares a later tag that another has made. */
+  | {
+      readonly kind: 'snapshot.untag';
+      readonly root: string;
+      readonly name: string;
+      readonly by: string;
+    }
+  | {
       readonly kind: 'rule.set';
       readonly path: string;
       readonly changes: RuleChanges;

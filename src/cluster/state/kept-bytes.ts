@@ -14,6 +14,8 @@ export interface KeptItem {
   readonly kind: 'pin' | 'snapshot' | 'held snapshot' | 'load';
   readonly path: string;
   readonly bytes: number;
+  /** The principal's tag that keeps the snapshot. For a pin, that is the pinned path. */
+  readonly tag?: string;
 }
 
 export function keptItems(state: ClusterState, owner: string): KeptItem[] {
@@ -35,18 +37,21 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
 
 /**
  * Each snapshot counts in full, but snapshots of the same files count once. A hold costs nothing while the current
- * snapshot has its files, because the maker of that one keeps them.
+ * snapshot or a tagged one has its files, because somebody else keeps them. A tag always counts.
  */
 export function snapshotItems(state: ClusterState, owner: string): KeptItem[] {
   return state.snapshots.usedBy(owner).flatMap(({ root, current, snapshots }) => {
     const byContent = new Map<string, KeptItem>();
     const shown = knowsDataSets(state) && snapshots.find(({ id }) => id === current);
+    const kept = new Set(snapshots.filter((it) => it === shown || it.tags).map((it) => it.digest));
     for (const each of snapshots) {
       const isOwn = each.madeBy === owner && !each.isSurplus;
-      if (!isOwn && (!isHeldBy(each, owner) || (shown && shown.digest === each.digest))) continue;
+      const tag = tagOf(each, owner);
+      if (!isOwn && !tag && (!isHeldBy(each, owner) || kept.has(each.digest))) continue;
       const bytes = each.bytes * copyCountOf(state, each);
       if (bytes < (byContent.get(each.digest)?.bytes ?? 0)) continue;
-      byContent.set(each.digest, { kind: isOwn ? 'snapshot' : 'held snapshot', path: root, bytes });
+      const kind = isOwn ? 'snapshot' : 'held snapshot';
+      byContent.set(each.digest, { kind, path: root, bytes, ...(tag && { tag }) });
     }
     return [...byContent.values()];
   });
@@ -89,7 +94,11 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
   const all = skipsRepeats(state) ? inOrderOfKeeping(before) : before.snapshots.toReversed();
   const own = all.filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus);
   const old = own.slice(keepSnapshots - 1);
-  const snapshots = all.filter((each) => !old.includes(each) || isHeldBy(each, owner));
+  const snapshots = all.flatMap((each): SnapshotRecord[] => {
+    if (!old.includes(each)) return [each];
+    if (each.tags) return [{ ...each, isSurplus: true }];
+    return isHeldBy(each, owner) ? [each] : [];
+  });
   const bytesOf = (kept: readonly SnapshotRecord[]): number => {
     const set = { root: path, current: '', snapshots: kept };
     return sumOfBytes(snapshotItems({ ...state, snapshots: SnapshotSets.of([set]) }, owner));
@@ -99,4 +108,8 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
 
 function isHeldBy({ holders }: SnapshotRecord, owner: string): boolean {
   return holders.some(({ by }) => by === owner);
+}
+
+function tagOf({ tags }: SnapshotRecord, owner: string): string | undefined {
+  return tags?.find(({ by }) => by === owner)?.name;
 }

@@ -1,5 +1,5 @@
 /**
- * Which snapshot an id means, for reads, holds, mounts, rollbacks and removals.
+ * Which snapshot an id or a tag means, for reads, holds, mounts, rollbacks and removals.
  *
  * A load without a change makes a *repeat*: a snapshot with a new number and the random digits of the one that has
  * the same files. Their ids form a *series*. An id of a series outlasts its own snapshot, for as long as any snapshot
@@ -29,7 +29,7 @@ export function filesOf({ digest, links = '' }: Files): string {
 /**
  * An id whose own snapshot is gone means the oldest one with its files. That stays the oldest while it is held, so
  * each renewal and the release find the same hold.
- * @param name `current`, an id, or the number with which an id begins
+ * @param name `current`, a tag, an id, or the number with which an id begins
  */
 export function resolveSnapshot(
   set: SnapshotSet | undefined,
@@ -38,7 +38,11 @@ export function resolveSnapshot(
   if (!set) return undefined;
   const isNumber = /^[1-9]\d*$/.test(name);
   const exact = name === 'current' ? set.current : name;
-  const own = set.snapshots.find(({ id }) => (isNumber ? id.startsWith(`${name}-`) : id === exact));
+  const own = set.snapshots.find(({ id, tags }) =>
+    isNumber
+      ? id.startsWith(`${name}-`)
+      : id === exact || tags?.some((tag) => !tag.isPin && tag.name === name),
+  );
   if (own) return { id: own.id, snapshot: own };
   const { number } = partsOfId(name);
   for (const series of set.series ?? []) {

@@ -77,7 +77,7 @@ export function snapshotLimitText(state: ClusterState, spec: RecordedSpec): stri
   return own.length >= keepSnapshots ? undefined : sizeLimitText(state, owner);
 }
 
-/** Undefined if the principal may add a snapshot or a hold. */
+/** Undefined if the principal may add a snapshot, a hold or a tag. */
 export function sizeLimitText(state: ClusterState, owner: string): string | undefined {
   if (state.format < DATA_SETS_FORMAT || sizeOfAll(state.snapshots) < SNAPSHOTS_MAX_BYTES)
     return undefined;
@@ -99,9 +99,9 @@ function hasRoomForRoot(state: ClusterState, { path, owner }: RecordedSpec): boo
 }
 
 function ownSizeOf({ snapshots }: ClusterState, owner: string): number {
-  const ownPartOf = ({ holders, ...snapshot }: SnapshotRecord): object[] => [
+  const ownPartOf = ({ holders, tags = [], ...snapshot }: SnapshotRecord): object[] => [
     ...(snapshot.madeBy === owner ? [snapshot] : []),
-    ...holders.filter(({ by }) => by === owner),
+    ...[...holders, ...tags].filter(({ by }) => by === owner),
   ];
   const parts = snapshots.usedBy(owner).flatMap((set) => set.snapshots.flatMap(ownPartOf));
   return parts.reduce((sum, part) => sum + sizeOf(part), 0);

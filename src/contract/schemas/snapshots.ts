@@ -12,6 +12,7 @@ import {
   path,
   text,
 } from '../../base/model/json-schema.ts';
+import { endedTags } from '../../retention/cache-report.ts';
 
 export const snapshot = named('Snapshot', {
   id: text,
@@ -28,6 +29,11 @@ export const snapshot = named('Snapshot', {
     'id of the snapshot that readers were on when these files were published',
   ),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
+  tags: optional(
+    listOf(object({ name: text, by: text })),
+    'its tags and their makers, if it has any',
+  ),
+  pinned: optional(flag, 'true if a pin at or below its versioned path keeps it'),
   missing: optional(
     object({ count, examples: listOf(path) }),
     'only with `check`: the files that the reachable peers do not have in whole',
@@ -45,6 +51,14 @@ export const snapshotList = named('SnapshotList', {
   stale: described(flag, 'true if no leader has confirmed that the list is current'),
 });
 
-export const snapshotsRemoved = named('SnapshotsRemoved', { removed: listOf(text, 'their ids') });
+export const snapshotsRemoved = named('SnapshotsRemoved', {
+  removed: listOf(text, 'their ids'),
+  endedTags,
+});
+
+export const snapshotUntagged = named('SnapshotUntagged', {
+  id: described(text, 'of the snapshot that had the tag'),
+  removed: described(flag, 'true if only the tag has kept that snapshot, so that it is gone'),
+});
 
 export const snapshotReleased = named('SnapshotReleased', { released: flag });

@@ -49,7 +49,15 @@ const ownerUsage = named('OwnerUsage', {
   keptBytes: optional(count, 'what counts toward `maxKept`; only with that limit'),
   kept: optional(
     listOf(
-      object({ kind: choice(['pin', 'snapshot', 'held snapshot', 'load']), path, bytes: count }),
+      object({
+        kind: choice(['pin', 'snapshot', 'held snapshot', 'load']),
+        path,
+        bytes: count,
+        tag: optional(
+          text,
+          "the principal's tag that keeps the snapshot, or its pinned versioned path",
+        ),
+      }),
     ),
   ),
   maxKept: optional(count),

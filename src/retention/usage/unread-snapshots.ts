@@ -2,6 +2,7 @@
 import { UNREAD_DAYS, type UnreadSnapshots } from '../../base/model/cache-room.ts';
 import {
   currentOf,
+  isHeldOrTagged,
   snapshotJobs,
   type SnapshotSet,
   type SnapshotState,
@@ -19,7 +20,7 @@ const NAMED_MAX_COUNT = 5;
 const DAY_MS = 86_400_000;
 
 /**
- * The largest that nobody has lately read, and that nobody holds, loads or pins. One that is new and was never
+ * The largest that nobody has lately read, and that nobody holds, loads, pins or has tagged. One that is new and was never
  * read may wait for its first job, so it comes after the others.
  * @param peers with the reads of all principals
  */
@@ -43,7 +44,7 @@ export function unreadSnapshotsOf(
   const isInUse = (set: SnapshotSet): boolean =>
     (readTimes.get(set) ?? 0) > sinceMs ||
     loaded.has(set.root) ||
-    set.snapshots.some(({ holders }) => holders.length > 0);
+    set.snapshots.some(isHeldOrTagged);
   const isNew = (set: SnapshotSet): number =>
     Number(!readTimes.has(set) && set.snapshots.every(({ createdAtMs }) => createdAtMs > sinceMs));
   return [...sizes]

@@ -51,7 +51,8 @@ withFuse('fuse: a folder stays on its snapshot, holds it, and fails when it is g
   t.deepEqual(await holders(), [0]);
 
   t.is(await refusal(root), '');
-  await using below = await Folder.mount(peer(), `${root}/sub`, ['--snapshot', first.id]);
+  t.is((await command(['snapshot', 'tag', root, 'first'])).code, 0);
+  await using below = await Folder.mount(peer(), `${root}/sub`, ['--snapshot', 'first']);
   await put([...KEYS, 'set/new'], 'two');
   await publish(root, { keepSnapshots: 1 });
   t.deepEqual(await holders(), [2, 0]);

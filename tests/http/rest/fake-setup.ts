@@ -36,4 +36,7 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   remove: () => Promise.resolve(),
   hold: () => Promise.resolve(),
   release: () => Promise.resolve(),
+  tag: ({ id }) => Promise.resolve(id),
+  untag: () => Promise.resolve(),
+  pinWarning: () => undefined,
 };

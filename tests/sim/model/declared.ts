@@ -29,6 +29,8 @@ export const OPERATIONS = {
   'POST /v1/snapshots/remove': 'remove',
   'POST /v1/snapshots/hold': 'hold',
   'POST /v1/snapshots/release': 'release',
+  'POST /v1/snapshots/tag': { excuse: 'the model has no tags' },
+  'POST /v1/snapshots/untag': { excuse: 'the model has no tags' },
   'PUT /v1/writes': 'put',
   'POST /v1/writes/begin': 'put',
   'POST /v1/writes/complete': 'put',

@@ -11,6 +11,7 @@ import type { RuleAnswer } from '../../../client/responses.ts';
 import type { RuleRequest } from '../../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
+import { endedTagLines } from './snapshot.ts';
 import { namesOf } from '../../partial.ts';
 import {
   type Field,
@@ -90,6 +91,7 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
           : 'incomplete: a member did not respond and may still have the files; free again when it is back or counts as down',
       ],
     ]),
+    ...endedTagLines(report.endedTags),
     '',
     ...tableLines(
       ['PEER', '>FILES', '>SEGMENTS', '>BYTES', 'NOTE'],

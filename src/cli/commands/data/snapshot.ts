@@ -1,7 +1,8 @@
-/** `snapshot list`, `rollback` and `remove`, and what other commands say of lost snapshots. */
+/** `snapshot list`, `tag`, `untag`, `rollback` and `remove`, and what other commands say of lost snapshots. */
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
+import type { EndedTag } from '../../../retention/cache-report.ts';
 import type { CliContext } from '../../context.ts';
 import { withPeer } from '../../findings.ts';
 import {
@@ -21,6 +22,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
   const client = await context.connect();
   const list = await client.snapshots.list(path, input.flag('check'));
   const { snapshots, stale } = list;
+  const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
   const rows = snapshots.map((each) => [
     `${each.id}${each.current ? ' (current)' : ''}`,
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
@@ -28,18 +30,65 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     formatSize(each.bytes),
     printable(each.madeBy),
     printable(each.holders.map(({ name }) => name).join(', ')) || '-',
+    ...(hasTags ? [tagsText(each)] : []),
     printable(each.path),
   ]);
   const lost = snapshots.filter(isIncomplete);
   await context.print(list, () => [
     ...(rows.length > 0
-      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'PRINCIPAL', 'HOLDERS', 'PATH'], rows)
+      ? tableLines(
+          [
+            'ID',
+            'TIME',
+            '>FILES',
+            '>BYTES',
+            'PRINCIPAL',
+            'HOLDERS',
+            ...(hasTags ? ['TAGS'] : []),
+            'PATH',
+          ],
+          rows,
+        )
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
     ...lostLines(lost),
   ]);
   if (lost.length > 0) return 1;
   requireCurrent(stale);
   return 0;
+}
+
+function tagsText({ tags = [], pinned }: SnapshotStatus): string {
+  return (
+    printable([...tags.map(({ name }) => name), ...(pinned ? ['(pinned)'] : [])].join(', ')) || '-'
+  );
+}
+
+export async function runSnapshotTag(context: CliContext, input: CommandInput): Promise<number> {
+  const [path, tag, id] = [input.argument(0), input.argument(1), input.args[2]];
+  const client = await context.connect();
+  const snapshot = await client.snapshots.tag({ path, tag, ...(id !== undefined && { id }) });
+  await context.print(snapshot, () => [
+    `the tag ${tag} keeps snapshot ${snapshot.id}: ${printable(snapshot.path)}`,
+  ]);
+  return 0;
+}
+
+export async function runSnapshotUntag(context: CliContext, input: CommandInput): Promise<number> {
+  const [path, tag] = [input.argument(0), input.argument(1)];
+  const client = await context.connect();
+  const untagged = await client.snapshots.untag({ path, tag });
+  await context.print(untagged, () => [
+    untagged.removed
+      ? `removed the tag ${tag}, and snapshot ${untagged.id}, which only that tag has kept`
+      : `removed the tag ${tag} of snapshot ${untagged.id}`,
+  ]);
+  return 0;
+}
+
+export function endedTagLines(tags: readonly EndedTag[] = []): string[] {
+  return tags.map(({ root, name, by }) =>
+    printable(`ended the tag ${name} of ${root}, which ${by} has made`),
+  );
 }
 
 export async function runSnapshotRollback(
@@ -69,15 +118,14 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
   if (all === (id !== undefined)) throw invalidArgument('name the id of a snapshot, or give --all');
   const client = await context.connect();
   const force = input.flag('force');
-  const removed = await client.snapshots.remove({
-    path,
-    force,
-    ...(id === undefined ? { all } : { id }),
-  });
-  await context.print({ removed }, () => [
+  let endedTags: readonly EndedTag[] | undefined;
+  const request = { path, force, ...(id === undefined ? { all } : { id }) };
+  const removed = await client.snapshots.remove(request, (tags) => (endedTags = tags));
+  await context.print({ removed, endedTags }, () => [
     all
       ? `removed ${plural(removed.length, 'snapshot')}: ${printable(path)} is a path like any other`
       : `removed snapshot ${removed.join(', ')}`,
+    ...endedTagLines(endedTags),
     ...(all
       ? ['files that the store has replaced or deleted since do not stay loaded, even below a pin']
       : []),

@@ -11,6 +11,7 @@ import type { JobRecord, RecordedSpec } from '../records/job-record.ts';
 import {
   currentOf,
   inOrderOfKeeping,
+  isHeldOrTagged,
   ownerOf,
   setsAround,
   snapshotJobs,
@@ -142,7 +143,14 @@ export function publish(
   const uncounted = wayBack && keepCount > 1 && current;
   const all = [
     ...others,
-    { id, createdAtMs, ...content, holders, ...(predecessor && { predecessor }) },
+    {
+      id,
+      createdAtMs,
+      ...content,
+      holders,
+      ...(same?.tags && { tags: same.tags }),
+      ...(predecessor && { predecessor }),
+    },
   ];
   const own = all.filter((each) => each.madeBy === madeBy);
   const surplus = inOrderOfKeeping({ current: id, snapshots: all })
@@ -194,6 +202,15 @@ export function removeSnapshot(
   const held = force ? undefined : meant.find(({ holders }) => holders.length > 0);
   if (held) {
     const message = `remove snapshot ${held.id} of ${root}: ${held.holders[0]?.name ?? ''} holds it; end that, or use force`;
+    return refuse(state, 'conflict', message);
+  }
+  const tagged = force ? undefined : meant.find((each) => each.tags && each.id === (id ?? each.id));
+  const [tag] = tagged?.tags ?? [];
+  if (tagged && tag) {
+    const [what, remedy] = tag.isPin
+      ? ['a pin', `cache unpin ${shellWord(tag.name)}`]
+      : [`the tag ${tag.name}`, `snapshot untag ${shellWord(root)} ${tag.name}`];
+    const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; use force, or first run: ringload ${remedy}`;
     return refuse(state, 'conflict', message);
   }
   if (id === undefined)
@@ -303,10 +320,8 @@ function withSurplus(
   return { ...snapshot, ...(isSurplus && { isSurplus }) };
 }
 
-/** Drops the surplus snapshots that nobody holds. */
-function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
-  const snapshots = set.snapshots.filter(
-    ({ isSurplus, holders }) => !isSurplus || holders.length > 0,
-  );
+/** Drops the surplus snapshots that nobody holds or has tagged. */
+export function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
+  const snapshots = set.snapshots.filter((each) => !each.isSurplus || isHeldOrTagged(each));
   return { ...state, snapshots: state.snapshots.with(withLiveSeries({ ...set, snapshots })) };
 }

@@ -47,6 +47,7 @@ import {
   rollBack,
   withoutRoots,
 } from './apply-snapshot.ts';
+import { tag, untag, withPinTags } from './apply-tag.ts';
 import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
@@ -57,9 +58,10 @@ export function apply(state: ClusterState, command: Command): Applied {
 }
 
 function applyNew(state: ClusterState, command: Command): Applied {
+  const unlimited = followedBy((next) => withPinTags(state, next), applyKind(state, command));
   const applied = followedBy(
     (next) => withLaterJobs(state, withLoadedPaths(state, next)),
-    withinLimits(state, command, applyKind(state, command)),
+    withinLimits(state, command, unlimited),
   );
   if (!state.guests) return applied;
   return followedBy((next) => withoutFreedSelections(state, withSelections(state, next)), applied);
@@ -130,6 +132,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return hold(state, command);
     case 'snapshot.release':
       return release(state, command);
+    case 'snapshot.tag':
+      return tag(state, command);
+    case 'snapshot.untag':
+      return untag(state, command);
     case 'rule.set':
       return setOwnedRule(state, command);
     case 'rule.keep':

@@ -5,11 +5,12 @@
  */
 import type { ErrorCode } from '../../../base/errors.ts';
 import type { PrincipalLimits } from '../../../base/model/principal-limits.ts';
+import { isTagName } from '../../../base/model/snapshot-path.ts';
 import { formatSize } from '../../../base/units.ts';
 import { refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { Command } from '../commands.ts';
 import { countedJobs } from '../records/job-record.ts';
-import { keptItems, sumOfBytes } from '../kept-bytes.ts';
+import { keptItems, sumOfBytes, type KeptItem } from '../kept-bytes.ts';
 import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshot-limits.ts';
 import { DATA_SETS_FORMAT, knowsDataSets } from '../cluster-format.ts';
 import { currentOf } from '../records/snapshot-record.ts';
@@ -35,6 +36,8 @@ export function accountOf(state: ClusterState, command: Command): string | undef
       return command.owner;
     case 'snapshot.hold':
       return command.holder.by;
+    case 'snapshot.tag':
+      return command.by;
     default:
       return undefined;
   }
@@ -103,9 +106,7 @@ export function withinLimits(before: ClusterState, command: Command, applied: Ap
   const isPromise = command.kind === 'job.claim' || 'keepUntilMs' in command;
   const hadBytes = isPromise ? 0 : sumOfBytes(keptItems(before, owner));
   if (keptBytes <= Math.max(maxKept, hadBytes)) return applied;
-  const texts = items
-    .sort((a, b) => b.bytes - a.bytes)
-    .map(({ kind, path, bytes }) => `${formatSize(bytes)} for the ${kind} of ${path}`);
+  const texts = items.sort((a, b) => b.bytes - a.bytes).map(itemText);
   const message = `${owner} may keep ${formatSize(maxKept)} from eviction (maxKept), and needs at least ${formatSize(keptBytes)} with all copies: ${listText(texts)}`;
   return refuse(before, 'limit_exceeded', message);
 }
@@ -119,6 +120,11 @@ function holdsReplaced(state: ClusterState, command: Command): boolean {
   const set = state.snapshots.get(command.root);
   const replaced = set?.snapshots.find(({ id }) => id === currentOf(set).predecessor);
   return !!replaced && resolveSnapshot(set, command.id)?.snapshot.digest === replaced.digest;
+}
+
+function itemText({ kind, path, bytes, tag }: KeptItem): string {
+  const ofTag = tag && (isTagName(tag) ? `tag ${tag} of ${path}` : `pin of ${tag}`);
+  return `${formatSize(bytes)} for the ${ofTag ?? `${kind} of ${path}`}`;
 }
 
 function listText(texts: readonly string[]): string {

@@ -11,7 +11,7 @@ import { isActiveState, type JobRecord } from './job-record.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
 import { SHARED_END } from '../../../base/model/snapshot-path.ts';
-import type { SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+import type { SnapshotRecord, SnapshotSet, SnapshotTag } from './snapshot-set.ts';
 import type { SnapshotSets } from './snapshot-sets.ts';
 
 export type { IdSeries, SnapshotHolder, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
@@ -65,6 +65,16 @@ export function snapshotSetAt(
 
 export function currentOf({ snapshots, current }: SnapshotSet): SnapshotRecord {
   return snapshots.find(({ id }) => id === current) as SnapshotRecord;
+}
+
+/** Whether the snapshot stays when newer ones push it out. */
+export function isHeldOrTagged({ holders, tags }: SnapshotRecord): boolean {
+  return holders.length > 0 || tags !== undefined;
+}
+
+/** Its tags without those of pins. */
+export function namedTagsOf({ tags = [] }: SnapshotRecord): SnapshotTag[] {
+  return tags.filter(({ isPin }) => !isPin);
 }
 
 /** All that decides what readers get from the set: the id of its current snapshot, and its spaces. */

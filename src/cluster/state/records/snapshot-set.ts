@@ -14,6 +14,15 @@ export interface SnapshotHolder {
   readonly renewedAtMs: number;
 }
 
+/** Keeps a snapshot from being dropped, until somebody removes it: see `apply-tag.ts`. */
+export interface SnapshotTag {
+  /** Of a pin: the pinned path. */
+  readonly name: string;
+  /** The principal. Empty for a pin without an owner. */
+  readonly by: string;
+  readonly isPin?: true;
+}
+
 export interface SnapshotRecord extends Copies {
   readonly id: string;
   /** Writes that ended before this number was taken are in the snapshot. */
@@ -34,11 +43,13 @@ export interface SnapshotRecord extends Copies {
   /** The principal. */
   readonly madeBy: string;
   readonly holders: readonly SnapshotHolder[];
+  /** From format 11 on. Never empty. */
+  readonly tags?: readonly SnapshotTag[];
   /** Id of the snapshot that readers were on when these files were published. From format 8 on. */
   readonly predecessor?: string;
   /** From format 10 on. `snapshotSettingsOf` also knows those of earlier snapshots. */
   readonly settings?: SnapshotSettings;
-  /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
+  /** Newer ones of its maker have pushed it out: it goes with its last holder or tag. Never the current one. */
   readonly isSurplus?: true;
 }
 

@@ -31,7 +31,10 @@ const KEYS_OF = {
   bySpace: ({ snapshots }) => snapshots.map(({ space }) => space),
   held: ({ root, snapshots }) => (snapshots.some(({ holders }) => holders[0]) ? [root] : []),
   byPrincipal: ({ root, snapshots }) => {
-    const names = snapshots.flatMap(({ madeBy, holders }) => [madeBy, ...holders.map(nameOf)]);
+    const names = snapshots.flatMap(({ madeBy, holders, tags = [] }) => [
+      madeBy,
+      ...[...holders, ...tags].map(({ by }) => by),
+    ]);
     return Array.from(new Set(names), (name) => principalKeyOf(name) + root);
   },
 } satisfies Record<string, (set: SnapshotSet) => string[]>;
@@ -119,7 +122,7 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
     return byAge(beginningWith(this.#indexes.held, ''));
   }
 
-  /** The sets in which the principal has made a snapshot, or holds one. */
+  /** The sets in which the principal has made a snapshot, or holds or has tagged one. */
   usedBy(principal: string): SnapshotSet[] {
     return byAge(beginningWith(this.#indexes.byPrincipal, principalKeyOf(principal)));
   }
@@ -180,10 +183,6 @@ function prefixOf(path: string): string {
 /** No such key is the beginning of another. */
 function principalKeyOf(name: string): string {
   return JSON.stringify([name]);
-}
-
-function nameOf({ by }: SnapshotRecord['holders'][number]): string {
-  return by;
 }
 
 function beginningWith(index: Index, prefix: string): Placed[] {

@@ -111,7 +111,9 @@ export const CACHE_ROUTES = [
         keep ? 'keep' : expiryOf(changes),
         path,
       );
-      const warning = ofUnits.concat(ofExpiry ?? []).join('; ');
+      const warning = ofUnits
+        .concat(ofExpiry ?? [], call.services.snapshots.pinWarning(path) ?? [])
+        .join('; ');
       return { rule: rule && ruleView(rule), ...(warning !== '' && { warning }) };
     },
   }),

@@ -2,10 +2,11 @@
  * Routes for snapshots of directories: `/v1/snapshots`. A load with `snapshot` makes them.
  *
  * A caller sees and holds the snapshots of which it may read a part. It removes those that it has made, and
- * rolls back the roots that it owns; an admin does both within all its paths.
+ * rolls back the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
  */
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
+import { isTagName, TAG_RULE } from '../../../base/model/snapshot-path.ts';
 import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
@@ -15,7 +16,10 @@ import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
 import { requireMaker } from '../access/caller-frees.ts';
 import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
+import type { ValueOf } from '../../../base/model/json-schema.ts';
 import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
+
+type Removed = ValueOf<typeof schemas.snapshotsRemoved>;
 
 const HOLD_MIN_MS = 1000;
 const HOLD_DEFAULT_MS = 5 * 60_000;
@@ -24,8 +28,12 @@ const HOLDER_MAX_LENGTH = 256;
 
 const path = pathText.transform((text) => canonicalRoot(text));
 const id = z
-  .string('must be the id of a snapshot, its number as text, or current')
-  .describe('the id of a snapshot, the number that it begins with, or `current`');
+  .string('must be the id of a snapshot, its number as text, a tag, or current')
+  .describe('the id of a snapshot, the number that it begins with, a tag, or `current`');
+const tag = z
+  .string(TAG_RULE)
+  .refine(isTagName, TAG_RULE)
+  .describe('a name that begins with a letter');
 const HOLDER_RULE = `must be a name of 1 to ${HOLDER_MAX_LENGTH} characters`;
 const holder = z
   .string(HOLDER_RULE)
@@ -41,7 +49,7 @@ const holdTime = z
 export const SNAPSHOT_ROUTES = [
   route('GET /v1/snapshots', {
     right: { role: 'read', paths: 'partly' },
-    summary: 'List snapshots, each with its versioned path and its holders',
+    summary: 'List snapshots, each with its versioned path, its tags and its holders',
     input: {
       path: path
         .optional()
@@ -49,7 +57,7 @@ export const SNAPSHOT_ROUTES = [
       id: id
         .optional()
         .describe(
-          'only the snapshot that this id or number means, also if it is not listed under that id',
+          'only the snapshot that this id, number or tag means, also if it is not listed under that id',
         ),
       check: boolean(false).describe('true looks for every file of each snapshot on the peers'),
       limit: whole('must be 1 or more', 1)
@@ -90,7 +98,9 @@ export const SNAPSHOT_ROUTES = [
         all: omissible(flag).describe(
           'true removes all, and ends the loads and the schedule that would make more',
         ),
-        force: omissible(flag).describe('true also removes snapshots that somebody holds'),
+        force: omissible(flag).describe(
+          'true also removes snapshots that are held, tagged or pinned',
+        ),
       },
       {
         faultOf: ({ id, all }) =>
@@ -98,8 +108,40 @@ export const SNAPSHOT_ROUTES = [
       },
     ),
     output: { 200: json(schemas.snapshotsRemoved, 'removed') },
-    run: async ({ body: { path, id, force } }, call) => {
-      return { removed: await call.attempt.once(() => remove(call, path, id, force === true)) };
+    run: async ({ body: { path, id, force } }, call): Promise<Removed> => {
+      const removed = await call.attempt.once(() => remove(call, path, id, force === true));
+      return Array.isArray(removed) ? { removed } : removed;
+    },
+  }),
+
+  route('POST /v1/snapshots/tag', {
+    right: { role: 'load', paths: 'named' },
+    change: 'keyed',
+    summary:
+      'Give a snapshot a name, and keep it until that tag is removed. A name that another snapshot has is refused',
+    body: fields('SnapshotTag', { path, tag, id: omissible(id).describe('default: `current`') }),
+    output: { 200: json(schemas.snapshot, 'the snapshot that has the tag') },
+    run: async ({ body: { path, tag: name, id = 'current' } }, call): Promise<SnapshotStatus> => {
+      const tagged = await call.attempt.once(async () => {
+        const { snapshot } = named(call, await ofRoot(call, path), path, id);
+        return call.services.snapshots.tag(snapshot, { name, by: call.caller.name }, call.attempt);
+      });
+      call.note({ action: 'snapshot', subject: path, details: `tagged ${tagged} as ${name}` });
+      return named(call, await ofRoot(call, path), path, tagged).snapshot;
+    },
+  }),
+
+  route('POST /v1/snapshots/untag', {
+    right: { role: 'load', paths: 'named' },
+    change: 'keyed',
+    summary:
+      'Remove a tag, as its maker or an admin. A snapshot that newer ones have pushed out goes with its last tag',
+    body: fields('SnapshotUntag', { path, tag }),
+    output: { 200: json(schemas.snapshotUntagged, 'the tag is removed') },
+    run: async ({ body: { path, tag: name } }, call) => {
+      const id = await call.attempt.once(() => untag(call, path, name));
+      const { snapshots } = await list(call, path);
+      return { id, removed: !snapshots.some((each) => each.id === id) };
     },
   }),
 
@@ -124,13 +166,14 @@ export const SNAPSHOT_ROUTES = [
       const all = await confirmed(call, path);
       const holder = { name, by: call.caller.name, leaseMs };
       const held = await call.attempt.once(() => {
-        const { snapshot } = named(call, all, path, id);
-        // A snapshot may have thousands of holders, which each renewal would write to the log.
+        const { tags: _, ...snapshot } = named(call, all, path, id).snapshot;
+        // A snapshot may have thousands of holders and tags, which each renewal would write to the log.
         return call.attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
           call.services.snapshots.hold(snapshot, holder, attempt),
         );
       });
-      return { ...held, holders: all.find((each) => each.id === held.id)?.holders ?? [] };
+      const { holders = [], tags } = all.find((each) => each.id === held.id) ?? {};
+      return { ...held, holders, ...(tags && { tags }) };
     },
   }),
 
@@ -202,21 +245,38 @@ async function rollBack(call: Call, root: string, id: string | undefined): Promi
   return shown;
 }
 
+/** @returns only the ids unless a tag ends, since a peer of the previous release may have to repeat the response */
 async function remove(
   call: Call,
   root: string,
   id: string | undefined,
   force: boolean,
-): Promise<string[]> {
+): Promise<string[] | Removed> {
   const all = await ofRoot(call, root);
   const one = id === undefined ? undefined : named(call, all, root, id);
   requireMaker(call, one ? [one.snapshot] : all, 'remove');
-  const ids = await call.attempt.responding(
-    (one ? [one] : all).map((each) => each.id),
+  const removed = (one ? [one] : all).map((each) => each.id);
+  const endedTags = all
+    .filter((each) => removed.includes(each.id))
+    .flatMap(({ tags = [] }) => tags.map((each) => ({ root, ...each })));
+  const response = await call.attempt.responding(
+    endedTags.length > 0 ? { removed, endedTags } : removed,
     (attempt) => call.services.snapshots.remove(root, one?.id, force, attempt),
   );
   call.note({ action: 'snapshot', subject: root, details: `removed ${one?.id ?? 'all'}` });
-  return ids;
+  return response;
+}
+
+/** @returns the id of the snapshot that had the tag */
+async function untag(call: Call, root: string, name: string): Promise<string> {
+  const { id, tags } = named(call, await ofRoot(call, root), root, name).snapshot;
+  const by = tags?.find((each) => each.name === name)?.by ?? '';
+  if (by !== call.caller.name) requireAdmin(call, `remove the tag ${name}, which ${by} has made`);
+  const untagged = await call.attempt.responding(id, (attempt) =>
+    call.services.snapshots.untag(root, { name, by }, attempt),
+  );
+  call.note({ action: 'snapshot', subject: root, details: `removed the tag ${name} of ${id}` });
+  return untagged;
 }
 
 async function confirmed(call: Call, path: string): Promise<readonly SnapshotStatus[]> {
@@ -241,6 +301,7 @@ function named(
 ): NonNullable<ReturnType<Call['services']['snapshots']['named']>> {
   const found = all[0] && services.snapshots.named(all[0].root, name);
   if (found) return found;
-  const known = all.length > 0 ? `: it has ${all.map(({ id }) => id).join(', ')}` : '';
+  const names = all.flatMap(({ id, tags = [] }) => [id, ...tags.map((each) => each.name)]);
+  const known = all.length > 0 ? `: it has ${names.join(', ')}` : '';
   throw new RingloadError('not_found', `${path} has no snapshot ${quoted(name)}${known}`);
 }

@@ -1,5 +1,6 @@
 /** What a load or a rule does to the snapshots of its path that its author may not expect. */
 import { hasAllFiles, type LoadFilters } from '../../../base/model/load-filters.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type {
   Departure,
@@ -59,6 +60,7 @@ export function loweredCountWarnings(state: State, spec: RecordedSpec): string[]
   const ended = (set ? inOrderOfKeeping(set) : [])
     .filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus)
     .slice(keepSnapshots - 1)
+    .filter(({ tags }) => !tags)
     .map(({ id }) => id);
   const effect = ended.length > 0 ? `, so its next version ends ${ended.join(', ')}` : '';
   return [
@@ -102,7 +104,9 @@ export function expiryWarnings(
   paths: readonly string[],
 ): string[] {
   if (!expiry) return [];
-  const [root] = paths.flatMap((path) => setsAround(state, path)[0]?.root ?? []);
+  // The end of a pin does let the snapshot of a versioned path go.
+  const meant = paths.filter((path) => expiry === 'ttl' || !snapshotPlaceOf(path));
+  const [root] = meant.flatMap((path) => setsAround(state, path)[0]?.root ?? []);
   return root === undefined ? [] : [stayingWarning(expiry, root)];
 }
 
