@@ -37,6 +37,7 @@ import type { RuleAnswer, SubmitAnswer } from './responses.ts';
 import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
+import { lockCalls } from './lock-calls.ts';
 import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
@@ -75,6 +76,7 @@ export class RingloadClient implements AsyncDisposable {
 
   readonly schedules: ReturnType<typeof scheduleCalls>;
   readonly snapshots: ReturnType<typeof snapshotCalls>;
+  readonly lockFiles: ReturnType<typeof lockCalls>;
   readonly setup: ReturnType<typeof setupCalls>;
   readonly recovery = {
     plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
@@ -116,6 +118,7 @@ export class RingloadClient implements AsyncDisposable {
     this.#caller = new PeerCaller(options);
     this.schedules = scheduleCalls(this.#caller);
     this.snapshots = snapshotCalls(this.#caller);
+    this.lockFiles = lockCalls(this.#caller);
     this.setup = setupCalls(this.#caller);
   }
 

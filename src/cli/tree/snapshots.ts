@@ -72,6 +72,21 @@ export const snapshot: CommandSpec = {
         (await import('../commands/data/snapshot.ts')).runSnapshotRollback(context, input),
     },
     {
+      name: 'export',
+      summary:
+        "print a snapshot's lock file, from which 'load --from' loads exactly its files again",
+      examples: [
+        { line: 'snapshot export s3://bucket/data > data.lock', does: 'of the current snapshot' },
+      ],
+      arguments: [
+        PATH,
+        { name: '[id]', description: 'id of a snapshot, its number or a tag (default: current)' },
+      ],
+      bytesOnly: true,
+      run: async (context, input) =>
+        (await import('../commands/data/snapshot-export.ts')).runSnapshotExport(context, input),
+    },
+    {
       name: 'remove',
       summary: 'remove a snapshot; the under store is not changed',
       examples: [

@@ -16,6 +16,7 @@ import { EVENT_ROUTES } from './events.ts';
 import { FILE_ROUTES } from './files.ts';
 import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
+import { LOCK_ROUTES } from './lock-files.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 import { SNAPSHOT_ROUTES } from './snapshots.ts';
@@ -31,6 +32,7 @@ export const API_ROUTES = [
   ...JOB_ROUTES,
   ...SETUP_ROUTES,
   ...SNAPSHOT_ROUTES,
+  ...LOCK_ROUTES,
   ...FILE_ROUTES,
   ...WRITE_ROUTES,
   ...CACHE_ROUTES,

@@ -279,6 +279,11 @@ async function untag(call: Call, root: string, name: string): Promise<string> {
   return untagged;
 }
 
+/** For a request that only reads, so it needs no leader. @throws not_found */
+export async function snapshotAt(call: Call, path: string, name: string): Promise<SnapshotStatus> {
+  return named(call, (await list(call, path)).snapshots, path, name).snapshot;
+}
+
 async function confirmed(call: Call, path: string): Promise<readonly SnapshotStatus[]> {
   const { snapshots, stale } = await list(call, path);
   if (stale) throw new RingloadError('no_leader', 'no leader could be asked for the snapshots');

@@ -1,0 +1,23 @@
+/** `snapshot export`. */
+import type { CliContext } from '../../context.ts';
+import type { CommandInput } from '../../input.ts';
+import { formatSize, plural } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
+
+export async function runSnapshotExport(context: CliContext, input: CommandInput): Promise<number> {
+  const { terminal } = context;
+  const client = await context.connect();
+  const write = async (text: string): Promise<void> => {
+    await terminal.write(text);
+    terminal.stdoutClosed.throwIfAborted();
+  };
+  try {
+    const snapshot = { path: input.argument(0), id: input.args[1] };
+    const { count, bytes, digest, partial } = await client.lockFiles.export(snapshot, write);
+    if (partial) printWarnings(terminal, 'the lock file has only the files that you may list');
+    terminal.message(`exported ${plural(count, 'file')}, ${formatSize(bytes)}, digest ${digest}`);
+  } catch (thrown) {
+    if (!terminal.stdoutClosed.aborted) throw thrown;
+  }
+  return 0;
+}

@@ -1,0 +1,65 @@
+/** The client's calls about lock files. */
+import { RingloadError, type ErrorCode } from '../base/errors.ts';
+import { discard, linesOf } from './exchange.ts';
+import type { PeerCaller } from './peer-caller.ts';
+import { addressOf } from './peer-list.ts';
+import { call } from './route-calls.ts';
+
+/** The last line of a lock file. */
+export interface ExportedLock {
+  readonly count: number;
+  readonly bytes: number;
+  readonly digest: string;
+  /** The snapshot has further files, which the caller may not list. */
+  readonly partial?: true;
+}
+
+type LastLine = Partial<ExportedLock> & {
+  readonly error?: { readonly code: ErrorCode; readonly detail: string };
+};
+
+const PIECE_MIN_LENGTH = 64 * 1024;
+
+export const lockCalls = (caller: PeerCaller) => ({
+  /**
+   * Passes the lock file of a snapshot to `write`, piece by piece. After a failure the text lacks its last line,
+   * so no load takes it.
+   * @param id an id, its number, a tag or `current`. Default: `current`.
+   */
+  export: async (
+    { path, id }: { readonly path: string; readonly id?: string | undefined },
+    write: (text: string) => unknown,
+  ): Promise<ExportedLock> => {
+    const request = call('GET /v1/snapshots/export', {}, { path, id });
+    const { body, origin } = await caller.openBody(request).catch(ifTooOld);
+    const lines = async function* (): AsyncGenerator<string> {
+      try {
+        yield* linesOf(body);
+      } catch (thrown) {
+        throw caller.broken(origin, thrown);
+      } finally {
+        discard(body);
+      }
+    };
+    let [piece, last] = ['', ''];
+    for await (const line of lines()) {
+      piece += last;
+      last = `${line}\n`;
+      if (piece.length < PIECE_MIN_LENGTH) continue;
+      await write(piece);
+      piece = '';
+    }
+    const { error, ...totals } = JSON.parse(last || '{}') as LastLine;
+    if (error) throw new RingloadError(error.code, error.detail);
+    if (totals.digest === undefined)
+      throw new RingloadError('peer_unreachable', `${addressOf(origin)} has cut the lock file`);
+    await write(piece + last);
+    return totals as ExportedLock;
+  },
+});
+
+function ifTooOld(thrown: unknown): never {
+  const isUnrouted = thrown instanceof RingloadError && thrown.message.includes('is no route');
+  if (!isUnrouted) throw thrown;
+  throw new RingloadError('conflict', 'the peer is too old for lock files: upgrade it');
+}

@@ -1,0 +1,62 @@
+/** Routes for lock files. A load with `from` imports one. */
+import { once } from 'node:events';
+import * as z from 'zod';
+import { RingloadError } from '../../../base/errors.ts';
+import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
+import { pathText } from '../../../load/job/spec/fields.ts';
+import { lockText } from '../../../load/job/spec/lock-file.ts';
+import { mayUse } from '../../../read/rights/principal.ts';
+import { snapshotFiles } from '../../../read/snapshots/snapshot-files.ts';
+import { problemOf } from '../problem.ts';
+import { beginLiveResponse, clientGone, LINES_TYPE } from '../reply.ts';
+import { raw, route, type Call, type Route } from '../route.ts';
+import { snapshotAt } from './snapshots.ts';
+
+export const LOCK_ROUTES = [
+  route('GET /v1/snapshots/export', {
+    right: { role: 'read', paths: 'partly' },
+    summary:
+      'Return the lock file of a snapshot: the names, sizes and versions of the files that the caller may list. The store is not asked',
+    input: {
+      path: pathText
+        .transform((text) => canonicalRoot(text))
+        .describe('the snapshot directory, or a path below it; the names are relative to it'),
+      id: z
+        .string()
+        .default('current')
+        .describe('an id, its number, a tag, or `current` (default)'),
+    },
+    output: {
+      200: raw(
+        'the lock file. After a failure, its last line has `error` in place of the totals',
+        LINES_TYPE,
+      ),
+    },
+    run: ({ path, id }, call) =>
+      call.deps.requestLimits.streams.run(() => sendLock(call, path, id), call.caller.name),
+  }),
+] satisfies readonly Route[];
+
+async function sendLock(call: Call, path: string, name: string): Promise<void> {
+  const { ctx, caller, services } = call;
+  const snapshot = await snapshotAt(call, path, name);
+  const isPartial = (count: number): boolean =>
+    !mayUse(caller, path) || (path === snapshot.root && count < snapshot.fileCount);
+  const files = snapshotFiles(services.files, snapshot, path);
+  const pieces = lockText({ path, snapshot: snapshot.id, isPartial }, files);
+  // An early failure gets its status.
+  let piece = (await pieces.next()).value;
+  if (piece === undefined)
+    throw new RingloadError('not_found', `snapshot ${snapshot.id} has no file at ${path}`);
+  const gone = clientGone(ctx.res);
+  beginLiveResponse(ctx, LINES_TYPE);
+  try {
+    for (; piece !== undefined && ctx.method !== 'HEAD'; piece = (await pieces.next()).value)
+      if (!ctx.res.write(piece)) await once(ctx.res, 'drain', { signal: gone });
+  } catch (thrown) {
+    const error = problemOf(thrown, ctx.state);
+    if (!gone.aborted) ctx.res.write(`${JSON.stringify({ error })}\n`);
+  } finally {
+    ctx.res.end();
+  }
+}
