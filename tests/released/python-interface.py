@@ -52,7 +52,8 @@ def facts(node):
         for each in node.body
         if isinstance(each, ast.FunctionDef) and (each.name[0] != "_" or each.name == "__init__")
     }
-    return {"bases": [ast.unparse(base).split("[")[0] for base in node.bases], "methods": methods}
+    bases = [ast.unparse(base).split("[")[0] for base in node.bases]
+    return {"bases": [base for base in bases if base[0] != "_"], "methods": methods}
 
 
 print(

@@ -20,6 +20,7 @@ from ringload.holds import holds_on
 from ringload.packed_paths import PackedPaths
 from ringload.paths import full_path
 from ringload.peers import Peers
+from ringload.shared_paths import SharedPaths
 from ringload.shares import share_of
 
 HAS_TORCH = find_spec("torch") is not None
@@ -49,7 +50,32 @@ def _as_they_are(path: str, data: bytes) -> Any:
     return data
 
 
-class FileDataset(Dataset[Item], Generic[Item]):
+class _WithPaths:
+    @property
+    def paths(self) -> Sequence[str]:
+        """The files as they were given, or a list of those of the directory."""
+        if "paths" not in vars(self):
+            raise AttributeError("paths")
+        paths: SharedPaths | Sequence[str] = vars(self)["paths"]
+        return paths.as_list() if isinstance(paths, SharedPaths) else paths
+
+    @paths.setter
+    def paths(self, paths: Sequence[str]) -> None:
+        vars(self)["paths"] = SharedPaths.behind(paths)
+
+    def _take_paths(self, paths: SharedPaths | Sequence[str]) -> None:
+        if isinstance(paths, SharedPaths) and type(self).paths is _WithPaths.paths:
+            vars(self)["paths"] = paths
+        else:
+            self.paths = paths.as_list() if isinstance(paths, SharedPaths) else paths
+
+    def _paths_to_read(self) -> Sequence[str]:
+        """The same without making a list, unless a subclass has ``paths`` of its own."""
+        paths = vars(self).get("paths") if type(self).paths is _WithPaths.paths else None
+        return paths.to_read() if isinstance(paths, SharedPaths) else self.paths
+
+
+class FileDataset(_WithPaths, Dataset[Item], Generic[Item]):
     """Files by index, for samplers. A ``DataLoader`` reads each batch with one request.
 
     :param paths: files, or one directory, which stands for all files below it in order of name
@@ -66,11 +92,11 @@ class FileDataset(Dataset[Item], Generic[Item]):
     ) -> None:
         self._peers = Peers(peer, token, ca_file)
         self._holds = holds_on(self._peers, [paths] if isinstance(paths, str) else paths)
-        self.paths = _files_of(paths, peer, token, ca_file)
+        self._take_paths(_files_of(paths, peer, token, ca_file))
         self.transform = transform
 
     def __len__(self) -> int:
-        return len(self.paths)
+        return len(self._paths_to_read())
 
     @overload
     def __getitem__(self, index: int) -> Item: ...
@@ -82,12 +108,13 @@ class FileDataset(Dataset[Item], Generic[Item]):
         return self.__getitems__([index])[0]
 
     def __getitems__(self, indexes: Sequence[int]) -> list[Item]:
-        paths = [self.paths[index] for index in indexes]
+        known = self._paths_to_read()
+        paths = [known[index] for index in indexes]
         found = read_many(paths, peer=self._peers)
         return [self.transform(path, data) for path, data in zip(paths, found, strict=True)]
 
 
-class FileStream(IterableDataset[Item], Generic[Item]):
+class FileStream(_WithPaths, IterableDataset[Item], Generic[Item]):
     """Files one after another, each once an epoch: shuffled, and split by rank and worker.
 
     All ranks get the same number of files, as distributed training needs it: the first files of the
@@ -119,7 +146,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
             raise ValueError(f"rank {self.rank} is not among {self.world_size}")
         self._peers = Peers(peer, token, ca_file)
         self._holds = holds_on(self._peers, [paths] if isinstance(paths, str) else paths)
-        self.paths = _files_of(paths, peer, token, ca_file)
+        self._take_paths(_files_of(paths, peer, token, ca_file))
         self.transform = transform
         self.size = size
         self.seed = seed
@@ -165,10 +192,10 @@ class FileStream(IterableDataset[Item], Generic[Item]):
     def _order(self) -> dict[str, Any]:
         """All that decides which files this process gives in an epoch, and in which order."""
         if not self._digest:
-            self._digest = _digest_of(self.paths)
+            self._digest = _digest_of(self._paths_to_read())
         worker = get_worker_info()
         return {
-            "files": f"{len(self.paths)} with the digest {self._digest}",
+            "files": f"{len(self._paths_to_read())} with the digest {self._digest}",
             "seed": self.seed,
             "rank": self.rank,
             "world_size": self.world_size,
@@ -190,7 +217,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
             self._shared.share_memory_()
 
     def __len__(self) -> int:
-        return -(-len(self.paths) // self.world_size)
+        return -(-len(self._paths_to_read()) // self.world_size)
 
     def __iter__(self) -> Iterator[Item]:
         # No generator: a loader may ask for the state before it takes the first item.
@@ -203,7 +230,8 @@ class FileStream(IterableDataset[Item], Generic[Item]):
         self._at = at = dict(self._at or self._start())
         self._shared[IN_WORKERS] = int(worker is not None)
         number, count = (worker.id, worker.num_workers) if worker else (0, 1)
-        share = share_of(len(self.paths), self.rank, self.world_size, self.seed, at["epoch"])
+        file_count = len(self._paths_to_read())
+        share = share_of(file_count, self.rank, self.world_size, self.seed, at["epoch"])
         rest = share[number::count][at["position"] :]
         if not rest:
             # A loader that knows that the epoch is over never advances this iterator.
@@ -213,7 +241,7 @@ class FileStream(IterableDataset[Item], Generic[Item]):
     def _items(self, share: Sequence[int], at: dict[str, int], resumed: object) -> Iterator[Item]:
         if resumed is not None and resumed is self._resumed:
             self._at, self._resumed = at, None
-        paths = self.paths
+        paths = self._paths_to_read()
         read = batches((paths[index] for index in share), self.size, peer=self._peers)
         for index, data in zip(share, chain.from_iterable(read), strict=True):
             item = self.transform(paths[index], data)
@@ -226,13 +254,13 @@ def _files_of(
     peer: str | Sequence[str] | None,
     token: str | None,
     ca_file: str | os.PathLike[str] | None,
-) -> Sequence[str]:
+) -> SharedPaths | Sequence[str]:
     if not isinstance(paths, str):
         return paths
     found = RingloadFileSystem(peer, token, ca_file).find(paths)
     if not found:
         raise NotFoundError(f"{paths} has no files")
-    return PackedPaths(map(full_path, found))
+    return SharedPaths(PackedPaths(map(full_path, found)))
 
 
 def _digest_of(paths: Sequence[str]) -> str:
