@@ -7,7 +7,7 @@ import type { NoteFile } from '../base/model/note-file.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentCache } from '../cache/segment-cache.ts';
 import { sharesRecords } from '../cluster/state/cluster-format.ts';
-import { isActiveState } from '../cluster/state/records/job-record.ts';
+import { activeJobsIn } from '../cluster/state/records/job-record.ts';
 import type { Repairer, RepairRest } from '../repair/repairer.ts';
 import type { ClusterParts } from './cluster-parts.ts';
 import { lateFreeOf, RepairCauses } from './repair-causes.ts';
@@ -95,5 +95,5 @@ export class OwnStart {
 
 /** Repair leaves the files of an active job out, so it has to see the job end. */
 function isLoading({ jobs }: ClusterState): boolean {
-  return [...jobs.values()].some((job) => isActiveState(job.state));
+  return activeJobsIn(jobs).length > 0;
 }

@@ -1,7 +1,12 @@
 /** Tells repair what it has to check after a change of the cluster state. */
 import { leaseOf, type JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
+import {
+  activeJobsIn,
+  isActiveState,
+  rootsOf,
+  type JobRecord,
+} from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
 import { sharesRecords } from '../cluster/state/cluster-format.ts';
@@ -31,8 +36,8 @@ export class RepairCauses {
 
   changed(state: ClusterState): void {
     const repair = this.#repair;
-    for (const { id, spec, state: jobState } of state.jobs.values()) {
-      if (!isActiveState(jobState) || this.#active.has(id)) continue;
+    for (const { id, spec } of activeJobsIn(state.jobs)) {
+      if (this.#active.has(id)) continue;
       // The cluster learns only from a checkpoint what an index file lists.
       const roots = spec.index === undefined ? rootsOf(spec) : [''];
       this.#active.set(id, { roots, requestCount: repair.status.requestCount });

@@ -23,6 +23,11 @@ import { isAtOrBelow } from '../stores/path.ts';
 import { MarkTable, type CompileFilters } from './loads/mark-table.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { LoadMark } from '../cluster/state/records/load-marks.ts';
+import {
+  changesAfter,
+  changesWithin,
+  marksAround,
+} from '../cluster/state/records/change-search.ts';
 
 interface Source {
   readonly current: Pick<ClusterState, 'changes' | 'frees' | 'lastFree' | 'loadMarks'>;
@@ -191,12 +196,14 @@ export class ChangesInForce {
 
   /** Whether a name at or below the path may have been written since a load has listed it. */
   isWrittenSince(load: ListedAt, path: string): boolean {
-    const { recent, marks } = this.log;
+    const { log } = this;
     const isLater = (mark: ChangeMark): boolean => isWrittenAfter(mark, load);
     const isBelow = (other: string): boolean => isAtOrBelow(path, other);
     return (
-      recent.some((change) => isLater(change) && isBelow(change.path)) ||
-      marks.some((mark) => isLater(mark) && (isBelow(mark.path) || isMarked(mark, path))) ||
+      changesWithin(log, [path], load.afterChange).some(isLater) ||
+      marksAround(log, [path]).some(
+        (mark) => isLater(mark) && (isBelow(mark.path) || isMarked(mark, path)),
+      ) ||
       this.isUnordered(path) ||
       [...this.changingPaths(), ...this.unordered.changed.keys()].some(isBelow)
     );
@@ -243,8 +250,9 @@ export class ChangesInForce {
   }
 
   since(number: number): LaterChanges {
-    const marks = this.log.marks.filter((mark) => mark.number > number);
-    return { files: this.#recentSince(number).filter(isOfFiles), marks };
+    const { log } = this;
+    const marks = log.marks.filter((mark) => mark.number > number);
+    return { files: changesAfter(log, number).filter(isOfFiles), marks };
   }
 
   /** Calls the listener for each new state of the log, before anybody can look at that. */
@@ -278,11 +286,6 @@ export class ChangesInForce {
     return Math.max(this.#files.get(path) ?? 0, isGuestCopy ? 0 : (this.#losses.get(path) ?? 0));
   }
 
-  #recentSince(number: number): readonly Change[] {
-    const { recent } = this.#log;
-    return recent.slice(recent.findLastIndex((change) => change.number <= number) + 1);
-  }
-
   #freeTable(): FreeTable {
     const { lastFree, frees } = this.#source.current;
     if (frees !== this.#frees.of)
@@ -306,8 +309,11 @@ export class ChangesInForce {
     if (log === before && loadMarks === this.#loadMarks.marks) return;
     this.#log = log;
     const missed = this.#takeMarks(loadMarks);
-    const later = this.since(before.last);
+    const added = changesAfter(log, before.last);
     const isFolded = log.marks !== before.marks;
+    const later = isFolded
+      ? this.since(before.last)
+      : { files: added.filter(isOfFiles), marks: [] };
     if (isFolded) {
       for (const table of [this.#files, this.#losses, this.#directories, this.#trees])
         table.clear();
@@ -319,7 +325,6 @@ export class ChangesInForce {
     const open = log.writers.flatMap(({ intents }) => intents.flatMap(({ paths }) => paths));
     const unsure = open.filter((path) => !this.#open.has(path));
     this.#open = new Set(open);
-    const added = this.#recentSince(before.last);
     const steps = added.flatMap(({ kind, path }) => (kind === 'step' ? path : []));
     const roots = added.flatMap((it) => (isOfFiles(it) || it.kind === 'step' ? [] : it.path));
     // A fold leaves nothing of the frees and steps that this peer has missed.

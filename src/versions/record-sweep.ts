@@ -17,7 +17,7 @@ import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
-import { isActiveState } from '../cluster/state/records/job-record.ts';
+import { activeJobsIn } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
@@ -161,9 +161,7 @@ function namesOf(path: string): string[] {
 
 /** Whether a running job may load the path. One with an index file, which is not read here, may load any. */
 export function isInUse({ jobs }: ClusterState, path: string): boolean {
-  return [...jobs.values()].some(
-    ({ state, spec }) =>
-      isActiveState(state) &&
-      (spec.index !== undefined || RootSet.of(spec.paths ?? [spec.path]).covers(path)),
+  return activeJobsIn(jobs).some(
+    ({ spec }) => spec.index !== undefined || RootSet.of(spec.paths ?? [spec.path]).covers(path),
   );
 }

@@ -43,6 +43,8 @@ test('snapshot entries: 256 wake in a turn and all at a doubt, and a faulty one 
   t.deepEqual([0, 1, TURN_MS, TURN_MS + 1].map(roundAt), [2000, 1, 257, 1]);
   const listed = entries.listed(isFaulty).map(({ watched }) => watched.path);
   t.deepEqual([listed.length, listed[0], listed.at(-1)], [501, 's3://b/1999', 's3://b/999']);
-  entries.wakeAll();
+  entries.wakeAround(['s3://b/7/file', 's3://b/none']);
+  t.is(roundAt(TURN_MS + 2), 2);
+  entries.wakeAround(['']);
   t.is(roundAt(TURN_MS + 2), 2000);
 });

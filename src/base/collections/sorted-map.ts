@@ -121,7 +121,7 @@ function entriesOnlyIn<K, V>(
 }
 
 /** @param holds is true for some first items, and false for all others */
-function countWhile<T>(items: readonly T[], holds: (item: T) => boolean): number {
+export function countWhile<T>(items: readonly T[], holds: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -2,7 +2,7 @@
 import { sumOf } from '../../base/io/running-sum.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
-import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { activeJobsIn, isActiveState } from '../../cluster/state/records/job-record.ts';
 import type { OwnerLink } from '../../load/job/owner-link.ts';
 import { Executor } from '../../load/job/owner/executor.ts';
 import { watchMembers } from '../../load/job/owner/job-watches.ts';
@@ -121,7 +121,7 @@ export function openExecutor(
   state.onChange(() => {
     executor.sweep();
     if (hasSeenJob) return;
-    hasSeenJob = [...state.current.jobs.values()].some((job) => isActiveState(job.state));
+    hasSeenJob = activeJobsIn(state.current.jobs).length > 0;
     if (hasSeenJob) local.movers.expectLoad();
   });
   closer.add('executor', () => executor.close());

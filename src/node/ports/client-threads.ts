@@ -3,7 +3,7 @@ import { linkResolver } from '../../read/rights/link-rights.ts';
 import { ANYONE } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { activeJobsIn } from '../../cluster/state/records/job-record.ts';
 import { mayOpenS3, tlsOf, ownNames } from '../../admin/config/trust.ts';
 import {
   HEAD_MAX_BYTES,
@@ -155,7 +155,7 @@ function notifyThreads(
     send();
   };
   const warmUp = new WarmUpTurn({
-    isLoading: () => [...state.current.jobs.values()].some((job) => isActiveState(job.state)),
+    isLoading: () => activeJobsIn(state.current.jobs).length > 0,
     send: (warmUpPaths) => send({ warmUpPaths }),
   });
   served.onManyFiles((paths) => warmUp.want(paths));

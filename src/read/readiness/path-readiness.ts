@@ -48,6 +48,7 @@ import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-span
 import { unfinishedAmong } from './unfinished-files.ts';
 import type { MissedWrites } from '../../versions/leases/missed-writes.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
+import { changesWithin } from '../../cluster/state/records/change-search.ts';
 
 /** The first page tells who responds, and mostly whether this peer has nothing to do with the path. */
 const PAGE = { firstCount: 4, factor: 8, maxCount: 1000 };
@@ -221,9 +222,8 @@ export class PathReadiness {
     const state = stateNow();
     const load = snapshotSetAt(state, livePathOf(root)) ? undefined : provedLoadOf(state, root);
     if (!load) return undefined;
-    const lost = state.changes.recent.filter(
-      ({ isLoss, path, number }) =>
-        isLoss && isWithin(root, path) && number > (provedLoadOf(state, path)?.number ?? 0),
+    const lost = changesWithin(state.changes, [root]).filter(
+      ({ isLoss, path, number }) => isLoss && number > (provedLoadOf(state, path)?.number ?? 0),
     );
     if (!guest || !hasCopies)
       return lost[0] && `the caches have lost the loaded version of ${lost[0].path}`;

@@ -24,7 +24,7 @@ import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { repeatCommandOf } from '../../cluster/state/load-command.ts';
-import { missedBy } from '../../cluster/state/records/holdings.ts';
+import { overlap, missedBy } from '../../cluster/state/records/holdings.ts';
 import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import {
   ONLY_OWN_FILES,
@@ -119,10 +119,11 @@ export class PathWatch {
     for (const { stop } of [...this.#entries.values(), ...this.#snapshots.all()]) stop.abort();
   }
 
-  /** A member has lost data. */
-  doubt(): void {
-    for (const entry of this.#entries.values()) [entry.dueMs, entry.freshUntilMs] = [0, 0];
-    this.#snapshots.wakeAll();
+  /** Data at these paths may be lost. @param paths default: all */
+  doubt(paths: readonly string[] = ['']): void {
+    for (const entry of this.#entries.values())
+      if (overlap(entry.watched.paths, paths)) [entry.dueMs, entry.freshUntilMs] = [0, 0];
+    this.#snapshots.wakeAround(paths);
     if (this.#entries.size + this.#snapshots.size > 0) this.#duty.request();
   }
 
@@ -282,7 +283,7 @@ export class PathWatch {
     this.#snapshots.follow(sets, entryOf, !isSameRing);
     for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
     // Such a load replaces versions, and does not bring all their bytes.
-    if (all.some((it) => leavesBytesOut(it) && !knownJobs.has(jobOf(it)))) this.doubt();
+    for (const it of all) if (leavesBytesOut(it) && !knownJobs.has(jobOf(it))) this.doubt(it.paths);
     // What is not kept any more makes room.
     if (
       [...old].some(

@@ -85,8 +85,12 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
     return [...this.#awake].reverse();
   }
 
-  wakeAll(): void {
-    for (const entry of this.#bySpace.values()) this.#wake(entry);
+  /** @param paths an empty text stands for all mounts */
+  wakeAround(paths: readonly string[]): void {
+    const entries = paths.includes('')
+      ? this.#bySpace.values()
+      : this.#entriesOf(paths.flatMap((path) => this.#sets.around(path)));
+    for (const entry of entries) this.#wake(entry);
   }
 
   rest(isInOrder: (entry: Entry) => boolean): void {

@@ -8,10 +8,10 @@ import {
   type ChangeMark,
 } from '../../cluster/state/records/changes.ts';
 import { fileAfter } from '../../cluster/state/records/later-write.ts';
-import { touches, type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
-import { RootSet } from '../../cluster/state/root-set.ts';
+import { type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
+import { changesWithin, marksAround } from '../../cluster/state/records/change-search.ts';
 
 export interface LaterNames {
   /** By path, what the writes have left. Null: no file. Undefined: nobody knows. */
@@ -36,10 +36,9 @@ export function laterNamesOf(load: ProvedRecord, log: ChangeLog): LaterNames {
 }
 
 function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
-  const roots = RootSet.of(paths);
   const isLater = (change: ChangeMark): boolean => isWrittenAfter(change, proof);
-  const changes = log.recent.filter((change) => isOfFiles(change) && roots.covers(change.path));
-  const marks = log.marks.filter(({ path }) => touches(paths, path));
+  const changes = changesWithin(log, paths).filter(isOfFiles);
+  const marks = marksAround(log, paths);
   const writes = [...groupBy(changes.filter(isLater), ({ path }) => [path])];
   const written = new Map(writes.map(([path, ofPath]) => [path, objectAfter(path, ofPath)]));
   const unrecorded = [

@@ -5,7 +5,7 @@
 import type { JobId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { reachOf } from '../../cluster/state/records/guests.ts';
-import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { activeJobsIn } from '../../cluster/state/records/job-record.ts';
 import { RootSearch } from '../../cluster/state/root-set.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { withFirstNumber } from '../record-order.ts';
@@ -24,8 +24,8 @@ export function passNumberOf({ jobs }: Pick<ClusterState, 'jobs'>, id: JobId): P
   const reach = job ? reachOf(job.spec) : [];
   const search = new RootSearch(reach);
   let overlapsFrom = own;
-  for (const other of jobs.values()) {
-    if (other === job || !other.numbers || !isActiveState(other.state)) continue;
+  for (const other of activeJobsIn(jobs)) {
+    if (other === job || !other.numbers) continue;
     const paths = reachOf(other.spec);
     if (reach.includes('') || paths.includes('') || search.overlaps(paths))
       overlapsFrom = Math.min(overlapsFrom, other.numbers.first);

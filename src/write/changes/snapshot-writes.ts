@@ -3,7 +3,6 @@
  * the changes have them. A write that has no number yet is later than every snapshot.
  */
 import type { ScanRequest } from '../../cache/file-catalog.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import {
   isWrite,
   type Change,
@@ -21,11 +20,11 @@ import type { LaterWrites, WrittenRun } from '../../read/snapshots/written-files
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { Logger } from '../../base/logger.ts';
+import { changesAt, changesWithin } from '../../cluster/state/records/change-search.ts';
+import { countWhile } from '../../base/collections/sorted-map.ts';
 
 export class SnapshotWrites implements LaterWrites {
   readonly #changes: ChangesInForce;
-  /** The recent writes by path. Only a store that fails makes anybody ask for them. */
-  readonly #byPath = new WeakMap<ChangeLog['recent'], ReadonlyMap<string, readonly Change[]>>();
 
   constructor(changes: ChangesInForce, logger: Logger) {
     this.#changes = changes;
@@ -51,13 +50,9 @@ export class SnapshotWrites implements LaterWrites {
   names(snapshot: SnapshotTime, path: string): boolean {
     const changes = this.#changes;
     if (changes.unordered.changed.has(path)) return true;
-    if (changes.numberOf(path) === 0) return isKept(changes.log, snapshot, path);
-    const { recent } = changes.log;
-    // The numbers only grow, so the search ends at the first older write.
-    const found = recent.findLast(
-      (it) => it.afterSnapshot !== undefined && (it.path === path || !isLaterThan(snapshot, it)),
-    );
-    return (!!found && isLaterThan(snapshot, found)) || isKept(changes.log, snapshot, path);
+    const { log } = changes;
+    const isLater = (change: Change): boolean => isLaterThan(snapshot, change);
+    return changesAt(log, path).some(isLater) || isKept(log, snapshot, path);
   }
 
   leftAt(path: string): UfsObject | null | undefined {
@@ -65,7 +60,7 @@ export class SnapshotWrites implements LaterWrites {
     if (changes.isOpen(path) || changes.isUnordered(path)) return undefined;
     const { log } = changes;
     const kept = keptAt(log, path);
-    const writes = [...(kept ? [writeOf(kept)] : []), ...this.#recentAt(log, path)];
+    const writes = [...(kept ? [writeOf(kept)] : []), ...changesAt(log, path).filter(isWrite)];
     const { number = 0 } = writes.at(-1) ?? {};
     const isOvertaken = log.laterTrees.some(
       (tree) => isAtOrBelow(tree[0], path) && writeOf(tree).number >= number,
@@ -76,19 +71,15 @@ export class SnapshotWrites implements LaterWrites {
     return changes.numberOf(path) > number ? undefined : { path, ...file };
   }
 
-  #recentAt({ recent }: ChangeLog, path: string): readonly Change[] {
-    const byPath = this.#byPath.get(recent) ?? groupBy(recent.filter(isWrite), (it) => [it.path]);
-    this.#byPath.set(recent, byPath);
-    return byPath.get(path) ?? [];
-  }
-
   list(snapshot: SnapshotTime, { root, after = '', limit }: ScanRequest): WrittenRun {
     const { log, unordered } = this.#changes;
     const drafts = [...unordered.changed.values()];
     const isMeant = (path: string): boolean =>
       isAtOrBelow(root, path) && comparePaths(path, after) > 0;
     const newest = [
-      ...log.recent.flatMap((change) => (isLaterThan(snapshot, change) ? change.path : [])),
+      ...changesWithin(log, [root], snapshot.afterChange).flatMap((change) =>
+        isLaterThan(snapshot, change) ? change.path : [],
+      ),
       ...drafts.flatMap(({ path, isDeep }) => (isDeep ? [] : path)),
       ...this.#changes.changingPaths(),
       ...(isKept(log, snapshot, root) ? [root] : []),
@@ -131,11 +122,5 @@ function isInTree({ laterTrees }: ChangeLog, snapshot: SnapshotTime, path: strin
 
 /** Of the first write whose path is not less than this one. */
 function placeOf(writes: readonly LaterWrite[], path: string): number {
-  let [low, high] = [0, writes.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (comparePaths(writes[middle]?.[0] ?? '', path) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countWhile(writes, ([other]) => comparePaths(other, path) < 0);
 }

@@ -8,12 +8,11 @@
  * says what follows from it.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { pathsUpwards } from '../rule-book.ts';
 import { RootSet } from '../root-set.ts';
-import { directoryOf, isOfFiles, isWrittenAfter, type ChangeLog } from './changes.ts';
-import { reachOf } from './guests.ts';
+import { isMarked, isOfFiles, isWrittenAfter, type ChangeLog } from './changes.ts';
+import { isWithin, reachOf } from './guests.ts';
 import type { GivenUpFile, Holding, NameCount } from './holding-record.ts';
-import { isActiveState } from './job-record.ts';
+import { activeJobsIn } from './job-record.ts';
 import {
   isProved,
   mayHaveLost,
@@ -24,6 +23,7 @@ import {
 } from './loaded-paths.ts';
 import { isOnRing, type Member } from './member.ts';
 import { setsAround, type SnapshotState } from './snapshot-record.ts';
+import { changesAfter, lastChangeWithin, marksAround } from './change-search.ts';
 
 export interface HoldingState extends LoadedState, SnapshotState {
   readonly epoch: number;
@@ -59,10 +59,10 @@ export function holdingOf(record: PathRecord, state: HoldingState): Holding {
 }
 
 /** Those that the log still has. */
-export function givenUpAfter({ recent }: ChangeLog, after: number): GivenUpFile[] {
-  return recent
-    .slice(recent.findLastIndex(({ number }) => number <= after) + 1)
-    .flatMap(({ isLoss, path, number }) => (isLoss ? { path, number } : []));
+export function givenUpAfter(log: ChangeLog, after: number): GivenUpFile[] {
+  return changesAfter(log, after).flatMap(({ isLoss, path, number }) =>
+    isLoss ? { path, number } : [],
+  );
 }
 
 /** The members that may have taken names of the load along. */
@@ -112,9 +112,7 @@ export function currentCountOf(
 
 /** Whether an active job may have changed records at the paths. */
 export function isBeingLoaded({ jobs }: LoadedState, paths: readonly string[]): boolean {
-  for (const { state, numbers, spec } of jobs.values())
-    if (numbers && isActiveState(state) && overlap(reachOf(spec), paths)) return true;
-  return false;
+  return activeJobsIn(jobs).some(({ numbers, spec }) => numbers && overlap(reachOf(spec), paths));
 }
 
 /** Whether a path of one list is at or below a path of the other. An empty text stands for all mounts. */
@@ -122,30 +120,11 @@ export function overlap(one: readonly string[], other: readonly string[]): boole
   return one[0] === '' || other[0] === '' || RootSet.of(one).overlaps(RootSet.of(other));
 }
 
-/** By path, the number of the newest change at or below it, and that of the newest mark of it. */
-type ChangeIndex = Record<'below' | 'trees' | 'directories', Map<string, number>>;
-
-const indexes = new WeakMap<ChangeLog, ChangeIndex>();
-
 /** Number of the newest change that may have been of a file at the paths; 0 if there is none. */
 export function lastChangeAt(log: ChangeLog, paths: readonly string[]): number {
-  const index = indexes.get(log) ?? indexOf(log);
-  indexes.set(log, index);
-  let last = 0;
-  for (const path of paths) {
-    const beside = index.directories.get(directoryOf(path) ?? '') ?? 0;
-    last = Math.max(last, index.below.get(path) ?? 0, beside);
-    for (const above of pathsUpwards(path)) last = Math.max(last, index.trees.get(above) ?? 0);
-  }
+  let last = lastChangeWithin(log, paths, isOfFiles)?.number ?? 0;
+  for (const path of paths)
+    for (const mark of marksAround(log, [path]))
+      if (isWithin(path, mark.path) || isMarked(mark, path)) last = Math.max(last, mark.number);
   return last;
-}
-
-function indexOf({ recent, marks }: ChangeLog): ChangeIndex {
-  const index: ChangeIndex = { below: new Map(), trees: new Map(), directories: new Map() };
-  for (const { path, number } of [...marks, ...recent.filter(isOfFiles)])
-    for (const above of [...pathsUpwards(path), ''])
-      index.below.set(above, Math.max(number, index.below.get(above) ?? 0));
-  for (const { path, number, isDeep } of marks)
-    (isDeep ? index.trees : index.directories).set(path, number);
-  return index;
 }

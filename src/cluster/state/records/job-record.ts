@@ -334,6 +334,15 @@ export function isActiveState(state: RecordedState): boolean {
   return state === 'WAITING' || state === 'RUNNING' || state === 'VERIFYING';
 }
 
+const activeJobs = new WeakMap<ReadonlyMap<JobId, JobRecord>, readonly JobRecord[]>();
+
+/** The list has a thousand jobs that have ended, so it is searched once for each of its states. */
+export function activeJobsIn(jobs: ReadonlyMap<JobId, JobRecord>): readonly JobRecord[] {
+  const active = activeJobs.get(jobs) ?? [...jobs.values()].filter((it) => isActiveState(it.state));
+  activeJobs.set(jobs, active);
+  return active;
+}
+
 type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index'>;
 
 /** The name by which a request refers to a job. */

@@ -24,6 +24,7 @@ import {
   type Selection,
 } from './guests.ts';
 import {
+  activeJobsIn,
   isActiveState,
   leftOutBy,
   type JobRecord,
@@ -35,6 +36,7 @@ import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
 import type { LastingFilters } from '../../../base/model/load-filters.ts';
 import { KEPT_PATHS_FORMAT } from './pin-record.ts';
+import { PathIndex } from './path-index.ts';
 
 export interface PathRecord extends Copies {
   /** An empty text stands for all mounts. */
@@ -113,6 +115,9 @@ const derived = new WeakMap<
   }
 >();
 
+const indexes = new WeakMap<readonly PathRecord[], PathIndex>();
+const commonRoots = new WeakMap<readonly string[], readonly string[]>();
+
 /** In the order in which their runs ended. Before `LOADS_FORMAT` the listed jobs stand in for them. */
 export function loadedPathsOf(state: LoadedState): readonly PathRecord[] {
   if (state.loadedPaths) return state.loadedPaths;
@@ -136,12 +141,42 @@ function endedJobsOf({ jobs }: LoadedState): JobRecord[] {
 
 /** The records with a path at, above or below this one. */
 export function recordsAround(state: LoadedState, path: string): PathRecord[] {
-  return loadedPathsOf(state).filter(({ paths }) => touches(paths, path));
+  return recordsAt(state, (index) => index.around(path)).filter(({ paths }) =>
+    touches(paths, path),
+  );
+}
+
+/** The records with a path at or above this one, and perhaps a few more. */
+export function recordsThatMayCover(state: LoadedState, path: string): PathRecord[] {
+  return recordsAt(state, (index) => index.atOrAbove(path));
+}
+
+function recordsAt(
+  state: LoadedState,
+  find: (index: PathIndex) => readonly number[],
+): PathRecord[] {
+  const records = loadedPathsOf(state);
+  if (records.length === 0) return [];
+  let index = indexes.get(records);
+  if (!index) {
+    indexes.set(records, (index = new PathIndex()));
+    for (const [place, { paths }] of records.entries())
+      for (const root of fewRootsOf(paths)) index.add(place, root);
+  }
+  return find(index).map((place) => records[place] as PathRecord);
+}
+
+/** A long list counts as a load of its common directory. */
+function fewRootsOf(paths: readonly string[]): readonly string[] {
+  if (paths.length <= LONG_LIST_COUNT) return paths;
+  const roots = commonRoots.get(paths) ?? [commonDirectoryOf(paths)];
+  commonRoots.set(paths, roots);
+  return roots;
 }
 
 /** The newest load that has listed all of the path and has SUCCEEDED. */
 export function provedLoadOf(state: LoadedState, path: string): ProvedRecord | undefined {
-  return loadedPathsOf(state).findLast(
+  return recordsThatMayCover(state, path).findLast(
     (record): record is ProvedRecord => isProved(record) && RootSet.of(record.paths).covers(path),
   );
 }
@@ -201,15 +236,12 @@ export function unfinishedLoadOf(
 }
 
 export function activeJobsAround({ jobs }: LoadedState, path: string): JobRecord[] {
-  return [...jobs.values()].filter(
-    ({ state, spec }) => isActiveState(state) && touches(reachOf(spec), path),
-  );
+  return activeJobsIn(jobs).filter(({ spec }) => touches(reachOf(spec), path));
 }
 
 /** Whether a load, ended or active, has a path at, above or below this one. */
 export function isTouchedByLoad(state: LoadedState, path: string): boolean {
-  const isLoaded = loadedPathsOf(state).some(({ paths }) => touches(paths, path));
-  return isLoaded || activeJobsAround(state, path).length > 0;
+  return recordsAround(state, path).length > 0 || activeJobsAround(state, path).length > 0;
 }
 
 /** Whether one of the roots is at, above or below the path. */
@@ -265,13 +297,12 @@ export function recordsOfJobs(state: LoadedState): readonly PathRecord[] {
   });
 }
 
-/** The paths of a job, and those above them. A long list counts as a load of its common directory. */
+/** The paths of a job, and those above them. */
 function placesOf({ spec }: JobRecord): {
   readonly roots: readonly string[];
   readonly above: readonly string[];
 } {
-  const all = reachOf(spec);
-  const roots = all.length > LONG_LIST_COUNT ? [commonDirectoryOf(all)] : all;
+  const roots = fewRootsOf(reachOf(spec));
   return {
     roots,
     above: [...new Set(['', ...roots.flatMap((root) => pathsUpwards(root).slice(1))])],

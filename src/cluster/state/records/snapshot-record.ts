@@ -7,7 +7,7 @@
  * a space for garbage that it does not know yet.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { isActiveState, type JobRecord } from './job-record.ts';
+import { activeJobsIn, isActiveState, type JobRecord } from './job-record.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
 import { SHARED_END } from '../../../base/model/snapshot-path.ts';
@@ -92,9 +92,7 @@ export function ownerOf({ owner, snapshots }: SnapshotSet): string {
 
 /** Active jobs that make snapshots. */
 export function snapshotJobs({ jobs }: Pick<SnapshotState, 'jobs'>): JobRecord[] {
-  return [...jobs.values()].filter(
-    (job) => job.snapshotNumber !== undefined && isActiveState(job.state),
-  );
+  return activeJobsIn(jobs).filter((job) => job.snapshotNumber !== undefined);
 }
 
 /** The roots that have a snapshot, or are getting their first one. */

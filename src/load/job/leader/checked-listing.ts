@@ -10,6 +10,7 @@ import { isActiveState, type JobRecord } from '../../../cluster/state/records/jo
 import { touches } from '../../../cluster/state/records/loaded-paths.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import { reachOf } from '../../../cluster/state/records/guests.ts';
+import { changesAfter } from '../../../cluster/state/records/change-search.ts';
 
 /** Keeps a text in little memory. */
 export type Pack = (text: string) => { readonly bytes: number; readonly unpack: () => string };
@@ -63,10 +64,10 @@ function isOvertaken(job: JobRecord, before: ClusterState, state: ClusterState):
   const isNear = (path: string): boolean => touches(reach, path);
   const hasRun = (other: JobRecord): boolean =>
     other.id !== job.id && (isActiveState(other.state) || other !== before.jobs.get(other.id));
-  const { recent, marks } = state.changes;
+  const { changes } = state;
   return (
     state.mounts !== before.mounts ||
-    [...recent, ...marks].some(
+    [...changesAfter(changes, before.changes.last), ...changes.marks].some(
       ({ number, path }) => number > before.changes.last && isNear(path),
     ) ||
     [...state.jobs.values()].some((other) => hasRun(other) && reachOf(other.spec).some(isNear))

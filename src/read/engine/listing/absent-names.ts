@@ -10,7 +10,7 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { justBefore } from '../../../cache/sums/spans.ts';
 import { isWithin } from '../../../cluster/state/records/guests.ts';
-import { loadedPathsOf } from '../../../cluster/state/records/loaded-paths.ts';
+import { recordsThatMayCover } from '../../../cluster/state/records/loaded-paths.ts';
 import type { WalksOptions } from './walks.ts';
 import { cursorOf, isInOrder } from '../permitted-files.ts';
 import { comparePaths, mountOf } from '../../../stores/path.ts';
@@ -105,7 +105,7 @@ export class AbsentNames {
     const isInside = (root: string): boolean => isWithin(root, prefixOf(name));
     return (
       stores.storeOf(mount).listsByKey === true &&
-      loadedPathsOf(loaded()).some(({ paths }) => paths.some(isInside)) &&
+      recordsThatMayCover(loaded(), prefixOf(name)).some(({ paths }) => paths.some(isInside)) &&
       mayRemember(name)
     );
   }

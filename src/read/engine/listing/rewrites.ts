@@ -30,6 +30,7 @@ import {
 } from './store-changes.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { AbsentRecords } from '../records/absent-records.ts';
+import { changesWithin } from '../../../cluster/state/records/change-search.ts';
 
 /** Of the store, with 1,000 names each. */
 const PAGE_MAX_COUNT = 10;
@@ -201,9 +202,9 @@ function showsLoss(state: ClusterState, { prefix }: Scope, changes: Changes): bo
   return (
     changes.silentCount >= Math.min(...copyCounts) ||
     proved.some((load) => mayHaveLost(load, state)) ||
-    state.changes.recent.some(
-      ({ kind, path, number, isLoss = hasLaterRun }) =>
-        kind === 'removal' && isLoss && number > changes.seenBy && path.startsWith(prefix),
+    changesWithin(state.changes, [directoryIn(prefix)], changes.seenBy).some(
+      ({ kind, path, isLoss = hasLaterRun }) =>
+        kind === 'removal' && isLoss && path.startsWith(prefix),
     )
   );
 }

@@ -10,7 +10,10 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
-import { loadedPathsOf, type LoadedState } from '../../../cluster/state/records/loaded-paths.ts';
+import {
+  recordsThatMayCover,
+  type LoadedState,
+} from '../../../cluster/state/records/loaded-paths.ts';
 import { isWithin } from '../../../cluster/state/records/guests.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 import { browseByList, directoryIn } from '../../../stores/browse.ts';
@@ -116,7 +119,7 @@ export class Walks {
   #walkAt(mount: string, prefix: string): Walk | undefined {
     const { stores, loaded, mayRemember, maxAgeMs, clock } = this.#options;
     if (maxAgeMs === 0 || stores.storeOf(mount).listsByKey !== true) return undefined;
-    const load = loadedPathsOf(loaded()).findLast(({ paths }) =>
+    const load = recordsThatMayCover(loaded(), prefix).findLast(({ paths }) =>
       paths.some((root) => isWithin(root, prefix)),
     );
     if (!load || !mayRemember(prefix)) return undefined;
