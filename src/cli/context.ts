@@ -16,7 +16,7 @@ import type { Terminal } from './terminal.ts';
 /** Most calls take milliseconds; the default allows for an election and a busy leader. */
 const CALL_TIMEOUT_DEFAULT_MS = 15_000;
 /** How long `--wait` tolerates a cluster that does not respond. */
-const OUTAGE_MAX_DEFAULT_MS = 300_000;
+export const OUTAGE_MAX_DEFAULT_MS = 300_000;
 const TIMER_MAX_MS = 2_147_483_647;
 const TOKEN_MAX_LENGTH = 4096;
 const INTERRUPT_LISTENERS_MAX = 64;
@@ -88,7 +88,7 @@ export class CliContext {
   }
 
   outageMaxMs(): number {
-    return this.#timeoutMs() ?? OUTAGE_MAX_DEFAULT_MS;
+    return timeoutMsOf(this.#input) ?? OUTAGE_MAX_DEFAULT_MS;
   }
 
   /**
@@ -115,15 +115,8 @@ export class CliContext {
     return client;
   }
 
-  /** How the options and the environment say to reach the cluster. @throws as {@link connect} */
-  async access(): Promise<ClusterAccess> {
-    const caFile = this.#input.text('caFile') ?? this.env['RINGLOAD_CA_FILE'];
-    return {
-      peers: this.#peers(),
-      timeoutMs: this.#timeoutMs(),
-      token: await this.#token(),
-      caFile: caFile === '' ? undefined : caFile,
-    };
+  access(): Promise<ClusterAccess> {
+    return clusterAccessOf(this.#input, this.env);
   }
 
   /** Writes a result: the value with `--json`, otherwise the lines. */
@@ -131,31 +124,44 @@ export class CliContext {
     if (this.json) await this.terminal.writeJson(value);
     else for (const line of lines()) await this.terminal.writeLine(line);
   }
+}
 
-  #peers(): string[] {
-    const flag = this.#input.text('peer');
-    const variable = this.env['RINGLOAD_PEER'];
-    try {
-      return parsePeers(
-        flag ?? (variable === undefined || variable === '' ? DEFAULT_PEER : variable),
-      );
-    } catch (error) {
-      const source = flag === undefined ? 'RINGLOAD_PEER' : '--peer';
-      throw invalidArgument(`${source}: ${error instanceof Error ? error.message : String(error)}`);
-    }
-  }
+/** How the options and the environment say to reach the cluster. @throws invalid_argument, config_invalid */
+export async function clusterAccessOf(
+  input: CommandInput,
+  env: NodeJS.ProcessEnv,
+): Promise<ClusterAccess> {
+  const caFile = input.text('caFile') ?? env['RINGLOAD_CA_FILE'];
+  return {
+    peers: peersOf(input, env),
+    timeoutMs: timeoutMsOf(input),
+    token: await tokenOf(input, env),
+    caFile: caFile === '' ? undefined : caFile,
+  };
+}
 
-  #timeoutMs(): number | undefined {
-    const text = this.#input.text('timeout');
-    return text === undefined ? undefined : parseTimeoutMs('--timeout', text);
+function peersOf(input: CommandInput, env: NodeJS.ProcessEnv): string[] {
+  const flag = input.text('peer');
+  const variable = env['RINGLOAD_PEER'];
+  try {
+    return parsePeers(
+      flag ?? (variable === undefined || variable === '' ? DEFAULT_PEER : variable),
+    );
+  } catch (error) {
+    const source = flag === undefined ? 'RINGLOAD_PEER' : '--peer';
+    throw invalidArgument(`${source}: ${error instanceof Error ? error.message : String(error)}`);
   }
+}
 
-  async #token(): Promise<string | undefined> {
-    const file = this.#input.text('tokenFile');
-    const text =
-      file === undefined ? this.env['RINGLOAD_TOKEN'] : await readGiven('token file', file);
-    return checkedToken(text?.trim());
-  }
+function timeoutMsOf(input: CommandInput): number | undefined {
+  const text = input.text('timeout');
+  return text === undefined ? undefined : parseTimeoutMs('--timeout', text);
+}
+
+async function tokenOf(input: CommandInput, env: NodeJS.ProcessEnv): Promise<string | undefined> {
+  const file = input.text('tokenFile');
+  const text = file === undefined ? env['RINGLOAD_TOKEN'] : await readGiven('token file', file);
+  return checkedToken(text?.trim());
 }
 
 export async function authoritiesIn(file: string): Promise<string> {

@@ -6,14 +6,16 @@ import type { FuseSettings } from './settings.ts';
 
 const TOKEN_CHECK_MS = 500;
 
+export type AccessSettings = Pick<FuseSettings, 'token' | 'tokenFile' | 'caFile'>;
+
 /** The files are read anew by each call. */
-export function accessOf(settings: FuseSettings): Record<'token' | 'ca', string | undefined> {
+export function accessOf(settings: AccessSettings): Record<'token' | 'ca', string | undefined> {
   const token = textOf(settings.tokenFile)?.trim() ?? settings.token;
   return { token: token === '' ? undefined : token, ca: textOf(settings.caFile) };
 }
 
 /** As {@link accessOf}, with the token that `--token-file` has now. One that is being rewritten has none. */
-export function followAccess(settings: FuseSettings, onNewToken: () => void) {
+export function followAccess(settings: AccessSettings, onNewToken: () => void) {
   const { tokenFile } = settings;
   const access = accessOf(settings);
   void (async () => {

@@ -8,7 +8,7 @@ import { errorFields, invalidArgument, toRingloadError } from '../base/errors.ts
 import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
-import { accessOf } from './access.ts';
+import { accessOf, type AccessSettings } from './access.ts';
 import type { Hold, FuseSettings } from './settings.ts';
 
 const LEASE = '5m';
@@ -17,11 +17,11 @@ const RELEASE_TIMEOUT_MS = 5000;
 const FOLDER_MAX_LENGTH = 120;
 
 /** @returns the settings of a mount that shows the snapshot @throws not_found */
-export async function takeHold(
+export async function takeHold<Settings extends Pick<FuseSettings, 'path' | 'mountpoint'>>(
   client: RingloadClient,
-  settings: FuseSettings,
+  settings: Settings,
   id: string,
-): Promise<FuseSettings> {
+): Promise<Settings & { readonly hold: Hold }> {
   const { path, mountpoint } = settings;
   const place = snapshotPlaceOf(path);
   if (place)
@@ -40,7 +40,9 @@ export async function takeHold(
 }
 
 /** Never rejects: a hold that is not released ends with its lease. */
-export async function releaseHold(settings: FuseSettings): Promise<void> {
+export async function releaseHold(
+  settings: AccessSettings & Pick<FuseSettings, 'hold' | 'peers'>,
+): Promise<void> {
   const { hold, peers } = settings;
   if (!hold) return;
   const options = { peers, timeoutMs: RELEASE_TIMEOUT_MS, ...accessOf(settings) };

@@ -1,126 +1,21 @@
 /** `ringload run`, with real peers and mounts. The hosts of a job are addresses of loopback. */
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readFile, truncate, writeFile } from 'node:fs/promises';
 import { ownCpus } from '../../src/cli/run/cpus.ts';
 import { SEGMENT_PATH } from '../../src/load/fill/peers/segment-request.ts';
-import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { inCampaignWith } from '../support/campaign.ts';
-import { Child, cleanEnvironment } from '../support/child.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
+import type { Child } from '../support/child.ts';
 import { requires } from '../support/requires.ts';
-import { startS3 } from '../support/stores/s3.ts';
-import { TIMERS } from '../support/timers.ts';
-import { tempFolder } from '../support/temp-folder.ts';
 import { TestHub } from '../support/test-hub.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { NO_FUSE } from './folder.ts';
+import { after, openSite, said } from './run-site.ts';
 
 const test = requires(NO_FUSE);
 const further = inCampaignWith(NO_FUSE);
 const SAME = 'diff -r "$M" copy && echo same';
-/** Scripts tell that they run, and wait for a file. */
+/** Scripts tell that they run. */
 const STARTED = 'echo "started $RINGLOAD_PEER $RINGLOAD_TOKEN"';
-const after = (file: string): string => `until [ -e ${file} ]; do sleep 0.1; done`;
-
-/** A store, and a folder that is the working directory of jobs and has their TMPDIR and their home. */
-async function openSite() {
-  const store = await startS3('data/');
-  const temp = await tempFolder('run');
-  const at = (name: string): string => join(temp.path, name);
-  // Too long for the path of a socket.
-  const tmp = at('t'.repeat(100));
-  for (const folder of [tmp, at('home'), at('copy')]) await mkdir(folder);
-  for (let count = 0; count < 12; count++) {
-    const bytes = randomBytes(20_000 * count + 1);
-    await store.put(`file ${count}`, bytes);
-    await writeFile(at(`copy/file ${count}`), bytes);
-  }
-  const procText = (pid: number, name: string): string => {
-    try {
-      return readFileSync(`/proc/${pid}/${name}`, 'utf8');
-    } catch {
-      return '';
-    }
-  };
-  /** All that descend from the jobs of this site. */
-  const processes = () =>
-    readdirSync('/proc')
-      .map(Number)
-      .filter((pid) => procText(pid, 'environ').includes(`TMPDIR=${tmp}\0`))
-      .map((pid) => ({ pid, words: procText(pid, 'cmdline').replaceAll('\0', ' ') }));
-  const signal = (name: NodeJS.Signals, chosen = processes()): void => {
-    for (const { pid } of chosen) {
-      try {
-        process.kill(pid, name);
-      } catch {
-        // It has ended.
-      }
-    }
-  };
-  const mounts = () =>
-    listFuseMounts().filter(({ mountpoint }) => mountpoint.startsWith(temp.path));
-  return {
-    store,
-    at,
-    procText,
-    processes,
-    signal,
-    touch: (name: string) => writeFile(at(name), ''),
-    /** @param prefix a command that sets a limit */
-    start: (
-      folder: string,
-      flags: string[],
-      script: string,
-      env = {},
-      prefix: string[] = [],
-    ): Promise<Child> =>
-      Child.start({
-        command: 'setsid',
-        args: [
-          ...prefix,
-          ...[process.execPath, DEFAULT_PROGRAM, 'run', '--mount', `mnt-${folder}/data`],
-          ...['--load', store.mount.replace('s3://bucket', store.root), '--cache-size', '128MiB'],
-          ...[...flags, '--', 'sh', '-c', script],
-        ],
-        cwd: temp.path,
-        env: cleanEnvironment({
-          ...Object.fromEntries(
-            Object.entries(TIMERS.steady).map(([name, ms]) => [name, String(ms)]),
-          ),
-          ...{ TMPDIR: tmp, HOME: at('home'), M: `mnt-${folder}/data`, SLURM_STEP_ID: undefined },
-          ...env,
-        }),
-      }),
-    leftovers: async (): Promise<string[]> => [
-      ...processes().map(({ words }) => words),
-      ...mounts().map(({ mountpoint }) => mountpoint),
-      ...(await readdir(tmp)),
-      ...(await readdir(at('home'))),
-      ...(await readdir(temp.path)).filter((name) => name.startsWith('mnt-')),
-    ],
-    async untilClean(): Promise<void> {
-      let left: string[] = [];
-      const isClean = async () => (left = await this.leftovers()).length === 0;
-      await waitFor(isClean, { what: 'nothing to be left', context: () => left.join('\n') });
-    },
-    async [Symbol.asyncDispose](): Promise<void> {
-      signal('SIGKILL');
-      for (const { mountpoint } of mounts()) unmountDevice(mountpoint, true);
-      await store[Symbol.asyncDispose]();
-      await temp[Symbol.asyncDispose]();
-    },
-  };
-}
-
-function said(job: Child, pattern: RegExp): Promise<RegExpExecArray> {
-  return waitFor(() => pattern.exec(job.logs()) ?? false, {
-    what: String(pattern),
-    deadlineMs: 120_000,
-    context: () => job.logs(),
-  });
-}
 
 further('run: two jobs share a host, not their data; signals are for the command', async (t) => {
   await using site = await openSite();

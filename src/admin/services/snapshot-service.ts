@@ -11,7 +11,8 @@ import {
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
-import type { Command, StepCommand } from '../../cluster/state/commands.ts';
+import type { JobHoldResult } from '../../cluster/state/apply/apply-job-hold.ts';
+import type { Command, CommandOf, StepCommand } from '../../cluster/state/commands.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -173,7 +174,26 @@ export class SnapshotService {
     await attempt.commit(proposer, { kind: 'snapshot.hold', root, id, holder });
   }
 
-  async release({ root, id }: SnapshotStatus, holder: Holder, attempt = NO_CLIENT): Promise<void> {
+  /**
+   * Takes or renews the hold of a training job for one of its hosts.
+   * @param id of the snapshot that the job gets if it has none, or `current`
+   */
+  async holdForJob(
+    { root, id, job }: Required<Pick<CommandOf<'snapshot.hold'>, 'root' | 'id' | 'job'>>,
+    given: Holder & { readonly leaseMs: number },
+    attempt = NO_CLIENT,
+  ): Promise<JobHoldResult> {
+    const { proposer, clock } = this.#options;
+    const holder = { ...given, renewedAtMs: clock.wallMs() };
+    const command = { kind: 'snapshot.hold', root, id, holder, job } as const;
+    return (await attempt.commit(proposer, command)) as JobHoldResult;
+  }
+
+  async release(
+    { root, id }: SnapshotStatus,
+    holder: Holder & { readonly start?: string },
+    attempt = NO_CLIENT,
+  ): Promise<void> {
     await attempt.commit(this.#options.proposer, { kind: 'snapshot.release', root, id, ...holder });
   }
 
@@ -226,7 +246,7 @@ function endsOf(state: ClusterState): { readonly command: Command; readonly afte
     }));
   const holds = state.snapshots.held().flatMap(({ root, snapshots }) =>
     snapshots.flatMap(({ id, holders }) =>
-      holders.map(({ leaseMs, ...holder }) => ({
+      holders.map(({ leaseMs, job: _, ...holder }) => ({
         command: { kind: 'snapshot.release', root, id, ...holder } as const,
         afterMs: leaseMs,
       })),
@@ -252,7 +272,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
     madeBy,
     owner: ownerOf(set),
     ...(predecessor !== undefined && { predecessor }),
-    holders,
+    holders: holders.map(({ job: _, ...holder }) => holder),
     ...(tags.length > 0 && { tags }),
     ...(snapshot.tags?.some(({ isPin }) => isPin) && { pinned: true }),
   };

@@ -10,8 +10,15 @@ import type { SubmitRequest } from '../../client/client.ts';
 import { parseOwnLoad } from '../commands/loads/load-request.ts';
 import { parseTimeoutMs } from '../context.ts';
 import { CommandInput } from '../input.ts';
+import {
+  checkClusterOptions,
+  type ClusterPlan,
+  clusterPlanOf,
+  wantedPathOf,
+  writtenPathOf,
+} from './cluster-plan.ts';
 import { ownCpus } from './cpus.ts';
-import { type PlaceInJob, reachablePlaceOf } from './place.ts';
+import { type PlaceInJob, placeOf, reachablePlaceOf } from './place.ts';
 import { type NamedPath, namedPathOf, storesOf, WRITES } from './stores.ts';
 
 export interface Folder {
@@ -22,6 +29,8 @@ export interface Folder {
 
 export interface Plan {
   readonly place: PlaceInJob;
+  /** Present with `--cluster`: the job has no peer and no stores of its own. */
+  readonly cluster?: ClusterPlan;
   /** As `serve --mount` takes them. */
   readonly stores: readonly string[];
   readonly load: SubmitRequest;
@@ -38,19 +47,30 @@ export interface Plan {
   readonly isQuiet: boolean;
 }
 
+type Paths = readonly { readonly path: string }[];
+
 export const CACHE_MIN_BYTES = 128 * MIB;
 
 /** @throws invalid_argument, config_invalid */
 export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promise<Plan> {
-  const loads = input.list('load').map((text) => namedPathOf('--load', text));
-  const writes = input.list('write').map((text) => namedPathOf('--write', text));
+  const isCluster = input.flag('cluster');
+  checkClusterOptions(input);
+  const wanted = isCluster ? input.list('load').map(wantedPathOf) : undefined;
+  const own = (flag: '--load' | '--write'): NamedPath[] =>
+    isCluster ? [] : input.list(flag.slice(2)).map((text) => namedPathOf(flag, text));
+  const [ownLoads, ownWrites] = [own('--load'), own('--write')];
+  const loads = wanted ?? ownLoads;
+  const writes = isCluster ? input.list('write').map(writtenPathOf) : ownWrites;
   const paths = loads.map(({ path }) => path);
   if (paths.length === 0)
     throw invalidArgument('--load is missing: name the path that the job reads');
   const { submit } = await parseOwnLoad(
-    new CommandInput(paths, { ...Object.fromEntries(input.entries()), segmented: true }),
+    new CommandInput(paths, {
+      ...Object.fromEntries(input.entries()),
+      ...(!isCluster && { segmented: true }),
+    }),
   );
-  if (submit.snapshot) checkSnapshots(loads, writes);
+  if (submit.snapshot) checkSnapshots(ownLoads, ownWrites);
   const cacheBytes = input.bytes('cacheSize');
   if (cacheBytes !== undefined && cacheBytes < CACHE_MIN_BYTES) {
     throw invalidArgument(
@@ -65,8 +85,9 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   if (pause !== undefined && input.list('writeMount').length === 0)
     throw invalidArgument('--max-log-pause needs --write-mount');
   const plan = {
-    place: await reachablePlaceOf(input, env),
-    stores: storesOf([...loads, ...writes], input.flag('hub')),
+    place: isCluster ? placeOf(input, env) : await reachablePlaceOf(input, env),
+    ...(wanted && { cluster: await clusterPlanOf(input, env, wanted) }),
+    stores: storesOf([...ownLoads, ...ownWrites], input.flag('hub')),
     load: submit,
     folders: foldersOf(input, loads, writes),
     hasHub: input.flag('hub'),
@@ -84,7 +105,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
 
 /** A folder must hide nothing that the job needs, and a load must not read what the job makes. */
 function checkFolders(
-  { folders, cacheDir, sharedDir, place }: Plan,
+  { folders, cacheDir, sharedDir, place, cluster }: Plan,
   paths: readonly string[],
 ): void {
   const directories = (flag: string, all: readonly string[]): string[][] =>
@@ -107,7 +128,7 @@ function checkFolders(
         );
     }
   };
-  const shared = place.hostCount > 1 ? [['--shared-dir', sharedDir]] : [];
+  const shared = place.hostCount > 1 && !cluster ? [['--shared-dir', sharedDir]] : [];
   refuse(
     mounts,
     [...own, ...shared, ...loads, ...writes, ['the working directory', process.cwd()]],
@@ -129,8 +150,9 @@ function withoutLinks(path: string): string {
 }
 
 /** What all hosts of a job must have in common, in words. The tasks of one host share more. */
-export function termsOf({ load, stores, folders, hasHub }: Plan, among: 'hosts' | 'tasks'): string {
-  const common = { ...load, written: writtenIn(folders), hasHub };
+export function termsOf(plan: Plan, among: 'hosts' | 'tasks'): string {
+  const { load, stores, folders, hasHub, cluster } = plan;
+  const common = { ...load, written: writtenIn(folders), hasHub, cluster: cluster?.paths };
   const mountpoints = folders.map(({ mountpoint }) => mountpoint);
   return JSON.stringify(among === 'hosts' ? common : { ...common, stores, mountpoints });
 }
@@ -159,11 +181,7 @@ function checkSnapshots(loads: readonly NamedPath[], writes: readonly NamedPath[
   }
 }
 
-function foldersOf(
-  input: CommandInput,
-  loads: readonly NamedPath[],
-  writes: readonly NamedPath[],
-): Folder[] {
+function foldersOf(input: CommandInput, loads: Paths, writes: Paths): Folder[] {
   const [read, written] = [input.list('mount'), input.list('writeMount')];
   if (read.length > 0 && read.length !== loads.length) {
     const counts = `${loads.length} --load and ${read.length} --mount`;
@@ -173,7 +191,7 @@ function foldersOf(
     const counts = `${writes.length} --write and ${written.length} --write-mount`;
     throw invalidArgument(`there are ${counts}: give one --write-mount for each --write`);
   }
-  const pair = (typed: readonly string[], named: readonly NamedPath[], isWritten: boolean) =>
+  const pair = (typed: readonly string[], named: Paths, isWritten: boolean) =>
     typed.map((folder, index) => ({
       path: named[index]?.path ?? '',
       mountpoint: folderOf(flagOf({ isWritten }), folder),

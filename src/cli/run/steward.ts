@@ -1,6 +1,7 @@
 /**
- * The process that owns what a job has on one host. It starts peer, folders and load, tells the tasks when
- * all hosts are ready, and removes everything when the last task has ended, in whatever way.
+ * The process that owns what a job has on one host. It starts peer, folders and load, or takes the data
+ * from a standing cluster. It tells the tasks when all is ready, and removes everything when the last task
+ * has ended, in whatever way.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,11 +10,15 @@ import { Socket } from 'node:net';
 import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
 import { printable, systemWords } from '../text/format.ts';
 import { Terminal } from '../terminal.ts';
+import type { ClusterPlan } from './cluster-plan.ts';
 import { runOn } from './cpus.ts';
 import { Meeting, type Secrets } from './meeting.ts';
+import { Mounts } from './mounts.ts';
+import { OwnPeer } from './own-peer.ts';
 import { flagOf, type Folder, hasWrites, type Plan, requireSameTerms, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
+import { StandingCluster } from './standing-cluster.ts';
 import { Tasks } from './tasks.ts';
 import {
   noteTraces,
@@ -51,6 +56,8 @@ class Steward {
   #workspace: string | undefined;
   #meeting: Meeting | undefined;
   #services: Services | undefined;
+  #mounts: Mounts | undefined;
+  #cluster: StandingCluster | undefined;
 
   constructor(plan: Plan, tasks: Tasks, terminal: Terminal) {
     this.#plan = plan;
@@ -71,17 +78,18 @@ class Steward {
     if (!ended.aborted) await once(ended, 'abort');
     const runMs = Math.ceil(performance.now() - startedMs);
     const isTold = failure === undefined && !this.#plan.isQuiet;
-    const lastLine = isTold ? await this.#services?.lastLine(runMs) : undefined;
+    const lastLine = isTold ? await this.#mounts?.lastLine(runMs) : undefined;
     try {
       if (failure === undefined && hasWrites(this.#plan)) {
-        await this.#services?.untilStored(this.#tasks.hurry).catch((thrown: unknown) => {
+        await this.#mounts?.untilStored(this.#tasks.hurry).catch((thrown: unknown) => {
           this.#tasks.tellLast({ error: toWireError(thrown) });
         });
       }
       await this.#meeting?.leave(failure ?? 'its command has ended');
       if (failure === undefined) await this.#stayForOthers();
     } finally {
-      await this.#services?.end();
+      await this.#services?.endAll(this.#mounts);
+      await this.#cluster?.leave();
       if (this.#workspace !== undefined) await removeWorkspace(this.#workspace, this.#traces);
       if (lastLine !== undefined) this.#terminal.message(printable(`ringload: ${lastLine}`));
     }
@@ -90,7 +98,7 @@ class Steward {
   /** @returns the variables for the command */
   async #start(signal: AbortSignal): Promise<Record<string, string>> {
     const [plan, tasks] = [this.#plan, this.#tasks];
-    const { hostCount, hostIndex, taskCount } = plan.place;
+    const { hostCount, taskCount } = plan.place;
     const workspace = workspaceOf(plan.place);
     await removeAbandoned();
     await openWorkspace(workspace, (socket) => tasks.add(socket));
@@ -105,35 +113,47 @@ class Steward {
       warn(this.#terminal, thrown);
     }
 
-    const meeting = hostCount === 1 ? undefined : await this.#meet(workspace, signal);
+    const meets = hostCount > 1 && !plan.cluster;
+    const meeting = meets ? await this.#meet(workspace, signal) : undefined;
     // After the meeting, so that the other hosts are told.
     requireSameTerms(
       tasks.plans.map((each) => termsOf(each, 'tasks')),
       'tasks',
     );
     if (meeting) requireSameTerms([await meeting.terms(), termsOf(plan, 'hosts')], 'hosts');
-    const secrets = meeting?.secrets ?? newSecrets();
     const check = () => meeting?.check();
-    const services = new Services({
-      plan,
-      workspace,
-      secrets,
-      signal,
-      check,
-      terminal: this.#terminal,
-    });
+    const services = new Services({ plan, workspace, signal, check, terminal: this.#terminal });
     this.#services = services;
-    const address = await services.startPeer(meeting?.founder);
+    const variables = plan.cluster
+      ? await this.#useCluster(services, plan.cluster)
+      : await this.#startPeer(services, meeting);
+    if (!plan.isQuiet) await this.#mounts?.beginCommand();
+    await meeting?.startTogether(signal);
+    return variables;
+  }
+
+  async #startPeer(services: Services, meeting?: Meeting): Promise<Record<string, string>> {
+    const { plan, workspace, signal } = services.options;
+    const peer = new OwnPeer(services, meeting?.secrets ?? newSecrets());
+    this.#mounts = new Mounts(services, peer);
+    const address = await peer.start(meeting?.founder);
     await meeting?.arrive(address, signal);
     // Before the load: a host that cannot mount shall say so at once.
-    for (const folder of plan.folders) {
-      await this.#makeFolder(workspace, folder);
-      await services.mount(folder);
-    }
-    if (hostIndex === 0) await services.load();
-    if (!plan.isQuiet) await services.beginCommand();
-    await meeting?.startTogether(signal);
-    return services.variables;
+    for (const folder of plan.folders) await this.#mount(workspace, folder);
+    if (plan.place.hostIndex === 0) await peer.load();
+    return peer.variables;
+  }
+
+  async #useCluster(services: Services, wanted: ClusterPlan): Promise<Record<string, string>> {
+    const { plan, workspace } = services.options;
+    const cluster = new StandingCluster(services.options, wanted);
+    [this.#cluster, this.#mounts] = [cluster, new Mounts(services, cluster)];
+    // Before the load: a job that may not write shall say so at once.
+    for (const folder of plan.folders) if (folder.isWritten) await this.#mount(workspace, folder);
+    const ids = await cluster.takeSnapshots();
+    const read = plan.folders.filter(({ isWritten }) => !isWritten);
+    for (const [at, folder] of read.entries()) await this.#mount(workspace, folder, ids[at]);
+    return { ...cluster.accessVariables, RINGLOAD_SNAPSHOT: ids.join(',') };
   }
 
   async #meet(workspace: string, signal: AbortSignal): Promise<Meeting> {
@@ -145,7 +165,7 @@ class Steward {
     return this.#meeting;
   }
 
-  async #makeFolder(workspace: string, folder: Folder): Promise<void> {
+  async #mount(workspace: string, folder: Folder, snapshot?: string): Promise<void> {
     const { mountpoint } = folder;
     const made = await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
       // `fuse mount` replaces a dead mount, and names what else is there.
@@ -157,6 +177,7 @@ class Steward {
     });
     this.#traces.mounts.push({ mountpoint, made });
     noteTraces(workspace, this.#traces);
+    await this.#mounts?.mount(folder, snapshot);
   }
 
   async #stayForOthers(): Promise<void> {

@@ -15,6 +15,8 @@ import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { wordsOfNode } from '../processes.ts';
+import { printWarnings } from '../text/warn.ts';
+import { idleOptionWarnings } from './cluster-plan.ts';
 import {
   type StartedCommand,
   endLeftovers,
@@ -34,11 +36,12 @@ const EXIT_NOT_STARTED = 126;
 
 export async function runTask(context: CliContext, input: CommandInput): Promise<number> {
   if (process.platform !== 'linux') throw new RingloadError('config_invalid', 'run needs Linux');
-  checkAddressSpace('a peer');
+  if (!input.flag('cluster')) checkAddressSpace('a peer');
   const task = new Task(context);
   // They stay until the process ends: SIGUSR1 must never open the debugger of Node.
   for (const signal of JOB_SIGNALS) process.on(signal, () => task.onSignal(signal));
   const plan = await planOf(input, context.env);
+  printWarnings(context.terminal, idleOptionWarnings(input));
   if (mayExist(input.argument(0), context.env, plan)) return task.run(plan, input.args);
   context.terminal.error(`ringload: ${printable(input.argument(0))}: command not found`);
   return EXIT_NOT_FOUND;

@@ -1,4 +1,4 @@
-/** The command that gives one job a cache and a folder. */
+/** The command that gives one job its data in a folder. */
 import type { CommandSpec } from '../command.ts';
 import { OWN_LOAD_OPTIONS } from '../commands/loads/load-request.ts';
 
@@ -7,16 +7,25 @@ const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit', 'ignore-new'];
 
 export const run: CommandSpec = {
   name: 'run',
-  summary: 'run a command with a temporary cache of its own; needs no running cluster',
+  summary: 'run a command on cached data: from a cluster, or from a temporary cache of its own',
   examples: [
-    { line: 'run --load s3://b/data --mount data -- python train.py', does: 'also under srun' },
+    {
+      line: 'run --cluster --load s3://b/data --mount data -- python train.py',
+      does: 'on the current snapshot of your cluster',
+    },
+    { line: 'run --load s3://b/data --mount data -- python train.py', does: 'without a cluster' },
   ],
   arguments: [{ name: '<command...>', description: 'the program and its arguments, after --' }],
   options: [
     {
+      flags: '--cluster',
+      description:
+        'start no peer: use the cluster of --peer, load only what it lacks, and stay on one snapshot (RINGLOAD_SNAPSHOT)',
+    },
+    {
       flags: '--load <path>',
       description:
-        'path to load before the command starts; settings of its store follow after commas (repeatable)',
+        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID (repeatable)',
       repeatable: true,
     },
     {
@@ -86,10 +95,13 @@ export const run: CommandSpec = {
       description:
         'how long to wait for the other hosts and tasks, and for logs to reach the store (default 5m)',
     },
+    {
+      flags: '--max-wait <duration>',
+      description: 'with --cluster: stop waiting for a path after this time (exit 6)',
+    },
     { flags: '--alone', description: 'under srun: do not wait for the other tasks of the step' },
   ],
   takesCommand: true,
-  local: true,
   bytesOnly: true,
   run: async (context, input) => (await import('../run/task.ts')).runTask(context, input),
 };

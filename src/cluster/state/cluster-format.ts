@@ -48,6 +48,8 @@ const REPEATS_FORMAT = 9;
 const HIDDEN_FORMAT = 10;
 /** The first format in which the cluster knows how a data set was published, and loads only what is missing. */
 export const DATA_SETS_FORMAT = 10;
+/** The first format in which the hosts of a training job share a hold. */
+const JOB_HOLDS_FORMAT = 11;
 
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
 export const TAGS_FORMAT = 11;
@@ -113,6 +115,8 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (command.kind === 'snapshot.hold' && command.job) return JOB_HOLDS_FORMAT;
+  if (command.kind === 'snapshot.release' && command.start !== undefined) return JOB_HOLDS_FORMAT;
   if (command.kind === 'job.submit' && command.ifMissing) return DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
   if (ignoresNew(command)) return DATA_SETS_FORMAT;

@@ -16,6 +16,7 @@ import type { MountChanges, MountRecord } from './records/mount-record.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
+import type { HostStart, JobHold } from './records/snapshot-set.ts';
 import type { RequestKey } from './records/requests.ts';
 
 export type Command = Change & {
@@ -224,6 +225,9 @@ type Change =
       readonly root: string;
       readonly id: string;
       readonly holder: SnapshotHolder;
+      /** The holder is a training job, and this host of it asks. From format 11 on. */
+      readonly job?: HostStart &
+        Pick<JobHold, 'hostCount' | 'isUnique'> & { readonly isRenewal?: true };
     }
   /** With `renewedAtMs`: the lease has run out, unless the hold was renewed since. */
   | {
@@ -233,6 +237,8 @@ type Change =
       readonly name: string;
       readonly by: string;
       readonly renewedAtMs?: number;
+      /** Only this start of a host leaves the hold of its job. From format 11 on. */
+      readonly start?: string;
     }
   | {
       readonly kind: 'snapshot.tag';

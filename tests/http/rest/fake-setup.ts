@@ -35,6 +35,7 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   stayingWrites: () => Promise.resolve(undefined),
   remove: () => Promise.resolve(),
   hold: () => Promise.resolve(),
+  holdForJob: () => Promise.resolve({}),
   release: () => Promise.resolve(),
   tag: ({ id }) => Promise.resolve(id),
   untag: () => Promise.resolve(),

@@ -73,6 +73,7 @@ type FieldOf<Name extends Drawn> = Exclude<
 
 const SENT = 'sent';
 const IN_PARTS = { excuse: 'the model copies only whole files' };
+const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
 const DRY = { excuse: 'it changes nothing' };
 const BY_PATH = { excuse: 'the model finds a job by its first path' };
 const SIMULATED = { excuse: 'no client reaches the simulated store' };
@@ -106,8 +107,8 @@ export const FIELDS: {
   },
   'POST /v1/snapshots/rollback': { id: SENT },
   'POST /v1/snapshots/remove': { id: SENT, all: SENT, force: SENT },
-  'POST /v1/snapshots/hold': { id: SENT, holder: SENT, lease: SENT },
-  'POST /v1/snapshots/release': { id: SENT, holder: SENT },
+  'POST /v1/snapshots/hold': { id: SENT, holder: SENT, lease: SENT, job: ONE_HOST },
+  'POST /v1/snapshots/release': { id: SENT, holder: SENT, start: ONE_HOST },
   'PUT /v1/writes': { upload: SENT, part: SENT, crc32c: { excuse: 'no link damages bytes' } },
   'POST /v1/writes/complete': { upload: SENT, etags: SENT },
   'POST /v1/writes/copy': {

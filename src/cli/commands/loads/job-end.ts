@@ -22,6 +22,9 @@ export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = 
   present: 'the cluster has',
 };
 
+/** What a wait needs of the running command. */
+export type WaitContext = Pick<CliContext, 'terminal' | 'interrupt' | 'outageMaxMs' | 'peerFlag'>;
+
 interface FollowOptions {
   readonly waitMaxMs?: number | undefined;
   /** The command has met the job, which may be another's, so it does not advise to stop it. */
@@ -66,7 +69,7 @@ export async function waitAndReport(
 
 /** Shows progress until the job has ended. */
 export async function follow(
-  context: CliContext,
+  context: WaitContext,
   client: RingloadClient,
   jobId: string,
   { waitMaxMs, said, isJoined = false }: FollowOptions,

@@ -6,20 +6,47 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { SubmitAnswer } from '../../../client/responses.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import type { CliContext } from '../../context.ts';
 import { printable } from '../../text/format.ts';
 import { printWarnings } from '../../text/warn.ts';
 import { Outage } from '../../wait.ts';
-import { failureLine, follow, hasJoined, jobExitCode, OUTCOME_WORDS } from './job-end.ts';
+import {
+  failureLine,
+  follow,
+  hasJoined,
+  jobExitCode,
+  OUTCOME_WORDS,
+  type WaitContext,
+} from './job-end.ts';
 import type { LoadRequest } from './load-request.ts';
 
 const PENDING_PAUSE_MS = 1000;
+
+type Start = Pick<LoadRequest, 'path' | 'submit' | 'wait' | 'waitMaxMs'>;
 
 export async function loadIfMissing(
   context: CliContext,
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
+  const { answer, failed } = await untilPresent(context, client, request);
+  if (failed) {
+    await context.print(failed, () => []);
+    context.terminal.error(`ringload: ${failureLine(failed)}`);
+    return jobExitCode(failed);
+  }
+  const lines = request.wait ? [answer.snapshot ?? []].flat() : [answer.jobId];
+  await context.print({ path: request.path, ...answer }, () => lines);
+  return 0;
+}
+
+/** Resolves with the last response, and with its job if that has not succeeded. */
+export async function untilPresent(
+  context: WaitContext,
+  client: RingloadClient,
+  request: Start,
+): Promise<{ readonly answer: SubmitAnswer; readonly failed?: JobStatus }> {
   const { terminal } = context;
   const { path, wait, waitMaxMs = Infinity } = request;
   const untilMs = performance.now() + waitMaxMs;
@@ -42,16 +69,11 @@ export async function loadIfMissing(
         said,
         isJoined: hasJoined(answer),
       });
-      if (status.state !== 'SUCCEEDED') {
-        await context.print(status, () => []);
-        terminal.error(`ringload: ${failureLine(status)}`);
-        return jobExitCode(status);
-      }
+      if (status.state !== 'SUCCEEDED') return { answer, failed: status };
       warn(status.warning);
       if (status.spec.snapshot) continue;
     }
-    await context.print({ path, ...answer }, () => (wait ? [snapshot ?? []].flat() : [jobId]));
-    return 0;
+    return { answer };
   }
 }
 
@@ -59,16 +81,25 @@ export async function loadIfMissing(
  * Asks again while the path is on its way, if the command waits.
  * @throws deadline_exceeded after `--max-wait`
  */
-export async function submitIfMissing(
-  context: CliContext,
+export function submitIfMissing(
+  context: WaitContext,
   client: RingloadClient,
-  { submit: load, wait, waitMaxMs = Infinity }: LoadRequest,
+  request: Start,
 ): Promise<SubmitAnswer> {
+  return whilePending(context, request, () => client.submit(request.submit));
+}
+
+/** @throws deadline_exceeded after `--max-wait` */
+export async function whilePending<Response>(
+  context: WaitContext,
+  { wait, waitMaxMs = Infinity }: Pick<Start, 'wait' | 'waitMaxMs'>,
+  send: () => Promise<Response>,
+): Promise<Response> {
   const untilMs = performance.now() + waitMaxMs;
   const outage = new Outage(context.outageMaxMs());
   for (let reason: string | undefined; ;) {
     try {
-      return await client.submit(load);
+      return await send();
     } catch (thrown) {
       const error = toRingloadError(thrown);
       if (wait && error.code === 'pending') {

@@ -183,8 +183,21 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
     schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
   }
   const stopped = withoutLoads({ ...state, schedules }, (path) => path === root, atMs);
-  const next = withSnapshot(stopped, { ...set, current: wanted.id }, withSurplus(wanted, false));
-  return done(withStep(next, root), null);
+  const snapshots = set.snapshots.map((each) =>
+    each === wanted ? withRollback(withSurplus(each, false), false) : withRollback(each, true),
+  );
+  return done(withStep(withSet(stopped, { ...set, current: wanted.id, snapshots }), root), null);
+}
+
+/** Tells the training jobs that hold the snapshot whether a rollback has left it. */
+function withRollback(snapshot: SnapshotRecord, isLeft: boolean): SnapshotRecord {
+  if (!snapshot.holders.some(({ job }) => job)) return snapshot;
+  const holders = snapshot.holders.map((holder) => {
+    if (!holder.job || holder.job.isUnique) return holder;
+    const { isRolledBack: _, asking: _asking, ...job } = holder.job;
+    return { ...holder, job: { ...job, ...(isLeft && { isRolledBack: true as const }) } };
+  });
+  return { ...snapshot, holders };
 }
 
 /** An id that has outlasted its snapshot goes alone: the snapshot that it means has an id of its own. */

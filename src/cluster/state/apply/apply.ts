@@ -6,6 +6,7 @@ import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
 import { checkpoint, finish, markMissed, numberPass, prune, stop, yieldRoom } from './apply-job.ts';
+import { holdForJob, leaveJob } from './apply-job-hold.ts';
 import { retry } from './apply-submit.ts';
 import {
   admitJoiner,
@@ -129,9 +130,11 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'snapshot.remove':
       return asStep(state, command, removeSnapshot);
     case 'snapshot.hold':
-      return hold(state, command);
+      return command.job ? holdForJob(state, command, command.job) : hold(state, command);
     case 'snapshot.release':
-      return release(state, command);
+      return command.start === undefined
+        ? release(state, command)
+        : leaveJob(state, command, command.start);
     case 'snapshot.tag':
       return tag(state, command);
     case 'snapshot.untag':

@@ -12,6 +12,28 @@ export interface SnapshotHolder {
   readonly leaseMs: number;
   /** By the wall clock of the peer that has proposed it. */
   readonly renewedAtMs: number;
+  readonly job?: JobHold;
+}
+
+/** The hosts that share the hold of a training job: see `apply/apply-job-hold.ts`. From format 11 on. */
+export interface JobHold {
+  readonly hostCount: number;
+  /** The hosts that have got the snapshot. The hold waits for the others. */
+  readonly arrived: readonly number[];
+  readonly running: readonly HostStart[];
+  /** Late hosts that wait for a renewal after a rollback. */
+  readonly asking?: readonly HostStart[];
+  /** No later job has its name, so a rollback does not concern it. */
+  readonly isUnique?: true;
+  /** A rollback has chosen another snapshot. */
+  readonly isRolledBack?: true;
+}
+
+export interface HostStart {
+  /** Counted from 0. */
+  readonly host: number;
+  /** New each time that the host starts the job. */
+  readonly start: string;
 }
 
 /** Keeps a snapshot from being dropped, until somebody removes it: see `apply-tag.ts`. */

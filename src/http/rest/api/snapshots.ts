@@ -10,7 +10,7 @@ import { isTagName, TAG_RULE } from '../../../base/model/snapshot-path.ts';
 import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
-import { fields, flag, omissible, pathText } from '../../../load/job/spec/fields.ts';
+import { fields, flag, omissible, pathText, present } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
@@ -25,6 +25,9 @@ const HOLD_MIN_MS = 1000;
 const HOLD_DEFAULT_MS = 5 * 60_000;
 const HOLD_MAX_MS = 86_400_000;
 const HOLDER_MAX_LENGTH = 256;
+const START_MAX_LENGTH = 16;
+/** Each has a mount too, and the snapshots of a directory take no more holders. */
+const JOB_HOST_MAX_COUNT = 2000;
 
 const path = pathText.transform((text) => canonicalRoot(text));
 const id = z
@@ -45,6 +48,21 @@ const holdTime = z
   .string(HOLD_RULE)
   .transform((text) => Math.round(parseDurationMs(text)))
   .refine((ms) => ms >= HOLD_MIN_MS && ms <= HOLD_MAX_MS, HOLD_RULE);
+const START_RULE = `must be a text of 1 to ${START_MAX_LENGTH} characters`;
+const start = z.string(START_RULE).min(1, START_RULE).max(START_MAX_LENGTH, START_RULE);
+const JOB_RULE = `must have a hostCount from 1 to ${JOB_HOST_MAX_COUNT}, a host from 0 to below that, and a start`;
+const hostOfJob = z
+  .strictObject(
+    {
+      hostCount: z.int(JOB_RULE).min(1, JOB_RULE).max(JOB_HOST_MAX_COUNT, JOB_RULE),
+      host: z.int(JOB_RULE).min(0, JOB_RULE),
+      start,
+      isRenewal: z.literal(true, JOB_RULE).optional(),
+      isUnique: z.literal(true, JOB_RULE).optional(),
+    },
+    JOB_RULE,
+  )
+  .refine(({ host, hostCount }) => host < hostCount, JOB_RULE);
 
 export const SNAPSHOT_ROUTES = [
   route('GET /v1/snapshots', {
@@ -157,14 +175,18 @@ export const SNAPSHOT_ROUTES = [
       lease: omissible(holdTime)
         .transform((ms) => ms ?? HOLD_DEFAULT_MS)
         .describe('the hold ends unless it is renewed within this time: 1s to 1d, default 5m'),
+      job: omissible(hostOfJob).describe(
+        'the holder is a training job, whose hosts all get the snapshot of the first. `host` counts from 0, and `start` is new each time that the host starts. `isRenewal` is for its later requests, and `isUnique` says that no later job has this name',
+      ),
     }),
     output: { 200: json(schemas.snapshot, 'the snapshot, as it was before') },
     run: async (
-      { body: { path, id, holder: name, lease: leaseMs } },
+      { body: { path, id, holder: name, lease: leaseMs, job } },
       call,
     ): Promise<SnapshotStatus> => {
       const all = await confirmed(call, path);
       const holder = { name, by: call.caller.name, leaseMs };
+      if (job) return holdForJob(call, all, { path, id, job }, holder);
       const held = await call.attempt.once(() => {
         const { tags: _, ...snapshot } = named(call, all, path, id).snapshot;
         // A snapshot may have thousands of holders and tags, which each renewal would write to the log.
@@ -181,15 +203,22 @@ export const SNAPSHOT_ROUTES = [
     right: { role: 'read', paths: 'partly' },
     change: 'keyed',
     summary: 'End a hold of the caller',
-    body: fields('SnapshotRelease', { path, id, holder }),
+    body: fields('SnapshotRelease', {
+      path,
+      id,
+      holder,
+      start: omissible(start).describe(
+        'only this start of a host leaves the hold of a training job, which ends with its last host',
+      ),
+    }),
     output: { 200: json(schemas.snapshotReleased, 'whether there was such a hold') },
-    run: async ({ body: { path, id, holder: name } }, call) => {
+    run: async ({ body: { path, id, holder: name, start } }, call) => {
       const by = call.caller.name;
       const released = await call.attempt.once(async () => {
         const { snapshot } = named(call, await confirmed(call, path), path, id);
         const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
         return call.attempt.responding(isHeld, (attempt) =>
-          call.services.snapshots.release(snapshot, { name, by }, attempt),
+          call.services.snapshots.release(snapshot, { name, by, ...present({ start }) }, attempt),
         );
       });
       return { released };
@@ -221,6 +250,23 @@ async function list(
     snapshots.push(missing ? { ...each, missing: { ...missing, ...examples } } : each);
   }
   return { snapshots, ...rest };
+}
+
+/** @param all the snapshots of the path @throws pending while the host has to wait for another */
+async function holdForJob(
+  call: Call,
+  all: readonly SnapshotStatus[],
+  { path, id, job }: { path: string; id: string; job: z.output<typeof hostOfJob> },
+  holder: { name: string; by: string; leaseMs: number },
+): Promise<SnapshotStatus> {
+  const { root } = named(call, all, path, id).snapshot;
+  const held = await call.attempt.once(() =>
+    call.services.snapshots.holdForJob({ root, id, job: present(job) }, holder, call.attempt),
+  );
+  if (held.id !== undefined)
+    return named(call, await confirmed(call, path), path, held.id).snapshot;
+  const message = `${root} was rolled back after ${holder.name} began, and its other hosts have yet to show that they still run`;
+  throw new RingloadError('pending', message);
 }
 
 async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {

@@ -1,0 +1,108 @@
+/** Checks the options of `run --cluster`, which reads from a standing cluster and changes none of its settings. */
+import { resolve } from 'node:path';
+import { splitMount } from '../../admin/config/schema/list-items.ts';
+import { invalidArgument } from '../../base/errors.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
+import { authoritiesIn, type ClusterAccess, clusterAccessOf, parseTimeoutMs } from '../context.ts';
+import { type CommandInput, flagName } from '../input.ts';
+
+/** One `--load`. */
+export interface WantedPath {
+  readonly path: string;
+  /** As `fuse mount --snapshot` takes it. Absent: the current one, which is made if the cluster lacks the path. */
+  readonly snapshot?: string;
+}
+
+export interface ClusterPlan extends ClusterAccess {
+  readonly tokenFile: string | undefined;
+  readonly paths: readonly WantedPath[];
+  readonly waitMaxMs: number | undefined;
+  /** What people call the job. */
+  readonly jobName: string;
+  /** Slurm gives a job that is started again another step. A list of hosts keeps its name. */
+  readonly isUnique: boolean;
+}
+
+const OWN_CACHE = 'the job has no cache of its own';
+const PART = 'all readers would get only a part of the path';
+const MEETING = 'the hosts of the job meet in the cluster';
+/** The options that only a job with peers of its own takes, each with the reason. */
+const REFUSED: Readonly<Record<string, string>> = {
+  cacheDir: OWN_CACHE,
+  cacheSize: OWN_CACHE,
+  include: PART,
+  exclude: PART,
+  fit: PART,
+  hub: 'set HF_ENDPOINT to a peer of the cluster instead',
+  sharedDir: MEETING,
+  interface: MEETING,
+};
+
+/** @throws invalid_argument */
+export function checkClusterOptions(input: CommandInput): void {
+  if (!input.flag('cluster')) {
+    if (input.text('maxWait') === undefined) return;
+    throw invalidArgument('--max-wait needs --cluster');
+  }
+  for (const [name, value] of input.entries()) {
+    const reason = REFUSED[name];
+    if (reason === undefined || value === undefined) continue;
+    throw invalidArgument(`--cluster and ${flagName(name)} exclude each other: ${reason}`);
+  }
+}
+
+/** These are no errors, because an alias of `ringload` may give them to every command. */
+export function idleOptionWarnings(input: CommandInput): string[] {
+  if (input.flag('cluster') || input.text('peer') === undefined) return [];
+  return ['--peer has no effect without --cluster: the job gets a cache of its own'];
+}
+
+/** @throws invalid_argument */
+export function wantedPathOf(text: string): WantedPath {
+  const [, rest = text, snapshot] = /^(.*),snapshot=([^,]*)$/s.exec(text) ?? [];
+  const path = pathWithoutSettings('--load', rest);
+  const place = snapshotPlaceOf(path);
+  if (place) {
+    const meant = `${place.livePath},snapshot=${place.id}`;
+    throw invalidArgument(`--load ${quoted(path)} is in a snapshot: write ${quoted(meant)}`);
+  }
+  if (snapshot === '') {
+    throw invalidArgument(`--load ${quoted(text)}: name a snapshot, or leave out snapshot=`);
+  }
+  return { path, ...(snapshot !== undefined && snapshot !== 'current' && { snapshot }) };
+}
+
+/** @throws invalid_argument */
+export function writtenPathOf(text: string): { readonly path: string } {
+  return { path: pathWithoutSettings('--write', text) };
+}
+
+function pathWithoutSettings(flag: string, text: string): string {
+  const [typed, setting] = splitMount(text);
+  if (setting === undefined) return canonicalRoot(typed);
+  throw invalidArgument(
+    `${flag} ${quoted(typed)} has the setting ${quoted(setting)}, but --cluster changes no store: an admin does that with ringload mount set`,
+  );
+}
+
+/** @throws invalid_argument, config_invalid */
+export async function clusterPlanOf(
+  input: CommandInput,
+  env: NodeJS.ProcessEnv,
+  paths: readonly WantedPath[],
+): Promise<ClusterPlan> {
+  const access = await clusterAccessOf(input, env);
+  if (access.caFile !== undefined) await authoritiesIn(access.caFile);
+  const absolute = (file: string | undefined) => (file === undefined ? file : resolve(file));
+  const maxWait = input.text('maxWait');
+  return {
+    ...access,
+    caFile: absolute(access.caFile),
+    tokenFile: absolute(input.text('tokenFile')),
+    paths,
+    waitMaxMs: maxWait === undefined ? maxWait : parseTimeoutMs('--max-wait', maxWait),
+    jobName: input.text('job') ?? env['SLURM_JOB_ID'] ?? '',
+    isUnique: input.text('hosts') === undefined,
+  };
+}

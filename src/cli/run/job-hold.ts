@@ -1,0 +1,92 @@
+/** The share of this host in the hold that gives all hosts of a job one snapshot. `apply-job-hold.ts` has the rule. */
+import { createHash, randomBytes } from 'node:crypto';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { pause } from '../../client/peer-caller.ts';
+import type { WaitContext } from '../commands/loads/job-end.ts';
+import { whilePending } from '../commands/loads/load-missing.ts';
+import { printWarnings } from '../text/warn.ts';
+import type { ClusterPlan } from './cluster-plan.ts';
+import type { Plan } from './plan.ts';
+
+/** The lease is `--start-timeout`, within these bounds. */
+const LEASE_MS = { min: 3000, max: 86_400_000 };
+/** A late host may wait for a renewal, so few hosts renew more often than many. */
+const RENEW_MS = { perHost: 5000, max: 60_000 };
+const NAME_MAX_LENGTH = 120;
+
+export class JobHold {
+  readonly #context: WaitContext;
+  readonly #client: RingloadClient;
+  readonly #plan: Plan;
+  readonly #cluster: ClusterPlan;
+  readonly #holder: string;
+  readonly #leaseMs: number;
+  readonly #start = randomBytes(6).toString('base64url');
+  readonly #paths: string[] = [];
+
+  constructor(context: WaitContext, client: RingloadClient, plan: Plan, cluster: ClusterPlan) {
+    this.#context = context;
+    this.#client = client;
+    this.#plan = plan;
+    this.#cluster = cluster;
+    const digest = createHash('sha256').update(plan.place.job).digest('hex').slice(0, 12);
+    this.#holder = `job ${cluster.jobName.slice(0, NAME_MAX_LENGTH)} (${digest})`;
+    this.#leaseMs = Math.min(LEASE_MS.max, Math.max(LEASE_MS.min, plan.startMaxMs));
+  }
+
+  /**
+   * @param current the id that this host would take by itself
+   * @returns the id of the job's snapshot @throws conflict while a peer of 0.7.0 runs
+   */
+  async join(path: string, current: string): Promise<string> {
+    const waiting = { wait: true, waitMaxMs: this.#cluster.waitMaxMs };
+    // Before the request, whose response may never come.
+    this.#paths.push(path);
+    const id = await whilePending(this.#context, waiting, () => this.#ask(path, 'current')).catch(
+      (thrown: unknown) => {
+        if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
+        this.#paths.pop();
+        const message = `the hosts of a job cannot agree on a snapshot until all peers and guests are upgraded: give each host --load ${path},snapshot=${current}`;
+        throw new RingloadError('conflict', message, { cause: thrown });
+      },
+    );
+    if (id !== current) {
+      this.#context.terminal.message(`this host takes snapshot ${id}, as the job's other hosts do`);
+    }
+    // It ends with the job.
+    this.#renew(path, id).catch(() => undefined);
+    return id;
+  }
+
+  /** Never rejects. */
+  async leave(client: RingloadClient): Promise<void> {
+    const own = { id: 'current', holder: this.#holder, start: this.#start };
+    await Promise.allSettled(this.#paths.map((path) => client.snapshots.release({ path, ...own })));
+  }
+
+  async #renew(path: string, id: string): Promise<void> {
+    const { hostCount } = this.#plan.place;
+    const pauseMs = Math.min(this.#leaseMs / 3, RENEW_MS.perHost * hostCount, RENEW_MS.max);
+    for (let ofJob = id; ofJob === id;) {
+      await pause(pauseMs, this.#context.interrupt());
+      ofJob = await this.#ask(path, id, { isRenewal: true }).catch(() => id);
+    }
+    const text = `the job was started again on another snapshot of ${path}, but this host still reads ${id}`;
+    printWarnings(this.#context.terminal, text);
+  }
+
+  async #ask(path: string, id: string, more?: { isRenewal: true }): Promise<string> {
+    const { hostCount, hostIndex: host } = this.#plan.place;
+    const unique = this.#cluster.isUnique && { isUnique: true as const };
+    const job = { hostCount, host, start: this.#start, ...unique, ...more };
+    const lease = `${this.#leaseMs}ms`;
+    return (await this.#client.snapshots.hold({ path, id, holder: this.#holder, lease, job })).id;
+  }
+}
+
+/** A peer of 0.7.0 does not know the field, and a newer one does not begin the format beside it. */
+function isOfOldPeer({ code, message }: RingloadError): boolean {
+  if (code === 'conflict') return message.includes('needs a newer version');
+  return code === 'invalid_argument' && /^field .job. is unknown/.test(message);
+}

@@ -1,0 +1,129 @@
+/** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
+import { invalidArgument } from '../../base/errors.ts';
+import { silentLogger } from '../../base/logger.ts';
+import { RingloadClient } from '../../client/client.ts';
+import { followAccess } from '../../fuse/access.ts';
+import { releaseHold, Renewal, takeHold } from '../../fuse/hold.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { WaitContext } from '../commands/loads/job-end.ts';
+import { untilPresent } from '../commands/loads/load-missing.ts';
+import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
+import { printWarnings } from '../text/warn.ts';
+import type { ClusterPlan, WantedPath } from './cluster-plan.ts';
+import { JobHold } from './job-hold.ts';
+import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
+
+/** Of a load that the job starts, if the cluster has so many members. */
+const COPY_COUNT = 2;
+const LEAVE_MAX_MS = 5000;
+
+export class StandingCluster implements Peers {
+  readonly accessVariables: Readonly<Record<string, string>>;
+  readonly accessFlags: readonly string[];
+  readonly #options: ServiceOptions;
+  readonly #cluster: ClusterPlan;
+  readonly #access: ReturnType<typeof followAccess>;
+  /** Its calls end with the job. */
+  readonly #client: RingloadClient;
+  readonly #context: WaitContext;
+  readonly #jobHold: JobHold;
+  readonly #releases: (() => Promise<void>)[] = [];
+
+  constructor(options: ServiceOptions, cluster: ClusterPlan) {
+    const { peers, token, tokenFile, caFile, timeoutMs } = cluster;
+    this.#options = options;
+    this.#cluster = cluster;
+    this.accessVariables = {
+      RINGLOAD_PEER: peers.join(','),
+      ...(token !== undefined && { RINGLOAD_TOKEN: token }),
+      ...(caFile !== undefined && { RINGLOAD_CA_FILE: caFile }),
+    };
+    this.accessFlags = [
+      ...(tokenFile === undefined ? [] : ['--token-file', tokenFile]),
+      ...(timeoutMs === undefined ? [] : [`--timeout=${timeoutMs}ms`]),
+    ];
+    this.#access = followAccess(cluster, () => undefined);
+    this.#client = this.connect(options.signal);
+    this.#context = {
+      terminal: options.terminal,
+      interrupt: () => options.signal,
+      outageMaxMs: () => timeoutMs ?? OUTAGE_MAX_DEFAULT_MS,
+      peerFlag: '',
+    };
+    this.#jobHold = new JobHold(this.#context, this.#client, options.plan, cluster);
+  }
+
+  connect(signal: AbortSignal): RingloadClient {
+    const { peers, timeoutMs = CALL_MAX_MS } = this.#cluster;
+    return new RingloadClient({ peers, timeoutMs, signal, ...this.#access });
+  }
+
+  /** @returns an id for each `--load`; undefined for a path that stays plain */
+  async takeSnapshots(): Promise<(string | undefined)[]> {
+    const { folders } = this.#options.plan;
+    const ids: (string | undefined)[] = [];
+    for (const wanted of this.#cluster.paths) {
+      const { path } = wanted;
+      const name = await this.#choose(wanted);
+      const written = folders.find((it) => it.isWritten && isAtOrBelow(path, it.path));
+      if (name !== undefined && written) {
+        throw invalidArgument(
+          `the job reads a snapshot of ${path}, so ${written.path} cannot take its writes: write to a path outside it`,
+        );
+      }
+      const isMounted = folders.some(({ isWritten }) => !isWritten);
+      ids.push(name === undefined || isMounted ? name : await this.#hold(path, name));
+    }
+    return ids;
+  }
+
+  /** Never rejects: a hold that is not released ends with its lease. */
+  async leave(): Promise<void> {
+    await using client = this.connect(AbortSignal.timeout(LEAVE_MAX_MS));
+    await Promise.all([this.#jobHold.leave(client), ...this.#releases.map((each) => each())]);
+    await this.#client.close();
+  }
+
+  /** The one place that decides which snapshot the job reads. @returns its id; undefined: the path stays plain */
+  async #choose({ path, snapshot }: WantedPath): Promise<string | undefined> {
+    if (snapshot !== undefined) return this.#idOf(path, snapshot);
+    const current = await this.#loadIfMissing(path);
+    if (current === undefined || this.#options.plan.place.hostCount === 1) return current;
+    return this.#jobHold.join(path, current);
+  }
+
+  async #idOf(path: string, name: string): Promise<string> {
+    const found = await this.#client.snapshots.named(path, name);
+    // The hold that follows is refused, with the ids that the path has.
+    return found?.id ?? name;
+  }
+
+  async #loadIfMissing(path: string): Promise<string | undefined> {
+    const { path: _, paths: _paths, ...options } = this.#options.plan.load;
+    const replicas = options.replicas ?? (await this.#copyCount());
+    const { answer, failed } = await untilPresent(this.#context, this.#client, {
+      path,
+      submit: { ...options, path, replicas, snapshot: true, ifMissing: true },
+      wait: true,
+      waitMaxMs: this.#cluster.waitMaxMs,
+    });
+    if (failed) throw loadFailure(failed);
+    return answer.snapshot;
+  }
+
+  async #copyCount(): Promise<number> {
+    const { members } = await this.#client.cluster();
+    return Math.max(1, Math.min(COPY_COUNT, members.filter(({ share }) => share > 0).length));
+  }
+
+  /** For a job without mounts, which would hold the snapshot. */
+  async #hold(path: string, id: string): Promise<string> {
+    const client = this.#client;
+    const { hold } = await takeHold(client, { path, mountpoint: 'ringload run' }, id);
+    const onLost = (): void =>
+      printWarnings(this.#options.terminal, `snapshot ${id} of ${path} was removed`);
+    new Renewal({ hold, client, logger: silentLogger, onLost });
+    this.#releases.push(() => releaseHold({ ...this.#cluster, hold }));
+    return hold.id;
+  }
+}

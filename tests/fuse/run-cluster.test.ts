@@ -1,0 +1,209 @@
+/** `ringload run --cluster`, against a real peer with TLS and tokens. The hosts of a job are processes. */
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import type { SnapshotList } from '../../src/contract/values.ts';
+import { runInside } from '../cli/support/run-inside.ts';
+import { principalOf } from '../fault/doors.ts';
+import { inCampaignWith } from '../support/campaign.ts';
+import { CertificateFiles } from '../support/certificate-files.ts';
+import type { Child } from '../support/child.ts';
+import { Cluster } from '../support/cluster.ts';
+import { requires } from '../support/requires.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { NO_FUSE } from './folder.ts';
+import { after, openSite, RUN, said } from './run-site.ts';
+
+const test = requires(NO_FUSE);
+const further = inCampaignWith(NO_FUSE);
+const SEE = 'echo "saw [$RINGLOAD_SNAPSHOT] $(cat "$M/version")"';
+const SAW = /^saw (.*)$/m;
+
+async function open() {
+  const site = await openSite();
+  const { store, at } = site;
+  const path = store.root;
+  const principals = [
+    principalOf('admin', 'admin'),
+    principalOf('writer', 'load'),
+    principalOf('reader', 'read', [path, `file://${at('out')}`]),
+  ];
+  await writeFile(at('access.yaml'), JSON.stringify(principals), { mode: 0o600 });
+  await writeFile(at('token'), 'reader\n');
+  await mkdir(at('out'));
+  const certificates = await CertificateFiles.write(at(''));
+  const cluster = await Cluster.start({
+    peers: 1,
+    mounts: [store.mount, `file://${at('out')},writes=through`],
+    token: 'admin',
+    env: { ...certificates.env, RINGLOAD_ACCESS_FILE: at('access.yaml') },
+  });
+  const { api, restPort } = cluster.peers[0]!;
+  const access = {
+    RINGLOAD_PEER: `https://127.0.0.1:${restPort}`,
+    RINGLOAD_CA_FILE: certificates.caFile,
+  };
+  const admin = async (...words: string[]): Promise<void> => {
+    const env = { ...access, RINGLOAD_TOKEN: 'admin' };
+    const { exitCode, stderr } = await runInside(words, { env });
+    if (exitCode !== 0) throw new Error(stderr);
+  };
+  const snapshots = async () => (await api.json<SnapshotList>('GET', '/v1/snapshots')).snapshots;
+  const holders = async () => (await snapshots()).flatMap((it) => it.holders);
+  const put = (version: string) => store.put('version', Buffer.from(version));
+  /** @param name of the directory above its mount */
+  const start = (name: string, flags: string[], script = SEE, env = {}): Promise<Child> => {
+    const folder = `mnt-${name}/data`;
+    const load = flags.includes('--load') ? [] : ['--load', path, '--mount', folder];
+    const words = [...RUN, '--cluster', ...load, ...flags, '--', 'sh', '-c', script];
+    return site.launch(words, { ...access, RINGLOAD_TOKEN: 'reader', M: folder, ...env });
+  };
+  return {
+    site,
+    path,
+    access,
+    admin,
+    snapshots,
+    holders,
+    put,
+    start,
+    async run(...given: Parameters<typeof start>) {
+      const job = await start(...given);
+      const { code } = await job.exited;
+      return { code, saw: SAW.exec(job.logs())?.[1], logs: job.logs() };
+    },
+    /** @returns what a job sees of the new snapshot */
+    async publish(version: string): Promise<string> {
+      await put(version);
+      await admin('load', path, '--snapshot');
+      return `[${(await snapshots()).find(({ current }) => current)?.id}] ${version}`;
+    },
+    async untilClean(): Promise<void> {
+      await site.untilClean();
+      await waitFor(async () => (await holders()).length === 0, { what: 'the end of all holds' });
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      site.signal('SIGKILL');
+      await cluster[Symbol.asyncDispose]();
+      await site[Symbol.asyncDispose]();
+    },
+  };
+}
+
+const hostOfList = (host: string): string[] => ['--hosts', 'a,b', '--job', 'j', '--host', host];
+const sawOf = async (job: Child) => (await said(job, SAW))[1];
+
+test('run --cluster: hosts share a snapshot until a rollback, and a killed job leaves nothing', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, path } = world;
+  const bad = await world.publish('bad');
+  const first = await world.start('a', hostOfList('a'), `${SEE}; ${after('never')}`);
+  t.is(await sawOf(first), bad);
+  const back = await world.publish('newer');
+  t.like(await world.run('b', hostOfList('b'), `${SEE}; exit 3`), { code: 3, saw: bad });
+
+  // The other host of the earlier job still runs.
+  await world.publish('worse');
+  await world.admin('snapshot', 'rollback', path);
+  t.like(await world.run('b', hostOfList('b')), { code: 0, saw: back });
+  process.kill(first.pid, 'SIGKILL');
+  await site.untilClean();
+  await world.publish('newest');
+  t.like(await world.run('a', hostOfList('a')), { code: 0, saw: back });
+  t.deepEqual([await site.leftovers(), await world.holders()], [[], []]);
+});
+
+further('run --cluster: it loads what is missing, and publishes over nothing', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, path, access } = world;
+  const writer = { RINGLOAD_TOKEN: 'writer' };
+  await world.put('one');
+  const refused = await world.run('a', []);
+  t.like(refused, { code: 5, saw: undefined });
+  t.regex(refused.logs, /needs the role load/);
+
+  await world.admin('load', path);
+  await world.put('two');
+  const plain = await world.run('a', [], SEE, { RINGLOAD_SNAPSHOT: 'outer' });
+  t.like(plain, { code: 0, saw: '[] one' });
+  t.regex(plain.logs, /warning: the path gets no snapshot/);
+  await world.admin('cache', 'free', path);
+
+  const made = await world.run('a', [], SEE, writer);
+  const [{ id } = { id: '' }] = await world.snapshots();
+  t.like(made, { code: 0, saw: `[${id}] two` });
+  t.notRegex(made.logs, /warning/);
+  await world.publish('three');
+  const byNumber = ['--load', `${path},snapshot=${id.split('-')[0]}`, '--mount', 'mnt-a/data'];
+  t.like(await world.run('a', byNumber), { code: 0, saw: `[${id}] two` });
+  const unknown = await world.run('a', ['--load', `${path},snapshot=99`]);
+  t.regex(unknown.logs, /has no snapshot .99.: it has/);
+  t.not(unknown.code, 0);
+
+  const output = ['--write', `file://${site.at('out')}`, '--write-mount', 'mnt-out'];
+  t.like(await world.run('a', output), { code: 5, saw: undefined });
+  t.like(await world.run('a', output, 'cp "$M/version" mnt-out/model', writer), { code: 0 });
+  t.is(await readFile(site.at('out/model'), 'utf8'), 'three');
+  const closed = await world.run(
+    'a',
+    ['--write', `${path}/x`, '--write-mount', 'mnt-out'],
+    SEE,
+    writer,
+  );
+  t.regex(closed.logs, /cannot write/);
+
+  // Without a mount and a store, and with options in place of the variables.
+  await site.store[Symbol.asyncDispose]();
+  const flags = ['--peer', access.RINGLOAD_PEER, '--ca-file', access.RINGLOAD_CA_FILE];
+  const cat = `${RUN.slice(0, 2).join(' ')} cat "${path}/.snapshot/$RINGLOAD_SNAPSHOT/version"`;
+  const job = await world.start(
+    'a',
+    [...flags, '--token-file', 'token', '--load', path],
+    `echo "saw $(${cat})"; ${after('never')}`,
+    { RINGLOAD_PEER: '', RINGLOAD_CA_FILE: '', RINGLOAD_TOKEN: '' },
+  );
+  t.is(await sawOf(job), 'three');
+  t.like(await world.holders(), [{ by: 'reader' }]);
+  t.regex((await world.run('b', [])).saw ?? '', / three$/);
+  process.kill(job.pid, 'SIGKILL');
+  await world.untilClean();
+});
+
+further('run --cluster: a late host stays with its job, also after a rollback', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, path } = world;
+  const step = (node: number, task: number) => ({
+    ...{ SLURM_JOB_ID: '7', SLURM_STEP_ID: '0', SLURM_STEP_NUM_NODES: '2' },
+    ...{ SLURM_STEP_TASKS_PER_NODE: '2,1', SLURMD_NODENAME: `gpu${node}` },
+    ...{ SLURM_NODEID: String(node), SLURM_LOCALID: String(task) },
+  });
+  const good = await world.publish('good');
+  const bad = await world.publish('bad');
+  const tasks = await Promise.all([0, 1].map((task) => world.run('a', [], SEE, step(0, task))));
+  t.like(tasks, [{ saw: bad }, { saw: bad }]);
+  const lease = ['--start-timeout', '20s'];
+  const first = await world.start('a', [...hostOfList('a'), ...lease], `${SEE}; ${after('never')}`);
+  t.is(await sawOf(first), bad);
+  await world.admin('snapshot', 'rollback', path);
+  t.like(await world.run('b', [], SEE, step(1, 0)), { code: 0, saw: bad });
+  t.like(await world.run('b', [...hostOfList('b'), ...lease]), { code: 0, saw: bad });
+  const requeued = { ...step(1, 0), SLURM_RESTART_COUNT: '1' };
+  t.like(await world.run('b', lease, SEE, requeued), { code: 0, saw: good });
+
+  // The steward dies too, so only the lease ends the job's hold.
+  site.signal(
+    'SIGKILL',
+    site
+      .processes()
+      .filter(({ words }) => / run(?:-steward| )/.test(words) && !words.includes('fuse')),
+  );
+  await waitFor(async () => (await world.holders()).length === 0, {
+    what: 'the leases to end',
+    deadlineMs: 120_000,
+  });
+  t.deepEqual(
+    (await site.leftovers()).filter((it) => it.endsWith('/data')),
+    [],
+  );
+});
