@@ -62,7 +62,7 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
     isDetached: false,
   });
   const loaded = loadIn(remedy);
-  const [, root, id] = /ringload snapshot remove (\S+) (\S+)/.exec(remedy) ?? [];
+  const [, root, id] = /ringload snapshot remove (s3:\S+) ([\w-]+)/.exec(remedy) ?? [];
   // The others wait for the writer of the store.
   if (loaded) return (loaded['when'] ?? loaded.every) ? undefined : load(loaded);
   if (root && id)
@@ -75,8 +75,8 @@ export function remedyOf({ remedy = '', path = '' }: Finding): Request | undefin
 
 /** The fields of the first load that the text names. */
 function loadIn(text: string): Load | undefined {
-  const flag = / --([a-z-]+)(?: (?:'([^']*)'|([^\s,;-][^\s,;]*)))?/gy;
-  const [, named, rest = ''] = /ringload load((?: s3:[^\s,;]+)+)(.*)/.exec(text) ?? [];
+  const flag = / --([a-z-]+)(?: (?:'([^']*)'|([^\s,;-][^\s,;)]*)))?/gy;
+  const [, named, rest = ''] = /ringload load((?: s3:[^\s,;)]+)+)(.*)/.exec(text) ?? [];
   const [path, ...others] = named?.trim().split(' ') ?? [];
   if (path === undefined) return undefined;
   const fields: Record<string, unknown> = {};

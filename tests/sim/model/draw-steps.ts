@@ -24,6 +24,7 @@ import type { Load, Person, RuleChange, Step, StepOf } from './manual/steps.ts';
 type Option = keyof typeof LOAD_OPTIONS | 'paths';
 
 const EVERYBODY = Object.keys(PEOPLE) as readonly Person[];
+const LOADERS = EVERYBODY.filter((it) => PEOPLE[it].role !== 'read');
 const OPTIONS = ['paths', ...Object.keys(LOAD_OPTIONS)] as readonly Option[];
 /** Of the kinds of steps, the share that a run favours. */
 const FAVOURED_SHARE = 0.3;
@@ -111,7 +112,7 @@ export class StepDrawer {
   start(near: string): StepOf<'load'> {
     const path = this.#chance.hit(0.8) ? near : this.#nested(near);
     const snapshot = this.#chance.hit(0.7) && { snapshot: true };
-    return this.#loadOf({ path, ...snapshot, ifMissing: true });
+    return this.#perhapsByReader(this.#loadOf({ path, ...snapshot, ifMissing: true }));
   }
 
   /** A change in the bucket that a load with any filter is likely to see. */
@@ -176,7 +177,7 @@ export class StepDrawer {
     return {
       load: [10, () => this.#loadOf(this.#options())],
       change: [10, () => ({ contents: this.#changes(this.#directory()) })],
-      read: [4, request],
+      read: [4, () => this.#perhapsByReader(request())],
       rest: [1, () => ({ followsRemedies: chance.hit(0.7) })],
       rule: [
         4,
@@ -201,7 +202,7 @@ export class StepDrawer {
           force: chance.hit(0.3),
         }),
       ],
-      hold: [2, () => ({ ...ofSnapshot(), which: which() })],
+      hold: [2, () => this.#perhapsByReader({ ...ofSnapshot(), which: which() })],
       release: [1, () => ({ ...ofSnapshot(), which: which() })],
       free: [
         4,
@@ -298,12 +299,16 @@ export class StepDrawer {
   }
 
   #allowed(path: string): Person[] {
-    return EVERYBODY.filter((it) => PEOPLE[it].paths.some((root) => isWithin(root, path)));
+    return LOADERS.filter((it) => PEOPLE[it].paths.some((root) => isWithin(root, path)));
   }
 
-  /** Seldom somebody who may not use the path. */
+  /** Seldom somebody who may not change the path. */
   #person(path: string): Person {
     return this.#pick(this.#chance.hit(0.03) ? EVERYBODY : this.#allowed(path));
+  }
+
+  #perhapsByReader<Some extends { readonly by: Person }>(request: Some): Some {
+    return this.#chance.hit(0.3) ? { ...request, by: 'reader' } : request;
   }
 
   #loadOf(load: Load): StepOf<'load'> {

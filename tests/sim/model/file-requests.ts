@@ -1,20 +1,21 @@
 /** What people read and write through peers. */
 import type { Happenings } from './happenings.ts';
-import { isOutside } from './manual/effects.ts';
+import { isForbidden, isOutside } from './manual/effects.ts';
 import type { Model } from './manual/model.ts';
 import { Originals, type Write } from './manual/originals.ts';
-import { beginListing, beginRead, checkVersioned } from './manual/readers.ts';
+import { beginListing, beginRead, causesOfRead, checkVersioned } from './manual/readers.ts';
+import { judged, type FileKind } from './manual/refusals.ts';
 import { ABSENT, filesIn, isWithin, overlaps, type Content, type StepOf } from './manual/steps.ts';
 import { bytesOf, contentOfEtag, etagOf } from './shared-bucket.ts';
 import type { Caller, Refusal, Stage } from './stage.ts';
-
-type FileRequest = StepOf<'read' | 'put' | 'delete' | 'copy' | 'move' | 'download' | 'rename'>;
 
 export class FileRequests {
   readonly #stage: Stage;
   readonly #model: Model;
   readonly #originals: Originals;
   #renameCount = 0;
+  /** Of the request under way. */
+  #isForbidden = false;
 
   constructor(stage: Stage, model: Model, happenings: Happenings) {
     this.#stage = stage;
@@ -28,8 +29,9 @@ export class FileRequests {
   }
 
   /** Resolves with false if there is nothing to ask for. */
-  async send(request: FileRequest): Promise<unknown> {
+  async send(request: StepOf<FileKind>): Promise<unknown> {
     const { path } = request;
+    this.#isForbidden = isForbidden(request);
     const next = { ...request, at: request.at + 1 };
     switch (request.kind) {
       case 'read':
@@ -86,16 +88,16 @@ export class FileRequests {
     const { root } = oldest;
     const readIn = (id: string) =>
       stage.read(at, `${root}/.snapshot/${id}${path.slice(root.length)}`);
-    checkVersioned(model, oldest, path, await readIn(oldest.id));
+    checkVersioned(model, oldest, path, stage.nowMs(), await readIn(oldest.id));
     const [repeat, id] =
       all
         .flatMap((it) => [...it.ids].map((id) => [it, id] as const))
         .find(([, id]) => !model.snapshots.has(id)) ?? [];
     // Any snapshot with these files may serve the id.
     if (repeat && id && all.every(({ files }) => !files.get(path)!.risk))
-      checkVersioned(model, repeat, path, await readIn(id));
+      checkVersioned(model, repeat, path, stage.nowMs(), await readIn(id));
     const removed = model.removedIds.get(root);
-    if (removed === undefined || model.faultCount > 0) return;
+    if (removed === undefined || model.hosts.awayCount(stage.nowMs()) > 0) return;
     const isGone = typeof (await readIn(removed)) === 'string';
     model.require(isGone, '1 a removed id stays removed', path, removed);
   }
@@ -113,22 +115,21 @@ export class FileRequests {
   async #write(write: Write, ask: () => Promise<unknown>): Promise<void> {
     const [model, sinceMs] = [this.#model, this.#stage.nowMs()];
     const changed = filesIn(write.path, ...(write.kind === 'rename' ? [write.source] : []));
-    const mayBeHidden = write.kind === 'delete' && this.#originals.mayBeHidden(write.path);
     const wanted =
       write.kind === 'put' ? write.content : write.kind === 'delete' ? ABSENT : undefined;
     this.#originals.write = write;
     const before = changed.map((path) => [path, model.mayGet(path, sinceMs)] as const);
     try {
-      await ask();
+      const causes = (ms: number) => ({
+        ...this.#originals.causesOf(write, ms),
+        forbidden: this.#isForbidden,
+      });
+      await judged(model, write, causes, ask);
       if (!this.#stage.leader())
         for (const [path, older] of before) model.unordered.set(path, older);
     } catch (thrown) {
-      const { code, message } = thrown as Refusal;
-      if (code !== 'forbidden') for (const path of changed) model.write(path, false);
-      const losesNothing =
-        write.kind === 'put' || (write.kind === 'delete' && (write.ifMatch || !mayBeHidden));
-      const mayFail = code === 'forbidden' || !losesNothing || !model.isCalm(sinceMs - 15_000);
-      model.require(mayFail, '2 a write that loses nothing works', write.path, message);
+      if ((thrown as Refusal).code !== 'forbidden')
+        for (const path of changed) model.write(path, false);
       throw thrown;
     } finally {
       this.#originals.write = undefined;
@@ -179,10 +180,16 @@ export class FileRequests {
 
   /** As a FUSE mount does, it names the version of a file that it has looked up. */
   async #rename({ path, source, ...caller }: StepOf<'rename'>): Promise<void> {
-    const stage = this.#stage;
+    const [stage, model] = [this.#stage, this.#model];
     const isFile = filesIn(source)[0] === source;
+    const causes = (ms: number) => ({
+      ...causesOfRead(model, source, model.shownOf(source), ms),
+      ufs_not_found: model.mayGet(source, ms, model.hosts.awayCount(ms) > 0).has(ABSENT),
+      forbidden: this.#isForbidden,
+    });
+    const lookUp = () => stage.ask(caller, 'GET /v1/files', { path: source });
     const { version } = isFile
-      ? await stage.ask(caller, 'GET /v1/files', { path: source })
+      ? await judged(model, { kind: 'lookup', path: source }, causes, lookUp)
       : { version: undefined };
     const input = { path, source, version, id: String(++this.#renameCount) };
     return this.#write({ kind: 'rename', path, source }, async () => {

@@ -13,6 +13,7 @@ import {
   PART_FILE_COUNT,
   PARTS,
   FILES,
+  hasLabel,
   INDEXES,
   NAMES,
   type Content,
@@ -23,8 +24,6 @@ import { bytesOf, etagOf } from './shared-bucket.ts';
 import { ADMIN, Refusal, REGION_COUNT, type Stage } from './stage.ts';
 
 const YEAR_MS = 365 * 86_400_000;
-/** Until a member is down, and the others know it. */
-const SETTLING_MS = 10_000;
 const HOST_MAX_COUNT = 6;
 
 export class Happenings {
@@ -34,6 +33,8 @@ export class Happenings {
   constructor(stage: Stage, model: Model) {
     this.#stage = stage;
     this.#model = model;
+    for (const [at, { id }] of stage.peers.entries()) model.hosts.add(id, hasLabel(at));
+    model.hosts.rest();
     const first = FILES.filter((path) => NAMES.slice(0, 4).some((name) => path.endsWith(name)));
     for (const [at, path] of first.entries())
       this.put(path, at + 1, BETWEEN_FILES_MS + (at % 3 ? YEAR_MS : -YEAR_MS));
@@ -74,11 +75,6 @@ export class Happenings {
     }
   }
 
-  unsettle(ms = 0): void {
-    const model = this.#model;
-    model.unsettledUntilMs = Math.max(model.unsettledUntilMs, model.nowMs() + ms + SETTLING_MS);
-  }
-
   /** Whether a majority of the voters would be left for good, with the label. */
   canSpare(gone: readonly SimPeer[]): boolean {
     const { cluster } = this.#stage.leader()?.services ?? {};
@@ -115,8 +111,8 @@ export class Happenings {
     );
     for (const id of [...dead.map((it) => it.id), ...stuck]) {
       this.#stage.world.say(`${id} is removed by force`);
-      if (stuck.includes(id)) this.#model.loseHost(true);
-      this.unsettle();
+      if (stuck.includes(id)) this.#model.loseHost(id, true);
+      this.#model.hosts.unsettle();
       await this.#stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id, force: 'true' });
     }
     return true;
@@ -139,18 +135,23 @@ export class Happenings {
   }
 
   async #fill(isDetached: boolean): Promise<void> {
-    const stage = this.#stage;
+    const [stage, { asked }] = [this.#stage, this.#model];
     this.#model.isFull = true;
     this.#model.weigh();
     for (const path of [0, 1, 2].map((part) => `${BUCKET}/large/${part}`)) {
       this.#putLarge(path, 0.4 * this.#roomInFiles());
       try {
-        const { jobId: id } = await stage.ask(
-          ADMIN,
-          'POST /v1/jobs',
-          {},
-          { path, segmentSize: REGION_BYTES },
-        );
+        const load = { path, segmentSize: REGION_BYTES };
+        const id = await asked.during(load, ADMIN.by, async () => {
+          const { jobId, followUpJobId = jobId } = await stage.ask(
+            ADMIN,
+            'POST /v1/jobs',
+            {},
+            load,
+          );
+          asked.expect(followUpJobId);
+          return jobId;
+        });
         if (!isDetached) await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '10s' });
       } catch (thrown) {
         if (!(thrown instanceof Refusal)) throw thrown;
@@ -166,10 +167,11 @@ export class Happenings {
     const host = stage.peers.at(-1)!;
     const isMember = () =>
       [stage.world.history.state.members.get(host.id)].some((it) => it && isOnRing(it));
-    this.unsettle();
+    this.#model.hosts.unsettle();
     if (!(await stage.waitFor(() => host.services && isMember(), 60_000)))
       throw new Error('a host cannot join');
-    this.unsettle();
+    this.#model.hosts.add(host.id, hasLabel(stage.peers.indexOf(host)));
+    this.#model.hosts.unsettle();
   }
 
   async #kill({ at, count }: StepOf<'die'>): Promise<void> {
@@ -180,9 +182,9 @@ export class Happenings {
     for (const host of gone) {
       host.crash(true);
       host.isRetired = true;
-      this.#model.loseHost(true);
+      this.#model.loseHost(host.id, true);
     }
-    this.unsettle();
+    this.#model.hosts.unsettle();
   }
 
   async #interrupt({
@@ -194,19 +196,21 @@ export class Happenings {
     const host = await stage.hostAt(at);
     const { life } = host.running!;
     stage.away.add(host);
-    this.#model.loseHost(false);
-    this.unsettle(1000 * seconds);
+    const comeBack = this.#model.hosts.leave(host.id);
+    if (kind === 'wipe') this.#model.loseHost(host.id);
+    this.#model.hosts.unsettle(1000 * seconds);
     if (kind === 'stall') life.pause();
     else if (kind === 'restart') await host.stop();
     else if (kind === 'crash') host.crash(true);
     else host.wipeCache();
-    this.unsettle(1000 * seconds);
+    this.#model.hosts.unsettle(1000 * seconds);
     void stage.sleep(1000 * seconds).then(async () => {
       if (kind === 'stall') life.resume();
       else host.start();
       await stage.waitFor(() => host.services ?? host.isRetired, Infinity);
       stage.away.delete(host);
-      this.unsettle();
+      comeBack();
+      this.#model.hosts.unsettle();
     });
   }
 }

@@ -2,7 +2,7 @@
 import { findingsOf, probedOf } from '../../../src/findings/findings.ts';
 import { remedyOf } from './commands.ts';
 import type { Happenings } from './happenings.ts';
-import { checkAtRest, isSameFinding, noteRest } from './manual/at-rest.ts';
+import { checkAtRest, isSameFinding, mayTakeLong, noteRest } from './manual/at-rest.ts';
 import type { Model } from './manual/model.ts';
 import type { AtRest } from './manual/reports.ts';
 import { PIN_SLACK_MS } from './manual/rules.ts';
@@ -10,7 +10,9 @@ import { ABSENT, BULK, isWithin, MARKER } from './manual/steps.ts';
 import type { Requests } from './requests.ts';
 import { ADMIN, type Stage } from './stage.ts';
 
-const RESTING_MAX_MS = 150_000;
+const RESTING_MAX_MS = 300_000;
+/** The "about ten minutes" of the manual. */
+const ROUTINE_MS = 630_000;
 /** Longer than the wait for a replaced version to go, and than the interval of a schedule. */
 const SWEEP_MS = 4000;
 const QUIET_MS = 12_000;
@@ -33,35 +35,33 @@ export async function inspect(parts: Parts, followsRemedies: boolean): Promise<v
   if (seen && followsRemedies) await followRemedies(parts, seen);
 }
 
-/** What is broken at first may be right after the next count. */
-async function checkedRest(parts: Parts, recounts: boolean): Promise<AtRest | undefined> {
+/** The states hold by themselves, and then also for a new leader, which counts all kept paths anew. */
+async function checkedRest(parts: Parts, changesLeader: boolean): Promise<AtRest | undefined> {
+  const seen = await judgedRest(parts);
+  if (!changesLeader || !seen?.states.some(({ isKept }) => isKept)) return seen;
+  await changeLeader(parts.stage);
+  return judgedRest(parts, COUNT_MS);
+}
+
+/** Looks again only while the manual gives the cluster more time for all that is broken. */
+async function judgedRest(parts: Parts, leastMs?: number): Promise<AtRest | undefined> {
   const { stage, model } = parts;
-  let seen = await rest(parts);
-  if (recounts && seen?.states.some(({ isKept }) => isKept)) {
-    await recount(stage);
-    seen = await rest(parts, COUNT_MS);
-  }
-  for (let isLast = false; seen; isLast = true) {
-    const count = model.broken.length;
+  let seen = await rest(parts, leastMs);
+  for (const firstMs = stage.nowMs(); seen;) {
+    const [count, waitedMs, looked] = [model.broken.length, stage.nowMs() - firstMs, seen];
     checkAtRest(model, seen);
-    if (isLast || model.broken.length === count) {
-      noteRest(model, seen);
-      return seen;
-    }
-    stage.world.say(
-      `not yet: ${model.broken
-        .splice(count)
-        .map(({ promise }) => promise)
-        .join()}`,
-    );
-    await recount(stage);
-    seen = await rest(parts);
+    const broken = model.broken.slice(count);
+    if (broken.length === 0) noteRest(model, seen);
+    if (broken.length === 0 || waitedMs > ROUTINE_MS) return seen;
+    model.broken.splice(count, Infinity, ...broken.filter((it) => !mayTakeLong(looked, it)));
+    if (model.broken.length > count) return undefined;
+    stage.world.say(`not yet: ${broken.map(({ promise }) => promise).join()}`);
+    seen = await rest(parts, Math.min(ROUTINE_MS / 10, Math.max(SWEEP_MS, waitedMs)));
   }
   return undefined;
 }
 
-/** The leader counts kept paths every ten minutes. A new one does so at once, which costs less to simulate. */
-async function recount(stage: Stage): Promise<void> {
+async function changeLeader(stage: Stage): Promise<void> {
   const { members } = await stage.ask(ADMIN, 'GET /v1/cluster', {});
   const next = members.find(({ role, state }) => role === 'voter' && state === 'up');
   if (next) {
@@ -121,7 +121,7 @@ async function rest(
         nowMs <
           Math.max(
             quietFromMs,
-            model.unsettledUntilMs,
+            model.hosts.unsettledUntilMs,
             model.bucket.awayUntilMs + 2 * QUIET_MS,
             changedMs + quietMs,
           ),
@@ -140,10 +140,7 @@ async function rest(
     else if (model.touches.length === touchCount && model.passes.size === 0) seen = looked;
     return seen !== undefined;
   };
-  if (!(await stage.waitFor(attempt, RESTING_MAX_MS, LOOK_INTERVAL_MS))) {
-    await recount(stage);
-    await stage.waitFor(attempt, RESTING_MAX_MS, LOOK_INTERVAL_MS);
-  }
+  await stage.waitFor(attempt, RESTING_MAX_MS, LOOK_INTERVAL_MS);
   model.require(
     seen !== undefined,
     '4 the cluster comes to rest',

@@ -28,7 +28,6 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
   const stage = new Stage(run, log);
   const { world } = stage;
   const model = new Model(() => stage.nowMs(), run.isVersioned, LOAD_OPTIONS);
-  model.hostCount = run.hostCount;
   const commands: string[] = [];
   let isOver = false;
   await stage.formed();
@@ -41,7 +40,10 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
     isLast = isOver;
     await world.time.step(world.time.nowMs + 1000);
     const { state } = world.history;
-    if (state.jobs !== seen.jobs || state.snapshots !== seen.snapshots) tell(model, (seen = state));
+    if (state.members !== seen.members)
+      for (const { id, state: it } of state.members.values()) if (it === 'down') model.loseHost(id);
+    if (state.jobs !== seen.jobs || state.snapshots !== seen.snapshots) tell(model, state);
+    seen = state;
     if (world.violation)
       model.require(false, '4 the simulator finds nothing', '', world.violation.message);
   }

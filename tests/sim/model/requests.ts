@@ -6,21 +6,20 @@ import {
   checkOptions,
   checkRule,
   checkStaying,
-  isOutside,
+  isForbidden,
 } from './manual/effects.ts';
+import {
+  causesOf,
+  isOfCluster,
+  judged,
+  snapshotNamed,
+  type ClusterRequest,
+} from './manual/refusals.ts';
 import { checkSettings } from './manual/settings.ts';
 import type { Model, Snapshot } from './manual/model.ts';
 import { bytesBelow } from './manual/room.ts';
 import { beforeStart } from './manual/starts.ts';
-import {
-  BUCKET,
-  isWithin,
-  LOAD_WAIT,
-  rootsOf,
-  type Request,
-  type StepOf,
-  type Which,
-} from './manual/steps.ts';
+import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from './manual/steps.ts';
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
 
@@ -41,10 +40,18 @@ export class Requests {
   async send(request: Request): Promise<boolean> {
     const model = this.#model;
     try {
-      const isDone = (await this.#send(request)) !== false;
+      const result = isOfCluster(request)
+        ? await judged(
+            model,
+            request,
+            (ms) => causesOf(model, request, ms),
+            () => this.#send(request),
+          )
+        : await this.#files.send(request);
+      const isDone = result !== false;
       model.require(
-        !isDone || !isOutside(request),
-        '3 a team stays within its paths',
+        !isDone || !isForbidden(request),
+        '3 a principal stays within its paths and its role',
         request.path,
         request.by,
       );
@@ -52,12 +59,6 @@ export class Requests {
     } catch (thrown) {
       if (!(thrown instanceof Refusal)) throw thrown;
       this.#stage.world.say(`refused: ${thrown.message}`);
-      model.require(
-        thrown.code !== 'internal',
-        '3 a request has no internal error',
-        request.path,
-        thrown.message,
-      );
       return false;
     } finally {
       model.weigh();
@@ -65,12 +66,12 @@ export class Requests {
   }
 
   /** Resolves with false if there is nothing to ask for. */
-  #send(request: Request): Promise<unknown> {
+  #send(request: ClusterRequest): Promise<unknown> {
     const [stage, { rules }] = [this.#stage, this.#model];
     const { path } = request;
     switch (request.kind) {
       case 'load':
-        return this.#load(request);
+        return this.#model.asked.during(request.load, request.by, () => this.#load(request));
       case 'stop':
       case 'retry':
       case 'verify':
@@ -100,8 +101,10 @@ export class Requests {
           rules: [{ path, ...request.rule }],
           schedules: [request.load],
         };
-        return stage
-          .ask(request, 'POST /v1/cluster/setup', { prune: String(request.prune) }, setup)
+        const ask = () =>
+          stage.ask(request, 'POST /v1/cluster/setup', { prune: String(request.prune) }, setup);
+        return this.#model.asked
+          .during(request.load, request.by, ask)
           .then(() => rules.replace(path, request.rule, request.prune));
       }
       case 'transfer':
@@ -109,7 +112,7 @@ export class Requests {
       case 'forget':
         return this.#changeMembers(request);
       case 'placement':
-        this.#happenings.unsettle();
+        this.#model.hosts.unsettle();
         return stage.ask(
           request,
           'POST /v1/cluster/placement',
@@ -122,8 +125,6 @@ export class Requests {
           .then(() => (rules.mountFreshness = request.freshness));
       case 'remount':
         return this.#remount();
-      default:
-        return this.#files.send(request);
     }
   }
 
@@ -145,6 +146,7 @@ export class Requests {
       warnings = [],
     } = await stage.ask(request, 'POST /v1/jobs', {}, load);
     const id = followUpJobId ?? jobId;
+    if (followUpJobId ?? outcome !== 'already-running') model.asked.expect(id);
     if (load.keep)
       for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep }, id);
     const accepted = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
@@ -185,7 +187,7 @@ export class Requests {
   async #start(request: StepOf<'load'>): Promise<void> {
     const [stage, model, { load, by }] = [this.#stage, this.#model, request];
     const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
-    const judge = beforeStart(model, load, schedules);
+    const judge = beforeStart(model, request, schedules);
     const answer = await stage.ask(request, 'POST /v1/jobs', {}, load).catch((thrown: unknown) => {
       if (thrown instanceof Refusal) judge(thrown.code);
       throw thrown;
@@ -195,6 +197,7 @@ export class Requests {
       judge(answer);
       return;
     }
+    if (outcome !== 'already-running') model.asked.expect(id);
     const { spec } = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });
     const started = outcome === 'already-running' ? undefined : spec;
     judge({ ...answer, started });
@@ -260,14 +263,9 @@ export class Requests {
     return true;
   }
 
-  #named(path: string, which: Which): Snapshot | undefined {
-    const all = this.#model.snapshotsOf(path);
-    return all.find(({ id }) => id === which) ?? all.at(which === 'oldest' ? 0 : -1);
-  }
-
   async #rollBack(request: StepOf<'rollback'>): Promise<void> {
     const [stage, model, { path, which }] = [this.#stage, this.#model, request];
-    const id = which && this.#named(path, which)?.id;
+    const id = which && snapshotNamed(this.#model, path, which)?.id;
     const shown = await stage.ask(request, 'POST /v1/snapshots/rollback', {}, { path, id });
     await stage.sleep(100);
     const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
@@ -324,7 +322,9 @@ export class Requests {
   #remove(request: StepOf<'remove'>): Promise<unknown> {
     const { path, which, force } = request;
     const meant =
-      which === 'all' ? this.#model.snapshotsOf(path) : [this.#named(path, which) ?? []].flat();
+      which === 'all'
+        ? this.#model.snapshotsOf(path)
+        : [snapshotNamed(this.#model, path, which) ?? []].flat();
     const body = {
       path,
       force,
@@ -339,7 +339,7 @@ export class Requests {
 
   async #hold(request: StepOf<'hold' | 'release'>): Promise<false> {
     const { kind, path, which, by } = request;
-    const snapshot = this.#named(path, which);
+    const snapshot = snapshotNamed(this.#model, path, which);
     const body = {
       path,
       id: snapshot?.id ?? 'current',
@@ -375,7 +375,7 @@ export class Requests {
   }
 
   async #changeMembers({ kind, at }: StepOf<'transfer' | 'drain' | 'forget'>): Promise<unknown> {
-    const stage = this.#stage;
+    const [stage, { hosts }] = [this.#stage, this.#model];
     const host = await stage.hostAt(at + 1);
     if (kind === 'transfer')
       return stage.ask(ADMIN, 'POST /v1/cluster/transfer', {}, { to: host.id });
@@ -390,16 +390,15 @@ export class Requests {
     if (stage.away.size > 0 || !this.#happenings.canSpare([host])) return false;
     stage.away.add(host);
     try {
-      this.#model.hasLostHost = true;
-      this.#model.hostCount = Math.min(this.#model.hostCount, stage.hosts.length - 1);
-      this.#happenings.unsettle();
+      hosts.unsettle();
       await stage.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: host.id });
+      hosts.drain(host.id);
       const isOver = async (): Promise<boolean> =>
         (host.isRetired && !host.isUp) || (await this.#happenings.stuckMembers()).length > 0;
       return await stage.waitFor(isOver, 120_000, 1000);
     } finally {
       stage.away.delete(host);
-      this.#happenings.unsettle();
+      hosts.unsettle();
     }
   }
 

@@ -16,6 +16,7 @@ import {
   BULK_FILE_BYTES,
   isWithin,
   FILES,
+  hasLabel,
   LABEL,
   PEOPLE,
   sizeOf,
@@ -38,19 +39,16 @@ const PASSING = new Set([
 ]);
 const PATIENCE_MS = 90_000;
 
-/** The token of a principal with the role `read`. The model draws no step for it. */
-export const READER = 'reader';
-
-const ACCESS = new AccessList([
-  { name: READER, role: 'read', tokenHashes: [hashOf(READER)], keys: new Map() },
-  ...Object.entries(PEOPLE).map(([name, { paths, maxKept }]) => ({
+const ACCESS = new AccessList(
+  Object.entries(PEOPLE).map(([name, { role, paths, maxKept }]) => ({
     name,
-    ...(name === 'admin' ? { role: 'admin' as const } : { role: 'load' as const, paths }),
+    role,
+    ...(role === 'load' && { paths }),
     ...(maxKept && { limits: { maxKept } }),
     tokenHashes: [hashOf(name)],
     keys: new Map(),
   })),
-]);
+);
 
 export interface Caller {
   readonly by: Person;
@@ -58,6 +56,7 @@ export interface Caller {
 }
 
 export const ADMIN: Caller = { by: 'admin', at: 0 };
+export const READER: Person = 'reader';
 
 /** The error document of a response. */
 export class Refusal extends Error {
@@ -88,7 +87,7 @@ export class Stage extends SimCluster {
         access: ACCESS,
         configure: (config, index) => ({
           ...config,
-          peer: { ...config.peer, labels: index % 2 === 0 ? [LABEL] : [] },
+          peer: { ...config.peer, labels: hasLabel(index) ? [LABEL] : [] },
           ufs: { ...config.ufs, mounts: [] },
           raft: { ...config.raft, tickMs: 250 },
           liveness: { ...config.liveness, pingIntervalMs: 1000 },

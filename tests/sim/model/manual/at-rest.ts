@@ -1,12 +1,23 @@
 /** Promises 4 and 5, of `docs/reference/kept-paths.md`: what a cluster at rest holds, and what it says about that. */
 import { copiesOn } from './effects.ts';
-import { only, passes, type File, type Held, type Model } from './model.ts';
-import type { AtRest, Finding, PathState, Schedule } from './reports.ts';
+import { only, passes, takesAll, type File, type Held, type Model, type Pass } from './model.ts';
+import type { AtRest, Broken, Finding, PathState, Schedule } from './reports.ts';
 import { checkRoom, protectedBulk } from './room.ts';
-import { ABSENT, BULK, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
+import { ABSENT, BULK, filesIn, INDEXES, isWithin, overlaps, PEOPLE } from './steps.ts';
 
 /** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
 const FURTHER_COPIES_MS = 20_000;
+
+/**
+ * Whether the manual gives the cluster up to ten minutes for it: to drop a spare copy, or to try again with a path
+ * that it reports as `short`. All else has to hold as soon as the cluster says that it has nothing left to do.
+ */
+export function mayTakeLong({ states }: AtRest, { promise, path }: Broken): boolean {
+  const isRetried = states.some(
+    (it) => it.isKept && it.pathState === 'short' && it.paths.some((root) => overlaps(root, path)),
+  );
+  return /protect no more/.test(promise) || (isRetried && /comes back|is short only/.test(promise));
+}
 
 export function checkAtRest(model: Model, seen: AtRest): void {
   for (const file of model.files.values()) {
@@ -23,7 +34,7 @@ export function checkAtRest(model: Model, seen: AtRest): void {
 
 /** What is whole on the disks is no longer at risk. */
 export function noteRest(model: Model, seen: AtRest): void {
-  [model.faultCount, model.hostCount] = [0, seen.hostCount];
+  model.hosts.rest();
   const inSnapshots = [...model.snapshots.values()].flatMap(({ files }) => [...files]);
   for (const [path, held] of [...model.files, ...inSnapshots]) {
     const isKept = held !== model.files.get(path) || isPinned(model, model.files.get(path)!);
@@ -78,7 +89,8 @@ function isIdentifiable(model: Model, held: Held): boolean {
 
 /** Where the bulk has the room, a kept file stays, but need not come back or move. */
 function lacksRoom(model: Model, { risk, pass }: Held): boolean {
-  const mayHaveLost = risk !== undefined || model.unsettledUntilMs >= (pass?.sinceMs ?? Infinity);
+  const mayHaveLost =
+    risk !== undefined || model.hosts.unsettledUntilMs >= (pass?.sinceMs ?? Infinity);
   return mayHaveLost && model.crowdedUntilMs > model.nowMs();
 }
 
@@ -190,17 +202,43 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
           !isIdentifiable(model, held) ||
           copiesOn(seen, path, it) < mostOf(path, held)),
     );
-  const isUncounted =
-    model.hasLostHost ||
-    files.some(([, held]) => !held.pass && [...held.versions].some((it) => it !== ABSENT));
+  const isUncounted = files.some(
+    ([, held]) => !held.pass && [...held.versions].some((it) => it !== ABSENT),
+  );
   const isBehindSnapshot = !snapshot && model.snapshotsOf(root).length > 0;
   const isTrue =
     pathState === 'unproved'
-      ? isUncounted ||
-        /its load is/.test(reason ?? '') ||
-        files.some((it) => mayLack(it) && (isBehindSnapshot || mayBeHidden(model, ...it)))
+      ? isUnprovedFor(model, state, {
+          isHidden: isUncounted || files.some((it) => mayLack(it) && mayBeHidden(model, ...it)),
+          isBehind: isBehindSnapshot && (isUncounted || files.some(mayLack)),
+        })
       : pathState === 'short' && files.some(mayLack);
   model.require(isTrue, `4 a path is ${pathState} only for a reason`, root, reason ?? '', snapshot);
+}
+
+/** Whether the case of `kept-paths.md` holds that the reason names. A plain load of all files of the path ends each. */
+function isUnprovedFor(
+  model: Model,
+  { paths, reason = '' }: PathState,
+  { isHidden, isBehind }: { readonly isHidden: boolean; readonly isBehind: boolean },
+): boolean {
+  if (reason.includes('readers get a later snapshot')) return isBehind;
+  if (reason.includes('without their bytes')) return isHidden;
+  return paths.some((path) => {
+    const loads = model.touches.filter((it) => it.pass && overlaps(it.path, path));
+    const isOfAll = ({ spec }: Pass): boolean =>
+      takesAll(spec) && !spec.snapshot && !spec.metadataOnly;
+    const full = loads.findLast(
+      (it) => it.state === 'SUCCEEDED' && isWithin(it.path, path) && isOfAll(it.pass!),
+    );
+    const since = loads.slice(full ? loads.indexOf(full) : 0);
+    if (reason.includes('its load is')) return since.some((it) => it.state !== 'SUCCEEDED');
+    const copyCount = Math.min(...since.map((it) => it.pass!.spec.replicaCount));
+    return (
+      reason.includes('members have gone') &&
+      model.hosts.deathCount(full?.pass!.sinceMs ?? -Infinity) >= copyCount
+    );
+  });
 }
 
 function checkProtection(model: Model, seen: AtRest): void {
@@ -212,7 +250,7 @@ function checkProtection(model: Model, seen: AtRest): void {
   };
   let belowPinsBytes = bulk.pins;
   const hasFurther =
-    model.nowMs() < model.unsettledUntilMs + FURTHER_COPIES_MS || seen.dead.length > 0;
+    model.nowMs() < model.hosts.unsettledUntilMs + FURTHER_COPIES_MS || seen.dead.length > 0;
   for (const { path, content, segments } of seen.cached) {
     const file = model.files.get(path);
     if (!file) continue;

@@ -1,7 +1,7 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
 import { only, passes, type Model, type Pass, type Snapshot } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
-import { ABSENT, filesIn, INDEXES, isWithin, msOf, PEOPLE, rootsOf } from './steps.ts';
+import { ABSENT, filesIn, INDEXES, isWithin, LABEL, msOf, PEOPLE, rootsOf } from './steps.ts';
 import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
@@ -12,6 +12,13 @@ export function copiesOn({ cached }: Disks, path: string, content: Content): num
     0,
     ...layouts.map(({ segments }) => Math.min(...segments.map((it) => it.copies))),
   );
+}
+
+/** Whether the paths or the role of its principal rule the request out, whatever the cluster has. */
+export function isForbidden(request: Request): boolean {
+  const isStart = request.kind === 'load' && !!request.load['ifMissing'];
+  const onlyReads = isStart || ['read', 'hold', 'release'].includes(request.kind);
+  return isOutside(request) || (PEOPLE[request.by].role === 'read' && !onlyReads);
 }
 
 export function isOutside(request: Request): boolean {
@@ -110,13 +117,14 @@ export function checkEnd(
       );
     }
   }
-  if (state !== 'FAILED' || !model.isCalm(sinceMs - 15_000)) return;
+  if (state !== 'FAILED') return;
   const isEmpty = (root: string): boolean =>
     filesIn(root).every((it) => listed(it).some(({ content }) => content === ABSENT));
   const isOnlyAdded = (path: string): boolean =>
     !!spec.ignoreNew && listed(path).length === 2 && listed(path)[0]!.content === ABSENT;
   const mayFail =
     failure?.code === 'path_not_mounted' ||
+    model.isStoreAway(sinceMs) ||
     roots.some(isEmpty) ||
     files.some(
       (it) =>
@@ -127,9 +135,9 @@ export function checkEnd(
     (spec.snapshot && !files.some((it) => passes(spec, it, model.bucket.newest(it)))) ||
     (spec.fit && model.isFull) ||
     model.crowdedUntilMs >= sinceMs ||
-    (model.hasLostHost && (spec.replicaCount > 1 || spec.on));
+    model.hosts.mayLack(spec.replicaCount, spec.on?.includes(LABEL) === true, sinceMs);
   model.require(
-    !!mayFail || files.length === 0,
+    mayFail || files.length === 0,
     '3 a load fails only for a reason',
     spec.path,
     JSON.stringify(failure),

@@ -4,20 +4,12 @@
  * Where the manual leaves a choice, as for a load that meets a change, a file has a set of possible versions.
  * Nothing in this directory imports the product.
  */
+import { Asked, rootsOfSpec } from './asked.ts';
 import { Bucket, type Version } from './bucket.ts';
+import { Hosts } from './hosts.ts';
 import type { Broken, Job, ListedSnapshot, Spec } from './reports.ts';
 import { Rules } from './rules.ts';
-import {
-  ABSENT,
-  BULK,
-  FILES,
-  filesIn,
-  isWithin,
-  msOf,
-  overlaps,
-  rootsOf,
-  sizeOf,
-} from './steps.ts';
+import { ABSENT, BULK, FILES, filesIn, isWithin, msOf, overlaps, sizeOf } from './steps.ts';
 import type { Content, LoadOption } from './steps.ts';
 
 /** A load from its start on. */
@@ -112,6 +104,12 @@ export function passes(spec: Spec, path: string, { content, mtimeMs }: Version):
   );
 }
 
+const LESSENING = /^(?:fileFilterRegex|include|exclude|m..SizeBytes|modified.*|fit|index)$/;
+
+/** Whether a load takes all files of its paths. */
+export const takesAll = (spec: Spec): boolean =>
+  !Object.entries(spec).some(([name, value]) => value !== undefined && LESSENING.test(name));
+
 function isSurelySame(a: Snapshot, b: Pick<Snapshot, 'pass' | 'files'>): boolean {
   const [one, other] = [a.pass.spec, b.pass.spec];
   return (
@@ -136,6 +134,12 @@ export class Model {
   readonly loadOptions: Readonly<Record<string, LoadOption>>;
   readonly bucket: Bucket;
   readonly rules: Rules;
+  readonly hosts: Hosts;
+  readonly asked = new Asked();
+  /** They are called whenever jobs or snapshots change. */
+  readonly watchers = new Set<() => void>();
+  /** The list of jobs, oldest first. */
+  jobs: readonly Job[] = [];
   readonly files = new Map<string, File>();
   readonly snapshots = new Map<string, Snapshot>();
   /** The last id of each root that somebody has removed. */
@@ -149,6 +153,8 @@ export class Model {
     readonly atMs: number;
     readonly isByPeer: boolean;
     readonly pass?: Pass;
+    /** In which the job of the pass has ended. */
+    readonly state?: string;
   }[] = [];
   /** What readers got before the writes that had no quorum. They may get it until the members have settled. */
   readonly unordered = new Map<string, ReadonlySet<Content>>();
@@ -162,24 +168,21 @@ export class Model {
   readMs = NEVER;
   /** By root, who is removing all snapshots. That takes those too that are published while the request is under way. */
   readonly removingAll = new Map<string, string>();
-  /** The hosts that have failed since the last rest, and the last time at which the members were not settled. */
-  faultCount = 0;
-  unsettledUntilMs = NEVER;
-  /** The fewest members since the last rest, with those that have failed. A file may have no more copies. */
-  hostCount = Infinity;
-  hasLostHost = false;
   failedCount = 0;
   /** The job that somebody asks to retry. */
   retried: string | undefined;
   readonly #lastPasses = new Map<string, Pass>();
   #listed: readonly ListedSnapshot[] = [];
   readonly #publishedMs = new Map<string, number>();
+  /** By root, the maker of its first snapshot. */
+  readonly #owners = new Map<string, string | undefined>();
 
   constructor(nowMs: () => number, isVersioned: boolean, loadOptions: Model['loadOptions']) {
     this.loadOptions = loadOptions;
     this.nowMs = nowMs;
     this.bucket = new Bucket(isVersioned);
     this.rules = new Rules(nowMs);
+    this.hosts = new Hosts(nowMs);
     for (const path of FILES) {
       const times = { writtenMs: NEVER, touchedMs: NEVER, forgottenMs: NEVER };
       const held = { versions: new Set([ABSENT]), deathCount: 0 };
@@ -212,15 +215,28 @@ export class Model {
       .map(({ jobId, current }) => ({ spec: this.#lastPasses.get(jobId)!.spec, current }));
   }
 
+  /** Who may roll the directory back. */
+  ownerOf(root: string): string | undefined {
+    return this.#owners.get(root);
+  }
+
   passesOver(path: string): Pass[] {
     return [...this.passes.values()].filter(({ roots }) => roots.some((it) => overlaps(it, path)));
   }
 
   /** Whether the store and all hosts have been in order from that time on. */
   isCalm(sinceMs: number): boolean {
-    return (
-      this.faultCount === 0 && Math.max(this.bucket.awayUntilMs, this.unsettledUntilMs) < sinceMs
-    );
+    return Math.max(this.bucket.awayUntilMs, this.hosts.unsettledUntilMs) < sinceMs;
+  }
+
+  /** Whether a peer may have found the store unreachable at some time from then on. */
+  isStoreAway(sinceMs: number): boolean {
+    return this.bucket.awayUntilMs + OUTAGE_NOTICED_MS >= sinceMs;
+  }
+
+  /** Whether the caches may lack the file, or no host that has it may have responded from that time on. */
+  mayMiss({ risk, pass }: Held, sinceMs: number): boolean {
+    return risk !== undefined || this.hosts.mayHideAll(pass?.spec.replicaCount ?? 1, sinceMs);
   }
 
   /** The snapshot whose version of the file readers get, unless a write may lie on top of it. */
@@ -234,7 +250,7 @@ export class Model {
   /** What a read of the file may get that has begun at that time. */
   mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
     const { held, mayBePlain } = this.shownOf(path);
-    if (sinceMs > this.unsettledUntilMs) this.unordered.clear();
+    if (sinceMs > this.hosts.unsettledUntilMs) this.unordered.clear();
     return new Set([
       ...(this.unordered.get(path) ?? []),
       ...[...(held?.versions ?? [])].filter((it) => !this.#isOverwritten(path, it)),
@@ -253,7 +269,19 @@ export class Model {
   /** Takes the lists of jobs and snapshots whenever they change. Returns the passes that have ended. */
   follow(jobs: readonly Job[], snapshots: readonly ListedSnapshot[]): [Job, Pass][] {
     const ended: [Job, Pass][] = [];
+    const before = new Map(this.jobs.map(({ id, spec }) => [id, JSON.stringify(spec)]));
+    this.jobs = jobs;
     for (const job of jobs) {
+      if (before.get(job.id) !== JSON.stringify(job.spec)) {
+        const stray = this.asked.strayOptionsOf(job);
+        const text = `${stray.join()} of ${JSON.stringify(job.spec)}`;
+        this.require(
+          stray.length === 0,
+          '3 a job has the options of its request',
+          job.spec.path,
+          text,
+        );
+      }
       const isActive = /WAITING|RUNNING|VERIFYING/.test(job.state);
       if (isActive ? !this.passes.has(job.id) : !this.#lastPasses.has(job.id)) this.#begin(job);
       const pass = this.passes.get(job.id);
@@ -265,6 +293,7 @@ export class Model {
       for (const it of this.snapshotsOf(spec.path))
         if (it.current && spec.snapshot && state === 'SUCCEEDED') it.madeMs = this.nowMs();
     this.weigh();
+    for (const watcher of this.watchers) watcher();
     return ended;
   }
 
@@ -289,13 +318,15 @@ export class Model {
     }
   }
 
-  loseHost(isForGood: boolean): void {
-    this.faultCount++;
-    this.hasLostHost ||= isForGood;
+  /** The host has lost its data, or is down, so the others go on without what it had. */
+  loseHost(id: string, isForGood = false): void {
+    if (isForGood) this.hosts.die(id);
+    if (!this.hosts.lose(id)) return;
+    const { faultCount, fewestCount } = this.hosts;
     for (const [, held] of this.#allHeld()) {
       if (isForGood) held.deathCount++;
-      const copyCount = Math.min(held.pass?.spec.replicaCount ?? 1, this.hostCount);
-      if (held.risk || copyCount <= this.faultCount) held.risk = 'name';
+      const copyCount = Math.min(held.pass?.spec.replicaCount ?? 1, fewestCount);
+      if (held.risk || copyCount <= faultCount) held.risk = 'name';
     }
     this.weigh();
   }
@@ -361,7 +392,7 @@ export class Model {
     const lacks = ({ sinceMs }: Pass): boolean =>
       this.bucket.since(path, Math.max(sinceMs, writtenMs)).some((it) => it.content === ABSENT);
     return (
-      this.bucket.awayUntilMs + OUTAGE_NOTICED_MS >= readMs &&
+      this.isStoreAway(readMs) &&
       this.touches.some((it) => it.pass && isWithin(it.path, path) && lacks(it.pass))
     );
   }
@@ -408,7 +439,7 @@ export class Model {
     const sinceMs = this.nowMs() - (scheduleId ? SCHEDULE_LEAD_MS : 0);
     const pass = {
       spec,
-      roots: rootsOf({ path: spec.path, ...(spec.paths && { paths: spec.paths }) }),
+      roots: rootsOfSpec(spec),
       sinceMs,
       askedMs: sinceMs,
       isRetry: this.retried === id,
@@ -450,19 +481,20 @@ export class Model {
         const full = before === ABSENT ? file.displaced : (file.pass ?? file.displaced);
         file.displaced = isComplete && isTaken ? full : undefined;
         file.pass = undefined;
-        file.risk ??= this.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
+        file.risk ??= this.hosts.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
       } else if (isTaken && file.pass) file.pass = afterCut(file.pass, spec);
     }
-    for (const path of roots) this.touches.push({ path, atMs: this.nowMs(), isByPeer: true, pass });
+    for (const path of roots)
+      this.touches.push({ path, atMs: this.nowMs(), isByPeer: true, pass, state });
     this.#lastPasses.set(id, pass);
   }
 
   #fresh(pass: Pass): Omit<Held, 'versions'> {
-    const risk = this.unsettledUntilMs >= pass.sinceMs ? 'name' : undefined;
+    const risk = this.hosts.unsettledUntilMs >= pass.sinceMs ? 'name' : undefined;
     return {
       pass,
       risk,
-      deathCount: risk ? this.faultCount : 0,
+      deathCount: risk ? this.hosts.faultCount : 0,
       mayBeLost: false,
       isCompared: false,
     };
@@ -488,6 +520,12 @@ export class Model {
       if (!listed.some((it) => it.root === root))
         for (const file of this.filesIn(root))
           Object.assign(file, { risk: 'name', isCompared: true, plainMs: this.nowMs() });
+    }
+    for (const root of new Set([...this.#owners.keys(), ...listed.map((it) => it.root)])) {
+      const makers = this.snapshotsOf(root).flatMap((it) =>
+        it.root === root ? [it.pass.spec.owner] : [],
+      );
+      if (!makers.includes(this.#owners.get(root))) this.#owners.set(root, makers[0]);
     }
     for (const [{ root, pass }, countBefore] of made) {
       const own = this.#ownSnapshots(pass.spec);

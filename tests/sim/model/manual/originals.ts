@@ -3,7 +3,9 @@
  * older one (`semantics/writes.md`).
  */
 import type { Model } from './model.ts';
-import { ABSENT, isWithin, type Content } from './steps.ts';
+import { causesOfRead } from './readers.ts';
+import type { Causes } from './refusals.ts';
+import { ABSENT, filesIn, isWithin, type Content } from './steps.ts';
 
 /** One request that writes. */
 export type Write =
@@ -28,13 +30,43 @@ export class Originals {
     if (content !== ABSENT && content !== newest.content) this.#passedOver.add(newest);
   }
 
-  /** Whether readers may get another version than the bucket has, or a lost host may have known one. */
-  mayBeHidden(path: string): boolean {
+  /** Why a peer may refuse the write. */
+  causesOf(write: Write, sinceMs: number): Causes {
     const model = this.#model;
-    return (
-      model.hasLostHost ||
-      [...model.mayGet(path, model.nowMs())].some((it) => it !== model.bucket.has(path))
-    );
+    const common = { ufs_unavailable: model.isStoreAway(sinceMs) };
+    if (write.kind === 'put') return common;
+    if (write.kind === 'delete')
+      return {
+        ...common,
+        invalid_argument: !write.ifMatch && this.#mayBeHidden(write.path, sinceMs),
+      };
+    const { path, source } = write;
+    const sources = filesIn(source);
+    const isStored = (it: string): boolean => model.bucket.has(it) !== ABSENT;
+    const isHidden = sources.some((it) => this.#mayBeHidden(it, sinceMs));
+    const shown = model.shownOf(sources[0]!);
+    if (write.kind === 'copy')
+      return {
+        ...(shown.held && causesOfRead(model, source, shown, sinceMs)),
+        ...common,
+        ufs_not_found:
+          shown.held?.versions.has(ABSENT) ||
+          (!isStored(source) && (shown.mayBePlain || source === path)),
+        invalid_argument: source === path && shown.held && isHidden,
+      };
+    const isFile = sources[0] === source;
+    return {
+      ...common,
+      ufs_not_found: !sources.some(isStored),
+      ufs_changed: isHidden && (isFile || sources.some((it) => model.shownOf(it).held)),
+      conflict: !isFile && filesIn(path).some(isStored),
+    };
+  }
+
+  /** Whether readers may get another version than the bucket has. */
+  #mayBeHidden(path: string, sinceMs: number): boolean {
+    const model = this.#model;
+    return [...model.mayGet(path, sinceMs)].some((it) => it !== model.bucket.has(path));
   }
 
   /** To be called just before a peer changes the bucket. */

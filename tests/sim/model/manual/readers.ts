@@ -1,5 +1,6 @@
 /** Promise 1: readers get the names and versions of `semantics/versions.md`, `snapshots.md` and `listings.md`. */
-import type { Model, Snapshot } from './model.ts';
+import type { Held, Model, Snapshot } from './model.ts';
+import type { Causes } from './refusals.ts';
 import { ABSENT, filesIn, type Content } from './steps.ts';
 
 export interface Marks {
@@ -13,6 +14,49 @@ export type Got<Value> = string | (Marks & { readonly value: Value });
 const named = (contents: Iterable<Content>): string =>
   [...new Set(contents)].map((it) => (it === ABSENT ? 'nothing' : `v${it}`)).join(' or ');
 
+const codeOf = (error: string): string => error.slice(0, error.indexOf(':'));
+
+/** Why a read of a snapshot's file may fail. */
+function causesInSnapshot(model: Model, path: string, held: Held, sinceMs: number): Causes {
+  const mayMiss = model.mayMiss(held, sinceMs);
+  const isGone = [...held.versions].some((it) => !model.supplies(path, it, true));
+  const isNameAway = held.risk === 'name' || (mayMiss && model.hosts.awayCount(sinceMs) > 0);
+  return {
+    ufs_unavailable: mayMiss && model.isStoreAway(sinceMs),
+    snapshot_lost: (mayMiss && isGone) || held.risk === 'name',
+    peer_unreachable: isNameAway,
+  };
+}
+
+/** Why a read of an ordinary path may fail. */
+export function causesOfRead(
+  model: Model,
+  path: string,
+  { held, mayBePlain }: ReturnType<Model['shownOf']>,
+  sinceMs: number,
+): Causes {
+  const ofSnapshot = held ? causesInSnapshot(model, path, held, sinceMs) : {};
+  if (!mayBePlain) return ofSnapshot;
+  const file = model.files.get(path)!;
+  const mayMiss = model.mayMiss(file, sinceMs) || model.passesOver(path).length > 0;
+  const asksStore =
+    mayMiss ||
+    file.isCompared ||
+    file.versions.has(ABSENT) ||
+    (model.rules.of(path, 'freshness') ?? 'immutable') !== 'immutable';
+  // The file keeps its version while a member that may have it is not yet down.
+  const keepsOlder =
+    mayMiss &&
+    model.hosts.awayCount(sinceMs) > 0 &&
+    [...model.mayGet(path, sinceMs)].some((it) => it !== ABSENT && it !== model.bucket.has(path));
+  return {
+    ...ofSnapshot,
+    ufs_unavailable: ofSnapshot['ufs_unavailable'] || (asksStore && model.isStoreAway(sinceMs)),
+    peer_unreachable: ofSnapshot['peer_unreachable'] || keepsOlder,
+    ufs_changed: keepsOlder,
+  };
+}
+
 /** Call it before a read, and the result with what the read has got. */
 export function beginRead(model: Model, path: string): (got: Got<Content>) => void {
   const sinceMs = model.nowMs();
@@ -23,19 +67,10 @@ export function beginRead(model: Model, path: string): (got: Got<Content>) => vo
     model.readMs = model.nowMs();
     const file = model.files.get(path)!;
     if (typeof got === 'string') {
-      const isCached =
-        !file.risk &&
-        !file.isCompared &&
-        !file.versions.has(ABSENT) &&
-        (model.rules.of(path, 'freshness') ?? 'immutable') === 'immutable';
-      const needsStore =
-        (shown.mayBePlain && (!isCached || model.passesOver(path).length > 0)) || shown.held?.risk;
-      const mayFail =
-        model.faultCount > 0 ||
-        shown.held?.mayBeLost ||
-        shown.held?.risk === 'name' ||
-        (needsStore && !model.isCalm(sinceMs - 15_000));
-      model.require(!!mayFail, '1 a file is readable', path, got);
+      const holds = [shown, model.shownOf(path)].some(
+        (it) => causesOfRead(model, path, it, sinceMs)[codeOf(got)],
+      );
+      model.require(holds, '1 a file is readable', path, got);
       return;
     }
     if (got.isCutOff) return;
@@ -56,18 +91,17 @@ export function beginListing(
   const sinceMs = model.nowMs();
   const before = new Map(filesIn(root).map((path) => [path, model.mayGet(path, sinceMs)]));
   return (got) => {
-    const isCalm = model.isCalm(sinceMs - 15_000);
+    const isCalm = model.isCalm(sinceMs - 15_000) && model.hosts.faultCount === 0;
     if (typeof got === 'string') {
-      const mayLackNames = filesIn(root).some((path) => model.shownOf(path).held?.risk === 'name');
       const needsStore =
         model.snapshotsOf(root).length === 0 ||
         filesIn(root).some((path) => !isListedWithoutStore(model, path, sinceMs));
-      model.require(
-        (!isCalm && needsStore) || mayLackNames,
-        '1 a directory can be listed',
-        root,
-        got,
-      );
+      const code = codeOf(got);
+      const holds =
+        code === 'ufs_unavailable'
+          ? needsStore && model.isStoreAway(sinceMs)
+          : filesIn(root).some((it) => causesOfRead(model, it, model.shownOf(it), sinceMs)[code]);
+      model.require(holds, '1 a directory can be listed', root, got);
       return;
     }
     if (got.isCutOff) return;
@@ -97,7 +131,11 @@ export function beginListing(
 /** A snapshot directory needs the store only for a write whose result the cluster does not know. */
 function isListedWithoutStore(model: Model, path: string, sinceMs: number): boolean {
   const current = model.snapshotsOf(path).find((it) => it.current);
-  if (!current || model.faultCount > 0 || model.unsettledUntilMs >= current.pass.askedMs)
+  if (
+    !current ||
+    model.hosts.faultCount > 0 ||
+    model.hosts.unsettledUntilMs >= current.pass.askedMs
+  )
     return false;
   const { touchedMs, writtenMs } = model.files.get(path)!;
   if (touchedMs < current.pass.sinceMs) return true;
@@ -112,14 +150,15 @@ export function checkVersioned(
   model: Model,
   snapshot: Snapshot,
   path: string,
+  sinceMs: number,
   got: Got<Content>,
 ): void {
   const held = snapshot.files.get(path)!;
   const { id } = snapshot;
   if (!model.snapshots.has(id)) return;
   if (typeof got === 'string') {
-    const mayFail = model.faultCount > 0 || held.risk !== undefined;
-    model.require(mayFail, '1 a snapshot is readable', path, `${id}: ${got}`, id);
+    const holds = causesInSnapshot(model, path, held, sinceMs)[codeOf(got)];
+    model.require(!!holds, '1 a snapshot is readable', path, `${id}: ${got}`, id);
     return;
   }
   const text = `${id} has ${named([got.value])}, not ${named(held.versions)}`;

@@ -61,7 +61,7 @@ export function checkLimits(model: Model, job: Job, pass: Pass): void {
 }
 
 export function checkRoom(model: Model, seen: AtRest): void {
-  const { rules, unsettledUntilMs } = model;
+  const [{ rules }, { unsettledUntilMs }] = [model, model.hosts];
   for (const [path, { spec, sinceMs }] of model.keptParts) {
     const [has, wanted] = [bytesBelow(seen, path), PART_BYTES * spec.replicaCount];
     const isSafe = has >= wanted || unsettledUntilMs >= sinceMs;

@@ -1,7 +1,7 @@
 /** Promise 3 for `--if-missing`, of `docs/reference/semantics/if-missing.md`: a start changes nothing for others. */
-import { only, type Held, type Model, type Snapshot } from './model.ts';
+import { only, takesAll, type Held, type Model, type Snapshot } from './model.ts';
 import type { Schedule, Spec } from './reports.ts';
-import { ABSENT, isWithin, overlaps, rootsOf, type Load } from './steps.ts';
+import { ABSENT, isWithin, overlaps, PEOPLE, rootsOf, type StepOf } from './steps.ts';
 
 /** A response, or the code of a refusal. */
 export type StartResult =
@@ -14,12 +14,10 @@ export type StartResult =
       readonly started?: Spec | undefined;
     };
 
-const LESSENING = /^(?:fileFilterRegex|include|exclude|m..SizeBytes|modified.*|fit)$/;
-
 /** Notes what the cluster has before the request. The function that it returns judges the result. */
 export function beforeStart(
   model: Model,
-  load: Load,
+  { load, by }: StepOf<'load'>,
   schedules: readonly Schedule[],
 ): (result: StartResult) => void {
   const sinceMs = model.nowMs();
@@ -49,6 +47,8 @@ export function beforeStart(
         const isAwaited = isBusy || planned.some(({ spec }) => spec.when);
         if (result === 'pending')
           require(mayLack || (!before && isAwaited), 'waits only for a reason', result);
+        else if (result === 'forbidden' && PEOPLE[by].role === 'read')
+          require(!before && !wasWhole, 'needs only the role read', result);
         else if (result === 'snapshot_lost') require(mayLack, 'fails only for a reason', result);
         else if (result === 'not_found' && before && before === now) {
           const own = held.filter(([file]) => isWithin(path, file));
@@ -61,6 +61,7 @@ export function beforeStart(
       const { outcome, snapshot, warnings = [], started } = result;
       const isLoaded = !!started && (started.paths ?? [started.path]).includes(path);
       require(!isLoaded || (!before && !wasWhole), 'loads only what is missing', result);
+      require(!started || PEOPLE[by].role !== 'read', 'of the role read loads nothing', result);
       require(!started?.snapshot || !hasOthers, 'publishes only where nobody else loads', result);
       const hasSnapshot = snapshot ?? started?.snapshot ?? outcome === 'already-running';
       require(!load['snapshot'] ||
@@ -99,9 +100,8 @@ function hasEnded({ touches }: Model, sinceMs: number): boolean {
 function isWhole(model: Model, path: string): boolean {
   const last = model.touches.findLast((it) => it.isByPeer && overlaps(it.path, path));
   const pass = last && isWithin(last.path, path) ? last.pass : undefined;
-  if (!pass || pass.spec.snapshot || pass.spec.index || model.passesOver(path).length > 0)
-    return false;
-  if (Object.keys(pass.spec).some((name) => LESSENING.test(name))) return false;
+  if (!pass || pass.spec.snapshot || model.passesOver(path).length > 0) return false;
+  if (!takesAll(pass.spec)) return false;
   const isAlone = !model.touches.some((it) => it.atMs >= pass.sinceMs && it.pass !== pass);
   const files = model.filesIn(...pass.roots).filter((it) => only(it) !== ABSENT);
   const isSafe = files.every(

@@ -11,8 +11,8 @@ export const INDEXES: Readonly<Record<string, readonly string[]>> = {
   [`${BUCKET}/lists/inner`]: [`${BUCKET}/d/a/x`, `${BUCKET}/d/a/0.bin`],
   [`${BUCKET}/lists/outer`]: [`${BUCKET}/d/a`, `${BUCKET}/d/b`],
 };
-/** Every second host has it. */
 export const LABEL = 'pool=a';
+export const hasLabel = (host: number): boolean => host % 2 === 0;
 
 /** Large files that never change. Their directory `all` is larger than the caches. */
 export const BULK = `${BUCKET}/bulk`;
@@ -23,12 +23,14 @@ export const PART_FILE_COUNT = 14;
 
 /** The paths of the teams overlap. */
 export const PEOPLE = {
-  admin: { paths: [BUCKET], maxKept: undefined },
-  vision: { paths: [`${BUCKET}/d`, `${BUCKET}/lists`], maxKept: undefined },
+  admin: { role: 'admin', paths: [BUCKET], maxKept: undefined },
+  vision: { role: 'load', paths: [`${BUCKET}/d`, `${BUCKET}/lists`], maxKept: undefined },
   speech: {
+    role: 'load',
     paths: [`${BUCKET}/d/a`, `${BUCKET}/d2`, `${BUCKET}/lists/inner`, `${BULK}/team`],
     maxKept: 512 * 1024,
   },
+  reader: { role: 'read', paths: [BUCKET], maxKept: undefined },
 } as const;
 export type Person = keyof typeof PEOPLE;
 
@@ -36,7 +38,8 @@ export type Person = keyof typeof PEOPLE;
 export type Content = number;
 export const ABSENT: Content = 0;
 
-/** Segments have 1,024 bytes, and these sizes need no padding. */
+export const SEGMENT_BYTES = 1024;
+/** These sizes need no padding. */
 export const sizeOf = (content: Content): number => [384, 1024, 1536, 2560][content % 4]!;
 
 export const isWithin = (root: string, path: string): boolean => `${path}/`.startsWith(`${root}/`);

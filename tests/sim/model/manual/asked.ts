@@ -1,0 +1,118 @@
+/**
+ * Promise 3: a job has the options of its request, and no others. The model takes only the inherited ones from the
+ * cluster (`semantics/loads.md`), so a job that loses or gains an option cannot excuse itself.
+ */
+import type { Job, Spec } from './reports.ts';
+import { rootsOf, SEGMENT_BYTES, type Load, type Person } from './steps.ts';
+
+interface Wish {
+  readonly load: Load;
+  readonly by: Person;
+}
+
+/** By the name in a request, the name in a job. A job has exactly the value of its request. */
+const EXACT = {
+  metadataOnly: 'metadataOnly',
+  keepDeleted: 'keepDeleted',
+  evenPinned: 'evenPinned',
+  fit: 'fit',
+  snapshot: 'snapshot',
+  ignoreNew: 'ignoreNew',
+  when: 'when',
+  bandwidth: 'bandwidthBps',
+  fileFilterRegex: 'fileFilterRegex',
+  include: 'include',
+  exclude: 'exclude',
+  minSize: 'minSizeBytes',
+  maxSize: 'maxSizeBytes',
+  modifiedAfter: 'modifiedAfterMs',
+  modifiedBefore: 'modifiedBeforeMs',
+} as const satisfies Record<string, keyof Spec>;
+
+const textOf = (value: unknown): string => JSON.stringify(value === false ? undefined : value);
+
+export const rootsOfSpec = ({ path, paths }: Spec): readonly string[] =>
+  rootsOf({ path, ...(paths && { paths }) });
+
+export const isSamePaths = (one: readonly string[], other: readonly string[]): boolean =>
+  one.every((it) => other.includes(it)) && other.every((it) => one.includes(it));
+
+export class Asked {
+  #underWay: Wish | undefined;
+  /** The newest one of each set of paths. */
+  #schedules: readonly Wish[] = [];
+  /** By job, the requests that it serves. */
+  readonly #served = new Map<string, readonly Wish[]>();
+  /** Those that a load may inherit its copies and its marker from. */
+  readonly #all: Wish[] = [];
+
+  /** Sends the request for a load or a schedule. */
+  async during<Result>(load: Load, by: Person, ask: () => Promise<Result>): Promise<Result> {
+    const wish = (this.#underWay = { load, by });
+    this.#all.push(wish);
+    try {
+      const result = await ask();
+      // A run of the replaced schedule may be about to start its job.
+      const isSame = (it: Wish): boolean => isSamePaths(rootsOf(it.load), rootsOf(load));
+      const replaced = this.#schedules.findLast(isSame) ?? [];
+      if (load.every)
+        this.#schedules = [this.#schedules.filter((it) => !isSame(it)), replaced, wish].flat();
+      return result;
+    } finally {
+      this.#underWay = undefined;
+    }
+  }
+
+  /** The response to the request under way names this job, which the list of jobs may show only later. */
+  expect(id: string): void {
+    this.#served.set(id, [this.#served.get(id) ?? [], this.#underWay ?? []].flat());
+  }
+
+  hasScheduledSnapshots(roots: readonly string[]): boolean {
+    return this.#schedules.some(
+      ({ load }) => load['snapshot'] && isSamePaths(rootsOf(load), roots),
+    );
+  }
+
+  /** Of a job that is new or has changed: how it differs from the nearest request. Empty if it has its options. */
+  strayOptionsOf({ id, spec, scheduleId }: Job): string[] {
+    const known = [this.#underWay ?? [], this.#served.get(id) ?? []].flat();
+    const wishes = scheduleId ? [...known, ...this.#schedules] : known;
+    const fitting = wishes.filter((it) => this.#differences(it, spec).length === 0);
+    this.#served.set(id, fitting);
+    if (fitting.length > 0) return [];
+    const all = wishes.map((it) => this.#differences(it, spec));
+    return all.sort((a, b) => a.length - b.length)[0] ?? ['request'];
+  }
+
+  #differences({ load, by }: Wish, spec: Spec): string[] {
+    const wanted = { ...load, ...(load['ifMissing'] ? this.#changesOfStart(load, spec) : {}) };
+    const [roots, asked] = [rootsOfSpec(spec), rootsOf(load)];
+    const earlier = this.#all.map((it) => it.load);
+    const inheritsCount = (it: Load): boolean => Number(it['replicas']) >= spec.replicaCount;
+    const isMet: Record<string, boolean> = {
+      paths: load['ifMissing']
+        ? roots.every((it) => asked.includes(it))
+        : isSamePaths(roots, asked),
+      index: !!spec.index === !!load.index,
+      owner: (spec.owner ?? by) === by,
+      reload: spec.reload === (load['reload'] === true || load['skipIfExists'] === false),
+      segmented: spec.segmented === (load['segmented'] !== false),
+      segmentSize: spec.segmentSizeBytes === (load['segmentSize'] ?? SEGMENT_BYTES),
+      replicas:
+        spec.replicaCount >= (Number(load['replicas']) || 1) &&
+        (spec.replicaCount === 1 || earlier.some(inheritsCount)),
+      on: !spec.on || earlier.some((it) => it['on'] ?? it['replicas'] === 'all'),
+    };
+    for (const [option, field] of Object.entries(EXACT))
+      isMet[option] = textOf(wanted[option]) === textOf(spec[field]);
+    return Object.keys(isMet).filter((it) => !isMet[it]);
+  }
+
+  /** A start may load plainly, or take the marker of an unfinished load. `starts.ts` judges whether it should. */
+  #changesOfStart(load: Load, { snapshot, when }: Spec): Load {
+    if (!snapshot) return { snapshot, when: undefined, ignoreNew: undefined };
+    const takesMarker = !load['when'] && when && this.#all.some((it) => it.load['when'] === when);
+    return takesMarker ? { when, ignoreNew: undefined } : {};
+  }
+}

@@ -1,0 +1,223 @@
+/**
+ * Promise 3: a refusal has a cause that the manual gives for its code, and that holds while the request is under way.
+ * `originals.ts` has the causes for writes, `readers.ts` those for reads, and `starts.ts` narrows those for starts.
+ */
+import { isSamePaths, rootsOfSpec } from './asked.ts';
+import { isForbidden } from './effects.ts';
+import type { Model, Snapshot } from './model.ts';
+import type { Job } from './reports.ts';
+import { ABSENT, filesIn, isWithin, LABEL, overlaps, PEOPLE, rootsOf } from './steps.ts';
+import { SEGMENT_BYTES } from './steps.ts';
+import type { Load, Person, Request, StepOf, Which } from './steps.ts';
+
+/** By the code of an error, whether one of its causes holds. */
+export type Causes = Readonly<Record<string, unknown>>;
+
+export type FileKind = 'read' | 'put' | 'delete' | 'copy' | 'move' | 'download' | 'rename';
+type Kind = Exclude<Request['kind'], FileKind>;
+export type ClusterRequest = StepOf<Kind>;
+
+/**
+ * Sends the request, and judges its refusal.
+ * @param causesOf gets the time of sending. It is asked then, whenever the model changes, and at the end.
+ */
+export async function judged<Result>(
+  model: Model,
+  what: { readonly kind: string; readonly path: string },
+  causesOf: (sinceMs: number) => Causes,
+  ask: () => Promise<Result>,
+): Promise<Result> {
+  const sinceMs = model.nowMs();
+  const codes = new Set<string>();
+  const note = (): void => {
+    for (const [code, holds] of Object.entries(causesOf(sinceMs))) if (holds) codes.add(code);
+  };
+  note();
+  model.watchers.add(note);
+  try {
+    return await ask();
+  } catch (thrown) {
+    const { code, message } = thrown as { code?: string; message: string };
+    note();
+    const promise = `3 a refused ${what.kind} has a cause` as const;
+    if (code !== undefined) model.require(codes.has(code), promise, what.path, message);
+    throw thrown;
+  } finally {
+    model.watchers.delete(note);
+  }
+}
+
+export function isOfCluster(request: Request): request is ClusterRequest {
+  return request.kind in CAUSES;
+}
+
+export function causesOf(model: Model, request: ClusterRequest, sinceMs: number): Causes {
+  const own = (CAUSES[request.kind] as Row<Kind>)(model, request, sinceMs);
+  return { ...own, forbidden: isForbidden(request) || own['forbidden'] };
+}
+
+export function snapshotNamed(model: Model, path: string, which: Which): Snapshot | undefined {
+  const all = model.snapshotsOf(path);
+  return all.find(({ id }) => id === which) ?? all.at(which === 'oldest' ? 0 : -1);
+}
+
+type Row<Of extends Kind> = (model: Model, request: StepOf<Of>, sinceMs: number) => Causes;
+
+const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
+  load: (model, { load, by }, sinceMs) => {
+    const causes = ofLoad(model, load, by, sinceMs);
+    if (!load['ifMissing']) return causes;
+    const hasSnapshot = rootsOf(load).some((it) => model.snapshotsOf(it).length > 0);
+    const ofStart = { pending: true, snapshot_lost: hasSnapshot, not_found: hasSnapshot };
+    return { ...causes, ...ofStart, forbidden: PEOPLE[by].role === 'read' };
+  },
+  apply: (model, { load, by }, sinceMs) => ofLoad(model, load, by, sinceMs),
+  stop: (model, { path }) => ({ not_found: !lastJobOf(model, path) }),
+  retry: (model, { path, by }, sinceMs) => {
+    const job = lastJobOf(model, path);
+    if (!job) return { not_found: true };
+    const { spec, state } = job;
+    const load = { ...spec, segmentSize: spec.segmentSizeBytes, replicas: spec.replicaCount };
+    const causes = ofLoad(
+      model,
+      { ...load, index: undefined, on: spec.on?.[0] } as never,
+      by,
+      sinceMs,
+    );
+    return {
+      ...causes,
+      forbidden: spec.snapshot && !isOwnerOrAdmin(by, spec.owner),
+      conflict: state === 'SUCCEEDED' || causes['conflict'] || causes['invalid_argument'],
+    };
+  },
+  verify: (model, { path }) => {
+    const job = lastJobOf(model, path);
+    return { not_found: !job, conflict: job?.state !== 'SUCCEEDED' };
+  },
+  unschedule: () => ({}),
+  rollback: (model, { path, by, which }) => {
+    const all = ownSnapshots(model, path);
+    const owner = model.ownerOf(path);
+    return {
+      not_found: all.length === 0,
+      forbidden: all.length > 0 && !isOwnerOrAdmin(by, owner),
+      conflict: !which && !hasEarlierFiles(all),
+    };
+  },
+  remove: (model, { path, by, which, force }) => {
+    const all = ownSnapshots(model, path);
+    const meant = all.filter((it) => which === 'all' || it === snapshotNamed(model, path, which));
+    return {
+      not_found: all.length === 0,
+      forbidden: meant.some((it) => !isOwnerOrAdmin(by, it.pass.spec.owner)),
+      conflict: meant.some(
+        (it) => (it.holders.size > 0 && !force) || (it.current && which !== 'all'),
+      ),
+    };
+  },
+  hold: (model, { path, by }, sinceMs) => ({
+    not_found: model.snapshotsOf(path).length === 0,
+    limit_exceeded: mayExceedLimit(model, by, sinceMs),
+  }),
+  release: (model, { path }) => ({ not_found: model.snapshotsOf(path).length === 0 }),
+  free: (model, { path, by, evenPinned }, sinceMs) => {
+    const below = [...model.snapshots.values()].filter(({ root }) => isWithin(path, root));
+    const isOthers =
+      below.some((it) => it.pass.spec.owner !== by) ||
+      model.rules.pins.some((it) => overlaps(it.path, path) && it.by !== by);
+    return {
+      forbidden: evenPinned && by !== 'admin' && isOthers,
+      peer_unreachable: model.hosts.awayCount(sinceMs) > 0,
+    };
+  },
+  rule: (model, { path, by, change }, sinceMs) => ({
+    forbidden:
+      by !== 'admin' &&
+      !change.keep &&
+      (change.pinned !== null ||
+        !model.rules.pinsOf(path).some((it) => it.path === path && it.by === by)),
+    limit_exceeded: change.keep && mayExceedLimit(model, by, sinceMs),
+  }),
+  transfer: ({ hosts }, _, sinceMs) => ({ conflict: hosts.unsettledUntilMs >= sinceMs }),
+  drain: (model) => ({
+    conflict: model.jobs.some(({ spec }) => spec.replicaCount >= model.hosts.count),
+  }),
+  forget: () => ({}),
+  placement: () => ({}),
+  mount: () => ({}),
+  remount: (model) => ({ conflict: model.snapshots.size > 0 || model.passes.size > 0 }),
+};
+
+function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
+  const { hosts, rules } = model;
+  const roots = rootsOf(load);
+  const isSnapshot = !!load['snapshot'];
+  const active = [...model.passes.values()];
+  const meetsOtherKind = active.some(
+    ({ spec, roots: other }) =>
+      isSamePaths(other, roots) &&
+      ((isSnapshot && !spec.snapshot) || String(spec.fit) !== String(load['fit'])),
+  );
+  const meetsOtherLayout = active.some(
+    ({ spec, roots: other }) =>
+      (!!spec.index || !!load.index || other.some((a) => roots.some((b) => overlaps(a, b)))) &&
+      (spec.segmentSizeBytes !== (load['segmentSize'] ?? SEGMENT_BYTES) ||
+        spec.segmented !== (load['segmented'] !== false)),
+  );
+  const snapshotRoots = [
+    ...[...model.snapshots.values()].map(({ root }) => root),
+    ...active.flatMap(({ spec }) => (spec.snapshot ? spec.path : [])),
+  ];
+  const nests = snapshotRoots.some((it) => it !== roots[0] && overlaps(it, roots[0]!));
+  const isKept = isSnapshot || !!load.keep;
+  const isEmpty = (root: string): boolean =>
+    filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
+  return {
+    conflict:
+      meetsOtherKind ||
+      meetsOtherLayout ||
+      (isSnapshot && nests) ||
+      (load.every && !isSnapshot && model.asked.hasScheduledSnapshots(roots)) ||
+      roots.some((it) => rules.of(it, 'freshness') === 'skip'),
+    invalid_argument: hosts.mayLack(Number(load['replicas']) || 1, load['on'] === LABEL, sinceMs),
+    ufs_not_found: roots.every(isEmpty),
+    ufs_unavailable: model.isStoreAway(sinceMs),
+    cache_full:
+      load.keep &&
+      (model.crowdedUntilMs >= sinceMs ||
+        filesIn(...roots).length === 0 ||
+        filesIn(...roots).some((it) => rules.of(it, 'quota'))),
+    limit_exceeded: isKept && mayExceedLimit(model, by, sinceMs),
+  };
+}
+
+/** Only the bulk takes a team to its limit. */
+function mayExceedLimit(model: Model, by: Person, sinceMs: number): boolean {
+  return PEOPLE[by].maxKept !== undefined && model.crowdedUntilMs >= sinceMs;
+}
+
+function isOwnerOrAdmin(by: Person, owner: string | undefined): boolean {
+  return by === 'admin' || by === owner;
+}
+
+function ownSnapshots(model: Model, path: string): Snapshot[] {
+  return model.snapshotsOf(path).filter(({ root }) => root === path);
+}
+
+/** Whether a snapshot before the current one surely has other files. */
+function hasEarlierFiles(all: readonly Snapshot[]): boolean {
+  const at = all.findIndex(({ current }) => current);
+  const differs = ({ files }: Snapshot): boolean =>
+    [...files].some(([path, { versions }]) =>
+      [...versions].every((it) => !all[at]!.files.get(path)!.versions.has(it)),
+    );
+  return all.slice(0, at).some(differs);
+}
+
+/** An active one, or else the newest. */
+function lastJobOf(model: Model, path: string): Job | undefined {
+  const all = model.jobs.filter(
+    ({ spec }) => !spec.index && isSamePaths(rootsOfSpec(spec), [path]),
+  );
+  return all.find(({ id }) => model.passes.has(id)) ?? all.at(-1);
+}
