@@ -1,6 +1,15 @@
 /** All commands of the program. */
 import type { CommandSpec, OptionSpec } from './command.ts';
-import { access, bench, doctor, events, support, mount, top } from './tree/operation.ts';
+import {
+  access,
+  bench,
+  doctor,
+  events,
+  FORCE_SWITCH,
+  support,
+  mount,
+  top,
+} from './tree/operation.ts';
 import { csi } from './tree/csi.ts';
 import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
@@ -144,6 +153,7 @@ const cluster: CommandSpec = {
           flags: '--prune',
           description: 'remove the stores, rules and schedules that the file does not have',
         },
+        FORCE_SWITCH,
       ],
       run: async (context, input) =>
         (await import('./commands/cluster/setup.ts')).runClusterApply(context, input),

@@ -38,7 +38,7 @@ import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { lockCalls } from './lock-calls.ts';
-import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
+import { forced, type Forced, scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
 import type { LookupBy } from '../base/http/lookup-by.ts';
@@ -106,10 +106,10 @@ export class RingloadClient implements AsyncDisposable {
   };
   readonly mounts = {
     list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),
-    add: (body: MountRequest): Promise<MountAnswer> =>
-      this.#value(call('POST /v1/mounts', cluster.mountAnswer, {}, body)),
-    set: (body: MountRequest): Promise<MountAnswer> =>
-      this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, {}, body)),
+    add: (body: MountRequest, options?: Forced): Promise<MountAnswer> =>
+      this.#value(call('POST /v1/mounts', cluster.mountAnswer, forced(options), body)),
+    set: (body: MountRequest, options?: Forced): Promise<MountAnswer> =>
+      this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, forced(options), body)),
     remove: (path: string): Promise<RemovedMount> =>
       this.#value(call('DELETE /v1/mounts', cluster.mountRemoved, { path })),
   };

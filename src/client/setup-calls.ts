@@ -76,8 +76,11 @@ export const setupCalls = (caller: PeerCaller) => ({
     const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });
     return send(caller, request, { timeoutMs: 60_000 }).catch(ifTooOld('a change of placement'));
   },
-  apply: async (body: SetupEntry, { dryRun, prune }: Record<'dryRun' | 'prune', boolean>) => {
-    const input = { dryRun: String(dryRun), prune: String(prune) };
+  apply: async (
+    body: SetupEntry,
+    { dryRun, prune, ...more }: Record<'dryRun' | 'prune', boolean> & Forced,
+  ) => {
+    const input = { dryRun: String(dryRun), prune: String(prune), ...forced(more) };
     const request = call('POST /v1/cluster/setup', setup.setupApplied, input, body);
     const sent = dryRun
       ? send(caller, request).catch(ifTooOld('an apply'))
@@ -101,4 +104,14 @@ function ifNoRoute(what: string): (thrown: unknown) => never {
     if (!errorText(thrown).includes('there is no route for ')) throw thrown;
     return ifTooOld(what)(thrown);
   };
+}
+
+export interface Forced {
+  /** Switch a store to or from `writes=live` also where that affects snapshots. */
+  readonly force?: boolean;
+}
+
+/** Peers of 0.7.0 refuse the parameter. */
+export function forced({ force }: Forced = {}): { force?: string } {
+  return force === true ? { force: 'true' } : {};
 }

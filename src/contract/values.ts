@@ -42,6 +42,8 @@ export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
 export interface FileStat extends FileRecord {
   /** Members that may have another loaded version do not respond. */
   readonly isUnsure?: true;
+  /** Its store has `writes=live`. */
+  readonly isLive?: true;
   /** Whether the record comes from a catalogue of the cluster or from the under store. */
   readonly source: 'catalog' | 'ufs';
 }
@@ -127,6 +129,8 @@ export interface MountAnswer {
   readonly mount: MountRecord;
   /** Unreachable members, on which the change is not in force yet. */
   readonly waitingFor: readonly PeerId[];
+  /** What readers see after a switch to or from `writes=live`. */
+  readonly warning?: string;
 }
 
 export type RemovedMount = ValueOf<typeof schemas.mountRemoved>;

@@ -66,7 +66,8 @@ export async function pathCauseOf(need: Need, facts: PathFacts): Promise<Reason>
   const { bandwidthBps } = (job?.spec ?? {}) as { bandwidthBps?: number };
   const pace = bandwidthBps ? `, with a --bandwidth of ${formatSize(bandwidthBps)}/s` : '';
   if (job) return ['loading', `${directory} is still being loaded${pace}`];
-  if (isSnapshot) return ['unknown', `it asks the store for ${directory}, which has a snapshot`];
+  if (isSnapshot && !facts.rules.live.has(directory))
+    return ['unknown', `it asks the store for ${directory}, which has a snapshot`];
   if (load) return loadReason(load, asked);
   const text = `${directory} is not ${isTouchedByLoad(state, directory) ? 'fully ' : ''}loaded`;
   return withLoad(['not-loaded', text], { path: directory }, asked);
@@ -120,6 +121,12 @@ function lastLoadOf(state: ClusterState, path: string): PathRecord | undefined {
 
 function ruleReason({ directory, of, rules, load, wallMs }: Asked): Reason | undefined {
   const { freshness, ttlMs, pinned } = rules.effective(directory);
+  const live = rules.live.has(directory) && rules.live.storeOf(directory);
+  if (live && freshness !== 'skip' && of === 'versions')
+    return [
+      'rule',
+      `the store ${live} has writes=live, so each open of a file in ${directory} asks it for the version`,
+    ];
   if (freshness === 'skip' || (typeof freshness === 'object' && of === 'versions')) {
     const effect =
       freshness === 'skip'

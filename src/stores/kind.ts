@@ -143,8 +143,8 @@ export const ENDPOINT_WITH_PATH = {
 
 export const WRITES = {
   description:
-    'what happens when S3 clients write objects: refused (the default), or through (objects are written to the store, and all peers drop their cached copies)',
-  values: ['refused', 'through'],
+    'what happens when programs write: refused (the default); through (they write to the store, and readers keep the loaded versions of all other files); or live (they write to the store, and readers always see the store as it is)',
+  values: ['refused', 'through', 'live'],
 } as const satisfies Setting;
 
 export const PROTECT_HIDDEN = {

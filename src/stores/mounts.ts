@@ -89,9 +89,13 @@ export interface MountSettings {
   readonly credentials?: CredentialSource;
   readonly responseChecksums?: 'verify' | 'thorough' | 'ignore';
   readonly freshness?: string;
-  readonly writes?: 'refused' | 'through';
+  readonly writes?: 'refused' | 'through' | 'live';
   readonly bucket?: string;
   readonly [setting: string]: unknown;
+}
+
+export function takesWrites({ writes }: Pick<MountSettings, 'writes'>): boolean {
+  return writes === 'through' || writes === 'live';
 }
 
 export interface MountConfig extends MountSettings {

@@ -1,5 +1,5 @@
 /**
- * The interface for writing into an under store, for mounts with writes=through.
+ * The interface for writing into an under store, for mounts that take writes.
  *
  * Attributes of an object (content type, user metadata, …) and conditions of a write are S3 header
  * fields with lower-case names. A store keeps the attributes that it supports. Conditions hold in every

@@ -71,6 +71,7 @@ export function filesForThread(
       attributesAtStore: (file) => files.attributesAtStore?.(file) ?? unused(),
       partAtStore: (...input) => files.partAtStore?.(...input) ?? unused(),
       find: (path) => files.find(path),
+      findAgain: (path) => files.find(path),
       findOpened: (path) => files.find(path),
       skipsCaches: (file) => {
         found.set(`${file.path} ${file.version}`, file as MarkedFile);

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import re
+from base64 import urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
 from datetime import datetime, timezone
 from glob import has_magic
@@ -271,7 +272,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             return self._read(path, start or 0, end, None)
         info = self._file_info(path)
         start, end, _step = slice(start, end).indices(info["size"])
-        return self._read(path, start, end, info["version"]) if start < end else b""
+        return self._read(path, start, end, info) if start < end else b""
 
     def cat(
         self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any
@@ -350,6 +351,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         version = options.get("version")
         info = self._file_info(path) if version is None else self._info_of_version(path, version)
         options["version"] = info["version"]
+        options["live"] = info.get("live", False)
         # A size that the caller took from a listing may be that of another version.
         options["size"] = info["size"]
         size = block_size or "default"
@@ -388,11 +390,14 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
                 raise
         raise ChangedError(f"{path} has changed since it was opened")
 
-    def _read(self, path: str, start: int, end: int | None, version: str | None) -> bytes:
-        """Bytes of one version. What is left of a broken response is asked for elsewhere."""
+    def _read(self, path: str, start: int, end: int | None, info: Info | None) -> bytes:
+        """Bytes of one version. What is left of a broken response is asked for elsewhere.
+
+        :param info: of the version. Default: the one that the first response has
+        """
         full = full_path(path)
         note_read(self.peers, [full])
-        tag = None if version is None else _entity_tag(version)
+        tag = None if info is None else _entity_tag(info["version"])
         pieces: list[bytes] = []
         patience = Patience()
         while end is None or start < end:
@@ -401,6 +406,10 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
                 headers["Range"] = f"bytes={start}-{'' if end is None else end - 1}"
             if tag:
                 headers["If-Match"] = tag
+            if info and info.get("live"):
+                # Otherwise each read would ask the store for the version.
+                version = urlsafe_b64encode(info["version"].encode()).decode().rstrip("=")
+                headers["X-Ringload-Opened"] = f"{info['size']} 0 {version}"
             owners = self.peers.readers_of(full)
             try:
                 peer, response = self.peers.open(
@@ -456,10 +465,11 @@ class RingloadFile(AbstractBufferedFile):  # type: ignore[misc]
 
     def _fetch_range(self, start: int, end: int) -> bytes:
         version = self.kwargs["version"]
+        info = {"version": version, "size": self.size, "live": self.kwargs.get("live")}
         while True:
             name = self._source or self.path
             try:
-                return self.fs._read(name, start, min(end, self.size), version)
+                return self.fs._read(name, start, min(end, self.size), info)
             except RingloadError as error:
                 if not isinstance(error, ChangedError) and error.code not in _GONE:
                     raise

@@ -150,6 +150,7 @@ def _file(file: dict[str, Any]) -> Info:
         # Listings of older peers have none.
         "version": file.get("version"),
         "mtime": file["mtimeMs"] / 1000,
+        **({"live": True} if file.get("isLive") else {}),
     }
 
 

@@ -16,10 +16,13 @@ import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
+import { checkLiveSwitch, type MountCommand } from './live-switch.ts';
 
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
-  readonly mounted: Pick<LiveMounts, 'ofCluster'>;
+  readonly mounted: Pick<LiveMounts, 'ofCluster' | 'inForce'>;
+  /** Resolves when this peer has applied all that is committed, or cannot. */
+  readonly catchUp: () => Promise<unknown>;
   readonly clock: Clock;
 }
 
@@ -60,20 +63,30 @@ export class MountService {
    * Resolves when the mount is in force on all peers that respond. Adding the same mount again changes
    * nothing.
    * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
-   *   too old; no_leader
+   *   too old, and as `checkLiveSwitch`; no_leader
    */
-  async add(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
+  async add(
+    path: string,
+    settings: SentSettings,
+    attempt = NO_CLIENT,
+    force = false,
+  ): Promise<MountAnswer> {
     const mount = { path: pathOf(path) };
     const changes = checkMountSettings(mount.path, settings);
-    return this.#change(attempt, { kind: 'mount.add', mount: changedMount(mount, changes) });
+    return this.#change(attempt, { kind: 'mount.add', mount: changedMount(mount, changes) }, force);
   }
 
   /** Changes the settings that are named. @throws as `add`; not_found */
-  async set(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
+  async set(
+    path: string,
+    settings: SentSettings,
+    attempt = NO_CLIENT,
+    force = false,
+  ): Promise<MountAnswer> {
     const mountPath = pathOf(path);
     const known = this.#options.state().mounts.get(mountPath);
     const changes = checkMountSettings(mountPath, settings, known);
-    return this.#change(attempt, { kind: 'mount.set', path: mountPath, changes });
+    return this.#change(attempt, { kind: 'mount.set', path: mountPath, changes }, force);
   }
 
   /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
@@ -97,14 +110,20 @@ export class MountService {
     return { removed, waitingFor: await this.#untilInForce(attempt, { path, mount: null }) };
   }
 
-  async #change(
-    attempt: Attempt,
-    command: Parameters<ClusterParts['proposer']['commit']>[0],
-  ): Promise<MountAnswer> {
+  async #change(attempt: Attempt, command: MountCommand, force: boolean): Promise<MountAnswer> {
+    const warning = attempt.isRepeat ? undefined : await this.#checkSwitch(command, force);
     const { mount } = (await attempt.commit(this.#options.proposer, command)) as {
       readonly mount: MountRecord;
     };
-    return { mount, waitingFor: await this.#untilInForce(attempt, { path: mount.path, mount }) };
+    const waitingFor = await this.#untilInForce(attempt, { path: mount.path, mount });
+    return { mount, waitingFor, ...(warning !== undefined && { warning }) };
+  }
+
+  async #checkSwitch(command: MountCommand, force: boolean): Promise<string | undefined> {
+    const { state, mounted, catchUp } = this.#options;
+    await catchUp();
+    const configured = mounted.inForce.filter(({ source }) => source === 'configuration');
+    return checkLiveSwitch({ state: state(), configured, force }, command);
   }
 
   /** Waits for all members. Returns those that did not confirm the change in time. */

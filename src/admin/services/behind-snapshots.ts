@@ -17,10 +17,12 @@ import type { FileReader } from '../../read/engine/file-reader.ts';
 import { mayUse, type Principal } from '../../read/rights/principal.ts';
 import { extensionOf } from '../../read/snapshots/lacked-names.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 
 export interface BehindSnapshotsOptions {
   readonly state: { readonly current: ClusterState };
   readonly files: Pick<FileReader, 'list'>;
+  readonly rules: KnowsLive;
   readonly stores: UnderStores;
   readonly clock: Clock;
 }
@@ -61,6 +63,7 @@ export class BehindSnapshots {
   }
 
   #snapshotOf(path: string): ReadSnapshot | undefined {
+    if (this.#options.rules.live.has(path)) return undefined;
     const place = snapshotPlaceOf(path);
     const set = snapshotSetAt(this.#options.state.current, place?.root ?? path);
     const snapshot = resolveSnapshot(set, place?.id ?? 'current')?.snapshot;

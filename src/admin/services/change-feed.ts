@@ -16,6 +16,7 @@ import type { ReplicatedState } from '../../cluster/membership/consensus/replica
 import { isAtOrBelow } from '../../stores/path.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import { watchRefetches } from './refetches.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 
 export interface ChangeFeedOptions {
   readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
@@ -71,6 +72,11 @@ export class ChangeFeed {
       if (!changed.has(root)) changed.add(isAll || isFull ? root : path);
       wake();
     }
+  }
+
+  /** The settings of the stores decide about freshness too. */
+  storesChanged(): void {
+    this.#wakeAll();
   }
 
   appended(append: Append): void {
@@ -164,10 +170,14 @@ function ringOf({ members, placement }: ClusterState): NonNullable<FileChanges['
     }));
 }
 
-/** What is in force at the root, and the rules below it. */
+/** What is in force at the root, and where that changes below it. No freshness concerns a versioned path. */
 function freshnessAt(root: string, book: RuleBook): NonNullable<FileChanges['freshness']> {
-  const below = book.rules.filter(({ path }) => path !== root && isAtOrBelow(root, path));
-  return [{ ...book.effective(root), path: root }, ...below].flatMap(({ path, freshness }) =>
-    freshness === undefined ? [] : [{ path, value: formatFreshness(freshness) }],
-  );
+  if (snapshotPlaceOf(root)) return [];
+  const ruled = book.rules.flatMap(({ path, freshness }) => (freshness === undefined ? [] : path));
+  const below = [...ruled, ...book.live.borders].filter((path) => isAtOrBelow(root, path));
+  return [...new Set([root, ...below])].flatMap((path) => {
+    // A store inside a live one must not inherit `always`.
+    const { freshness = path === root ? undefined : 'immutable' } = book.effective(path);
+    return freshness === undefined ? [] : [{ path, value: formatFreshness(freshness) }];
+  });
 }

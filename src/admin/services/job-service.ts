@@ -337,6 +337,7 @@ export class JobService {
     const driver = coordinator.driverOf(job.id);
     return viewJob(job, driver?.run === job.run ? driver.view : undefined, {
       state: state(),
+      live: this.#options.rules.live,
       term: consensus.status().term,
       leaderId: leader(),
       elapsedMs: times.elapsedOf(job),

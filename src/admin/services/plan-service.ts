@@ -93,6 +93,7 @@ export class PlanService {
       withinMs,
       {
         stores,
+        rules: this.#options.rules,
         caches,
         limits,
         clock,

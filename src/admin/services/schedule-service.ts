@@ -128,7 +128,11 @@ export class ScheduleService {
 
   #statusOf(schedule: ScheduleRecord): ScheduleStatus {
     const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = schedule;
-    const [warning] = hiddenWarnings(spec as JobSpec, this.#options.state());
+    const [warning] = hiddenWarnings(
+      spec as JobSpec,
+      this.#options.state(),
+      this.#options.rules.live,
+    );
     const isInSnapshot = (path: string): boolean => !!snapshotSetAt(this.#options.state(), path);
     return {
       id,

@@ -19,17 +19,19 @@ import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import type { LaterWrites } from '../../read/snapshots/written-files.ts';
-import { stayingWritesOf, type StayingWrites } from './staying-writes.ts';
+import { liveRollbackWarning, stayingWritesOf, type StayingWrites } from './staying-writes.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { expiryWarnings, type Expiry } from '../../load/job/report/snapshot-warnings.ts';
 import { checkVersionedPins } from '../../findings/pin-checks.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import type { SnapshotStatus, SnapshotList } from '../../contract/values.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 
 export interface SnapshotServiceOptions
   extends CatchUpOptions, Pick<ClusterParts, 'proposer' | 'state'> {
   readonly risks: Pick<Risks, 'count'>;
   readonly laterWrites: Pick<LaterWrites, 'list'>;
+  readonly rules: KnowsLive;
   readonly coordinator: Coordinator;
   readonly newId: () => string;
   readonly steps: Pick<StepParts, 'take'>;
@@ -139,9 +141,10 @@ export class SnapshotService {
   }
 
   /** What readers get on top of the snapshot. Undefined: nothing, or the snapshot is gone. */
-  async stayingWrites(status: SnapshotStatus): Promise<StayingWrites | undefined> {
-    const { state, laterWrites } = this.#options;
+  async stayingWrites(status: SnapshotStatus): Promise<Partial<StayingWrites> | undefined> {
+    const { state, laterWrites, rules } = this.#options;
     const { root, id } = status;
+    if (rules.live.has(root)) return { warning: liveRollbackWarning(status) };
     const snapshot = state.current.snapshots.get(root)?.snapshots.find((each) => each.id === id);
     if (!snapshot) return undefined;
     return stayingWritesOf(status, await laterWrites.list(snapshot, { root, limit: Infinity }));

@@ -23,3 +23,7 @@ export function stayingWritesOf(
   const warning = `the rollback does not undo what was written or deleted through a peer since snapshot ${id}: ${staying.join(', and ')}. To get exactly that snapshot, read ${path}. To restore the directory, copy the files from there at the S3 port, and delete those that it lacks`;
   return { written: { count, examples, directories }, warning };
 }
+
+export function liveRollbackWarning({ root, path }: Pick<SnapshotStatus, 'root' | 'path'>): string {
+  return `the store has writes=live, so the rollback changes only which snapshot is current: readers of ${root} still get the store's files. To get the snapshot, read ${path}`;
+}

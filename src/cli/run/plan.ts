@@ -19,7 +19,7 @@ import {
 } from './cluster-plan.ts';
 import { ownCpus } from './cpus.ts';
 import { type PlaceInJob, placeOf, reachablePlaceOf } from './place.ts';
-import { type NamedPath, namedPathOf, storesOf, WRITES } from './stores.ts';
+import { isWritten, type NamedPath, namedPathOf, storesOf } from './stores.ts';
 
 export interface Folder {
   readonly path: string;
@@ -172,9 +172,9 @@ export function requireSameTerms(terms: readonly string[], among: 'hosts' | 'tas
 
 /** A snapshot's root shows what is written there, and may ask the store whether something was. */
 function checkSnapshots(loads: readonly NamedPath[], writes: readonly NamedPath[]): void {
-  for (const { path, settings } of [...loads, ...writes]) {
+  for (const { path } of [...loads, ...writes].filter(isWritten)) {
     const root = loads.find((each) => isAtOrBelow(each.path, path));
-    if (!root || !settings.includes(WRITES)) continue;
+    if (!root) continue;
     throw invalidArgument(
       `--snapshot keeps ${root.path} as it was loaded, so ${path} cannot take writes: write to a path outside it`,
     );

@@ -22,7 +22,8 @@ export interface NamedPath {
   readonly settings: readonly string[];
 }
 
-export const WRITES = 'writes=through';
+const WRITES = 'writes=through';
+const LIVE = 'writes=live';
 /** These describe a path, and not the way to its store. */
 const OF_ONE_PATH = /^(?:writes|bucket)=/;
 
@@ -37,10 +38,15 @@ export function namedPathOf(flag: '--load' | '--write', text: string): NamedPath
   }
   // A mount of the hub names no revision.
   const root = kind?.revisionOf?.(path)?.plain ?? path;
-  const settings = flag === '--write' ? [...new Set([...given, WRITES])] : given;
+  const isThrough = flag === '--write' && !given.includes(LIVE);
+  const settings = isThrough ? [...new Set([...given, WRITES])] : given;
   const [fault] = mount.safeParse(parseMount([root, ...settings].join(','))).error?.issues ?? [];
   if (!fault) return { path, root, settings };
   throw invalidArgument(`${flag} ${quoted(path)}: ${fault.path.join('.')}: ${fault.message}`);
+}
+
+export function isWritten({ settings }: NamedPath): boolean {
+  return settings.includes(WRITES) || settings.includes(LIVE);
 }
 
 /** As `serve --mount` takes them. @param hasHub the whole hub is mounted too */

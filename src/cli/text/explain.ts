@@ -48,6 +48,9 @@ export interface Explanation {
 const CORRUPT_REASON =
   'it did not match the checksum of its store, so reads are refused until a load finds it sound';
 
+const LIVE_REASON =
+  'its store has writes=live: each open asks the store for the version, and the caches give only the bytes of that version';
+
 const MAY_BE_LOST_REASON =
   'a load covers it, but no peer that responds has it as loaded: it may be on one that is unreachable';
 const NOT_LOADED_REASON =
@@ -80,7 +83,8 @@ export function explainFile(
   const reasons = [
     ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
     ...(placement && !isLoaded ? [mayBeLost ? MAY_BE_LOST_REASON : NOT_LOADED_REASON] : []),
-    ...ruleReasons(rules),
+    ...(placement?.isLive ? [LIVE_REASON] : []),
+    ...ruleReasons(rules, placement?.isLive),
     ...(placement ? selectionReasons(placement.record, cluster) : []),
     ...(placement ? [] : ['no peer has the metadata of this file']),
     ...(placement && segments.length === 0 ? [noSegmentsReason(placement)] : []),
@@ -154,7 +158,7 @@ function extentOf(placement: FilePlacement, counts: CopyCounts): CachedExtent {
 }
 
 /** Effects of the rules for the path and the directories above it. */
-function ruleReasons(rules: readonly RuleAnswer[]): string[] {
+function ruleReasons(rules: readonly RuleAnswer[], isLive = false): string[] {
   const sorted = rules.toSorted((a, b) => b.path.length - a.path.length);
   const first = <Field extends keyof RuleAnswer>(
     field: Field,
@@ -167,7 +171,7 @@ function ruleReasons(rules: readonly RuleAnswer[]): string[] {
   return [
     ...first('freshness', (freshness, path) => {
       if (freshness === 'skip') return `the rule of ${path} forbids caching it`;
-      if (freshness === 'immutable') return undefined;
+      if (freshness === 'immutable' || isLive) return undefined;
       const when =
         freshness === 'always'
           ? 'for each read'

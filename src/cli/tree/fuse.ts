@@ -33,7 +33,10 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
     description:
       'stay on this snapshot, and keep it from being removed; give an id, a tag, or `current`',
   },
-  { flags: '--write', description: 'let programs write files; the store needs writes=through' },
+  {
+    flags: '--write',
+    description: 'let programs write files; the store needs writes=live or writes=through',
+  },
   { flags: '--keep-written', description: 'with --write: load what was written into the caches' },
   {
     flags: '--spool-dir <dir>',

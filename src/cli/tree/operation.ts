@@ -167,6 +167,11 @@ const PATH_ARGUMENT: ArgumentSpec = {
   name: '<path>',
   description: anyOf(REMOTE_KINDS.map(({ form }) => form)),
 };
+export const FORCE_SWITCH = {
+  flags: '--force',
+  description: 'switch a store to or from writes=live also where that affects snapshots',
+};
+
 const SETTINGS_ARGUMENT: ArgumentSpec = {
   name: '[settings...]',
   description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of stores" in docs/reference/configuration.md`,
@@ -192,6 +197,7 @@ export const mount: CommandSpec = {
         },
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
+      options: [FORCE_SWITCH],
       run: async (context, input) =>
         (await import('../commands/cluster/mount.ts')).runMountChange(context, input, 'add'),
     },
@@ -209,6 +215,7 @@ export const mount: CommandSpec = {
         { line: 'mount set s3://bucket region=', does: 'back to the default' },
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
+      options: [FORCE_SWITCH],
       run: async (context, input) =>
         (await import('../commands/cluster/mount.ts')).runMountChange(context, input, 'set'),
     },

@@ -50,6 +50,8 @@ const HIDDEN_FORMAT = 10;
 export const DATA_SETS_FORMAT = 10;
 /** The first format in which the hosts of a training job share a hold. */
 const JOB_HOLDS_FORMAT = 11;
+/** The first format with `writes=live`. A peer that does not know it would leave the store out. */
+const LIVE_FORMAT = 11;
 
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
 export const TAGS_FORMAT = 11;
@@ -187,6 +189,7 @@ const FORMAT_2_ENDPOINT = /^https?:\/\/[^/]+\/?$/;
  * mount at all. From format 3 on a peer stores any mount, and leaves out only those it cannot use.
  */
 function formatOfMount(path: string, { path: _path, ...settings }: MountChanges): number {
+  if (settings['writes'] === 'live') return LIVE_FORMAT;
   if (typeof settings['protectHidden'] === 'boolean') return HIDDEN_FORMAT;
   const isKnown = ([name, value]: [string, unknown]): boolean =>
     name === 'endpoint' && typeof value === 'string'

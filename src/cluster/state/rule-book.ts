@@ -2,6 +2,8 @@
  * Which rules apply to a path. A rule applies to its own path and to everything below it, compared by
  * whole names: a rule for `s3://b/a` does not apply to `s3://b/ab`. When several rules that apply set the
  * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
+ *
+ * In a live store the freshness is `always`, unless a rule says `skip`. Any other rule would hide versions.
  */
 import {
   decidingRule,
@@ -10,6 +12,7 @@ import {
   type Freshness,
 } from '../../base/model/path-rule.ts';
 import { isAtOrBelow, canonicalRoot } from '../../stores/path.ts';
+import { LiveStores, NO_LIVE_STORES, type WrittenMount } from './live-stores.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
 
@@ -18,13 +21,17 @@ export interface Quota {
   readonly quotaBytes: number;
 }
 
+const ALWAYS = parseFreshness('always');
+
 export class RuleBook {
   readonly rules: readonly PathRule[];
+  readonly live: LiveStores;
   readonly #byPath: ReadonlyMap<string, PathRule>;
   readonly #effective = new Map<string, Effective>();
 
   /** @param rules when two rules of one path set the same field, the later one wins */
-  constructor(rules: Iterable<PathRule>) {
+  constructor(rules: Iterable<PathRule>, live = NO_LIVE_STORES) {
+    this.live = live;
     const byPath = new Map<string, PathRule>();
     for (const rule of rules) byPath.set(rule.path, { ...byPath.get(rule.path), ...rule });
     this.#byPath = byPath;
@@ -42,7 +49,12 @@ export class RuleBook {
   }
 
   effective(path: string): Effective {
-    const group = this.groupOf(path);
+    const ruled = this.#ofGroup(this.groupOf(path));
+    const isAsked = this.live.has(path) && ruled.freshness !== 'skip';
+    return isAsked ? { ...ruled, freshness: ALWAYS } : ruled;
+  }
+
+  #ofGroup(group: string): Effective {
     const known = this.#effective.get(group);
     if (known) return known;
     const rules = [...this.#above(group)];
@@ -113,8 +125,7 @@ interface RuledState {
 }
 
 /** A mount, and its freshness as text. */
-export interface RuledMount {
-  readonly path: string;
+export interface RuledMount extends WrittenMount {
   readonly freshness?: string;
 }
 
@@ -139,11 +150,17 @@ export class RulesInForce {
     const { rules } = this.#state();
     const mounts = this.#mounts();
     if (rules !== this.#seen || mounts !== this.#seenMounts) {
+      const live = mounts === this.#seenMounts ? this.#book.live : new LiveStores(mounts);
       this.#seen = rules;
       this.#seenMounts = mounts;
-      this.#book = new RuleBook([...mounts.flatMap(ruleOfMount), ...rules.values()]);
+      this.#book = new RuleBook([...mounts.flatMap(ruleOfMount), ...rules.values()], live);
     }
     return this.#book;
+  }
+
+  /** The same object until a mount changes. */
+  get live(): LiveStores {
+    return this.book.live;
   }
 
   freshnessOf(path: string): Freshness {

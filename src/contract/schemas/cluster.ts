@@ -364,6 +364,7 @@ const record = { path, ...settingsOf(STORE_KINDS) };
 export const mountAnswer = named('MountAnswer', {
   mount: object(record),
   waitingFor,
+  warning: optional(described(text, 'what readers see after a switch to or from `writes=live`')),
 });
 export const mountRemoved = named('MountRemoved', {
   removed: described(flag, 'false if the cluster had no such store'),

@@ -25,6 +25,7 @@ import {
   freeReport,
 } from '../../retention/cache-report.ts';
 
+const isLive = optional(flag, 'the store has `writes=live`');
 const isUnsure = optional(
   flag,
   'members that may have another loaded version than that of the store do not respond',
@@ -77,6 +78,7 @@ export const fileStat = named('FileStat', {
   ...record,
   source: choice(['catalog', 'ufs']),
   isUnsure,
+  isLive,
 });
 
 export const placeOffer = named('PlaceOffer', {
@@ -181,6 +183,7 @@ export const placement = named('Placement', {
     }),
   ),
   unanswered: listOf(peerId),
+  isLive,
   next: optional(count),
 });
 

@@ -45,6 +45,7 @@ import { PAGE_COUNT } from './name-pager.ts';
 import { findName, MISSING } from './name-search.ts';
 import { WalkAhead } from './walk-ahead.ts';
 import { WalkedNames } from './walked-names.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 
 export interface TreeOptions extends LoadedNamesOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;
@@ -143,7 +144,7 @@ export class Tree {
   /** Whether a rule limits how old the version of the file may be. */
   isBounded(path: string): boolean {
     const { freshness } = this.rules.effective(path);
-    return freshness !== undefined && freshness !== 'immutable';
+    return freshness !== undefined && freshness !== 'immutable' && !snapshotPlaceOf(path);
   }
 
   /** How much longer the kernel may use an entry. */

@@ -212,6 +212,7 @@ export function openReadParts(context: Context): ReadParts {
       segmentSizeBytes: load.segmentSizeBytes,
       statTimeoutMs: ufs.listTimeoutMs,
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
+      rules,
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
       lost,
@@ -239,6 +240,7 @@ export function openReadParts(context: Context): ReadParts {
     isServed: (record) => files.isServed(record),
     snapshots: new ShownRecords({
       state: snapshots.state,
+      rules,
       catalog: local.catalog,
       writes: snapshots.writes,
     }),

@@ -33,7 +33,7 @@ const FIND: CallOf<'find'> = 'find';
 const SKIPS_CACHES: CallOf<'skipsCaches'> = 'skips-caches';
 const ATTRIBUTES: CallOf<'attributesAtStore'> = 'attributes';
 const PART: CallOf<'partAtStore'> = 'part';
-const FIND_SOON: CallName<string, FileRecord | undefined> = 'find-soon';
+const FIND_SOON: CallName<[path: string, version: string], FileRecord | undefined> = 'find-soon';
 const RESOLVE_LINKS: CallName<string, string | undefined> = 'resolve-links';
 
 /** Pages of the catalogues that are made at once for all threads; others wait. */
@@ -41,12 +41,14 @@ const LIST_MAX_COUNT = 8;
 
 interface CalledFiles extends NameSource, MainThreadFiles {
   /** Undefined in place of any error, and for a record that takes long. */
-  readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
+  readonly findSoon: (path: string, version: string) => Promise<FileRecord | undefined>;
 }
 
 /** For the main thread. @returns handles the calls of one serving thread */
 export function fileHandlers(
-  files: NameSource & StoreFacts & Pick<FileReader, 'find' | 'findOpened' | 'skipsCaches'>,
+  files: NameSource &
+    StoreFacts &
+    Pick<FileReader, 'find' | 'findAgain' | 'findOpened' | 'skipsCaches'>,
   resolveLinks: ResolveLinks,
   { clock, timers }: { readonly clock: Clock; readonly timers: ShortTimers },
 ): (thread: ThreadCalls) => void {
@@ -67,10 +69,10 @@ export function fileHandlers(
     thread.handle(SKIPS_CACHES, (input) => files.skipsCaches(...input));
     thread.handle(ATTRIBUTES, (input) => files.attributesAtStore(...input));
     thread.handle(PART, (input) => files.partAtStore(...input));
-    thread.handle(FIND_SOON, (path) =>
-      withTimeout(clock, timers.findMs, (signal) => unlessAborted(files.find(path), signal)).catch(
-        () => undefined,
-      ),
+    thread.handle(FIND_SOON, (wanted) =>
+      withTimeout(clock, timers.findMs, (signal) =>
+        unlessAborted(files.findAgain(...wanted), signal),
+      ).catch(() => undefined),
     );
     thread.handle(RESOLVE_LINKS, resolveLinks);
   };
@@ -89,7 +91,7 @@ export function calledFiles(main: ThreadCalls): CalledFiles {
     skipsCaches: (...input) => main.call(SKIPS_CACHES, input, GROUPED).result,
     attributesAtStore: (...input) => main.call(ATTRIBUTES, input, GROUPED).result.catch(hide),
     partAtStore: (...input) => main.call(PART, input).result.catch(hide),
-    findSoon: (path) => main.call(FIND_SOON, path, GROUPED).result,
+    findSoon: (...wanted) => main.call(FIND_SOON, wanted, GROUPED).result,
     resolveLinks: (path) => main.call(RESOLVE_LINKS, path, GROUPED).result,
   };
 }

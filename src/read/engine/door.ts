@@ -136,6 +136,8 @@ export interface FilePlacement {
   readonly next?: number;
   /** Members that did not respond. They may have segments too. */
   readonly unanswered: readonly PeerId[];
+  /** The store has `writes=live`. */
+  readonly isLive?: true;
 }
 
 export interface FilePage {

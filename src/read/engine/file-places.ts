@@ -18,7 +18,7 @@ export interface FilePlacesOptions {
   readonly isFilePath: (path: string) => boolean;
   readonly findRecord: (path: string) => ServedFile | undefined;
   /** Asks the main thread for a record that this thread lacks. */
-  readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
+  readonly findSoon: (path: string, version: string) => Promise<FileRecord | undefined>;
   readonly segments: Pick<SharedSegments, 'locate' | 'pendingRecord' | 'markRead'>;
   readonly files: Pick<ThreadFiles, 'countHit' | 'tally'>;
   readonly waits: WaitMeter;
@@ -84,11 +84,11 @@ export class FilePlaces {
     return { wait, list, onDone: () => sent && bodies.giveBack(sent) };
   }
 
-  readonly #borrow = async (path: string): Promise<FileRecord | undefined> => {
+  readonly #borrow = async (path: string, version: string): Promise<FileRecord | undefined> => {
     const { findSoon, waits } = this.#options;
     const [known, nowMs] = [this.#borrowed.get(path), waits.nowMs()];
     if (known && nowMs < known.untilMs) return known.record;
-    const record = await findSoon(path);
+    const record = await findSoon(path, version);
     if (record && record.sizeBytes > record.segmentSizeBytes)
       this.#borrowed.set(path, { record, untilMs: nowMs + BORROWED.validMs });
     return record;
@@ -102,13 +102,15 @@ export class FilePlaces {
     const { isFilePath, findRecord, files } = this.#options;
     const records = new Map<string, ServedFile | undefined>();
     const asked: Promise<unknown>[] = [];
-    for (const [path] of wanted) {
+    for (const [path, version] of wanted) {
       if (records.has(path) || !isFilePath(path) || !mayUse(principal, path)) continue;
       const record = findRecord(path);
       records.set(path, record);
       files.tally.lend(principal.name, path);
       if (!record && findSoon) {
-        asked.push(findSoon(path).then((found) => records.set(path, found && { record: found })));
+        asked.push(
+          findSoon(path, version).then((found) => records.set(path, found && { record: found })),
+        );
       }
     }
     if (asked.length > 0) await Promise.allSettled(asked);

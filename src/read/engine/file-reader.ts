@@ -75,6 +75,7 @@ export class FileReader extends FileFinder implements FileService {
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
+        options.rules.live.among(prefix) === 'none' &&
         missedWrites.isCurrent(prefix) &&
         !changes.changingPaths().some((path) => path.startsWith(prefix)),
     });
@@ -170,7 +171,14 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   async open(
-    { source: _source, attributes: _attributes, mark: _mark, hasSwitched, ...record }: MarkedFile,
+    {
+      source: _source,
+      attributes: _attributes,
+      mark: _mark,
+      isLive: _live,
+      hasSwitched,
+      ...record
+    }: MarkedFile,
     { isBareRange, ...range }: AskedRange,
     reader?: string,
   ): Promise<OpenRange> {
@@ -236,8 +244,15 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
-  async list({ check, ...asked }: FilesRequest): Promise<FilePage> {
-    const read = (): Promise<FilePage> => this.listShown(asked);
+  list(request: FilesRequest): Promise<FilePage> {
+    return this.listWith(request, (asked) => this.listShown(asked));
+  }
+
+  protected async listWith(
+    { check, ...asked }: FilesRequest,
+    list: (asked: ScanRequest) => Promise<FilePage>,
+  ): Promise<FilePage> {
+    const read = (): Promise<FilePage> => list(asked);
     const page = await read();
     if (!check || !page.unanswered) return page;
     const known = await this.#options.names.ifKnown(asked.root, read);
@@ -309,6 +324,7 @@ export class FileReader extends FileFinder implements FileService {
       segmentCount,
       segments: await withEvictions(this.#options.evictionsAt, record, { segments, unanswered }),
       unanswered,
+      ...(this.isLive(path) && { isLive: true }),
       ...(next < segmentCount && { next }),
     };
   }

@@ -3,7 +3,7 @@
  * serving threads, and agree with what `snapshot-reader.ts` finds.
  *
  * A record of a current snapshot has its live path, which also serves for the own path (`SharedRecords`). If the file
- * was written since, the record has only the own path.
+ * was written since, or is in a live store, the record has only the own path.
  */
 import { snapshotPathOf, type SnapshotPlace } from '../../base/model/snapshot-path.ts';
 import { catalogRange, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
@@ -20,9 +20,11 @@ import { PAGE_COUNT, type Pages } from '../engine/records/record-walks.ts';
 import type { ShownSnapshots } from '../engine/records/served-records.ts';
 import { scanIn } from './spaces.ts';
 import type { LaterWrites } from './written-files.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 
 export interface ShownRecordsOptions {
   readonly state: () => Pick<SnapshotState, 'snapshots'>;
+  readonly rules: KnowsLive;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   readonly writes: Pick<LaterWrites, 'has'>;
 }
@@ -101,8 +103,11 @@ export class ShownRecords implements ShownSnapshots {
   }
 
   async #atRoot(root: string, snapshot: SnapshotRecord, record: FileRecord): Promise<FileRecord> {
-    const isWritten = await this.#options.writes.has(snapshot, record.path);
-    return shown(record, snapshot, isWritten ? ownPathOf(root, snapshot.id, record) : record.path);
+    const { rules, writes } = this.#options;
+    const { path } = record;
+    const isLive = rules.live.has(root) || rules.live.has(path);
+    const hasOwnOnly = isLive || (await writes.has(snapshot, path));
+    return shown(record, snapshot, hasOwnOnly ? ownPathOf(root, snapshot.id, record) : path);
   }
 }
 

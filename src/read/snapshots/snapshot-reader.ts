@@ -4,6 +4,7 @@
  * - The own path of a snapshot shows exactly its files.
  * - A root shows its current snapshot, but for files that were written through a peer since. These are
  *   found as any other file.
+ * - A root in a live store shows the store. Only the listing of its directory `.snapshot` has the own paths.
  * - A listing from above a root has the names of the store, with those of the root in their place.
  * - Each read and listing waits until this peer may serve (`currency.ts`), except in a known own path.
  * - A cut-off peer shows the snapshot and the writes that it knows. The store cannot tell it of further
@@ -37,6 +38,7 @@ import {
   parsedLevel,
   type Caveats,
   type FilePage,
+  type FilesRequest,
   type LevelRequest,
   type NameLevel,
 } from '../engine/door.ts';
@@ -107,7 +109,7 @@ export class SnapshotReader extends FileReader {
       },
       // Serving threads would go on with a plain record below a root after a step.
       onFound: (found, learned) => {
-        if (!snapshotSetAt(parts.state(), found.path)) options.onFound(found, learned);
+        if (!this.#shownSetAt(found.path)) options.onFound(found, learned);
       },
     });
     this.#options = options;
@@ -124,7 +126,7 @@ export class SnapshotReader extends FileReader {
   override find(path: string, by?: LookupBy): Promise<MarkedFile> {
     this.#parts.onFind();
     return this.#read(path, {
-      isPlain: () => !snapshotSetAt(this.#parts.state(), path),
+      isPlain: () => !this.#shownSetAt(path),
       plain: () => super.find(path, by),
       withSnapshots: () => this.#find(path),
     });
@@ -132,25 +134,25 @@ export class SnapshotReader extends FileReader {
 
   /** Only `find` tells the written files below a root from the others. */
   override decisionOf(path: string, record?: FileRecord, more?: FileFacts): Decision {
-    const isCovered = snapshotSetAt(this.#parts.state(), path) !== undefined;
+    const isCovered = this.#shownSetAt(path) !== undefined;
     return super.decisionOf(path, record, isCovered ? { snapshot: 'shown', ...more } : more);
   }
 
   /** The own path in the snapshot from which a copy takes the file. Undefined: it takes the store's version. */
   async snapshotPathOfCopy(path: string): Promise<string | undefined> {
-    const { state, currency } = this.#parts;
     if (snapshotPlaceOf(path)) return path;
-    await currency.catchUp();
-    const set = snapshotSetAt(state(), path);
+    await this.#parts.currency.catchUp();
+    const set = this.#shownSetAt(path);
     const snapshot = set && (await this.#steadily(path, () => this.#snapshotOf(path, true)));
     return snapshot && asSeenFrom(snapshotPathOf(set.root, snapshot.id), path);
   }
 
   override async shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
     const { state, names, writes, currency } = this.#parts;
+    if (this.isLive(path)) return super.shownVersionOf(path, lookUp);
     if (snapshotSetAt(state(), path) || isTouchedByLoad(this.#options.loaded(), path))
       await currency.catchUp(snapshotSetAt(state(), path) && this.#knowsSteps);
-    const set = snapshotSetAt(state(), path);
+    const set = this.#shownSetAt(path);
     const snapshot = set && currentOf(set);
     if (!snapshot || (await writes.names(snapshot, path)))
       return super.shownVersionOf(path, lookUp);
@@ -188,10 +190,17 @@ export class SnapshotReader extends FileReader {
     return attributes;
   }
 
-  /** Whether readers get the file from a current snapshot. True also if that cannot tell its names. */
+  /** As `list`, and with the current snapshots of live stores at their roots. */
+  listPublished(request: FilesRequest): Promise<FilePage> {
+    return this.listWith(request, (asked) =>
+      this.#listIn(() => this.#parts.state().snapshots, asked),
+    );
+  }
+
+  /** Whether the current snapshot of its directory has the file. True also if that cannot tell its names. */
   async isPublished(path: string): Promise<boolean> {
     if (!snapshotSetAt(this.#parts.state(), path)) return false;
-    return this.listShown({ root: path, limit: 1 }).then(
+    return this.listPublished({ root: path, limit: 1 }).then(
       ({ files: [file] }) => file?.path === path && file.snapshot !== undefined,
       () => true,
     );
@@ -199,7 +208,7 @@ export class SnapshotReader extends FileReader {
 
   /** Whether readers of a snapshot get another version of the file than this one, or none. */
   async isHidden({ path, version }: Pick<FileRecord, 'path' | 'version'>): Promise<boolean> {
-    if (!snapshotSetAt(this.#parts.state(), path)) return false;
+    if (!this.#shownSetAt(path)) return false;
     try {
       return (await this.find(path)).version !== version;
     } catch (thrown) {
@@ -210,18 +219,30 @@ export class SnapshotReader extends FileReader {
 
   /** The files below a directory that readers get from a snapshot. */
   async *publishedBelow(root: string): AsyncGenerator<string> {
-    if (!this.#parts.state().snapshots.isAround(root)) return;
+    if (!this.#shownAt(root).isAround(root)) return;
     const read = (after?: string) => this.listShown({ root, after, limit: PAGE_MAX_COUNT });
     for await (const { files } of pagesOf(read))
       for (const { path, snapshot } of files) if (snapshot && path !== root) yield path;
   }
 
   protected override listShown(request: ScanRequest): Promise<FilePage> {
+    return this.#listIn(() => this.#shownAt(request.root), request);
+  }
+
+  #shownAt(path: string): SnapshotSets {
+    return this.#options.rules.live.shownAt(path, this.#parts.state().snapshots);
+  }
+
+  #shownSetAt(path: string): SnapshotSet | undefined {
+    return this.#shownAt(path).at(path);
+  }
+
+  #listIn(sets: () => SnapshotSets, request: ScanRequest): Promise<FilePage> {
     const { root } = request;
     return this.#read(root, {
-      isPlain: () => !this.#parts.state().snapshots.isAround(root),
+      isPlain: () => !sets().isAround(root),
       plain: () => super.listShown(request),
-      withSnapshots: () => this.#list(request),
+      withSnapshots: () => this.#list(sets(), request),
     });
   }
 
@@ -229,7 +250,8 @@ export class SnapshotReader extends FileReader {
     const { prefix } = request;
     const directory = prefix.slice(0, prefix.lastIndexOf('/'));
     return this.#read(directory, {
-      isPlain: () => !this.#parts.state().snapshots.named(prefix).next().value,
+      isPlain: () =>
+        !this.#shownAt(directory).named(prefix).next().value && this.#idsFor(request).length === 0,
       plain: () => super.browse(request),
       withSnapshots: () => this.#browse(request, directory),
     });
@@ -295,8 +317,8 @@ export class SnapshotReader extends FileReader {
 
   /** The snapshot that decides about a file below a root. */
   async #snapshotOf(path: string, isCopied = false): Promise<SnapshotRecord | undefined> {
-    const { state, writes } = this.#parts;
-    const set = snapshotSetAt(state(), path);
+    const { writes } = this.#parts;
+    const set = this.#shownSetAt(path);
     const current = set && currentOf(set);
     const snapshot = current && ((await writes.has(current, path)) ? 'overwritten' : 'shown');
     return decide({ snapshot, isCopied }) === 'snapshot' ? current : undefined;
@@ -361,10 +383,9 @@ export class SnapshotReader extends FileReader {
     return written.over((scan) => this.#listNames(snapshot, scan), later, request);
   }
 
-  async #list(request: ScanRequest): Promise<FilePage> {
+  async #list(sets: SnapshotSets, request: ScanRequest): Promise<FilePage> {
     const { root, limit } = request;
     const place = snapshotPlaceOf(root);
-    const sets = this.#parts.state().snapshots;
     let unanswered: FilePage['unanswered'];
     const cached = new WrittenFiles(this.#written.inCaches);
     const { items, end } = await filledRun(async (after) => {
@@ -394,13 +415,13 @@ export class SnapshotReader extends FileReader {
       const run = await levelRunOf((scan) => this.#ownRun(place, scan), request);
       return { ...levelOf(run), walkRoot: snapshotPathOf(place.root, place.id) };
     }
-    const sets = this.#parts.state().snapshots;
+    const sets = this.#shownAt(directory);
     const own = sets.at(directory);
     const written = new WrittenFiles(this.#written.sourceFor(request));
     const gaps: ListingGap[] = [];
     let caveats: Caveats = {};
     for (let next = request; ;) {
-      const page = own ? NOTHING : parsedLevel(await super.browse(next));
+      const page = own ? NOTHING : await this.#storeLevel(next);
       if (!isInOrder(page, next)) return withOwnOrder(page, next, sets);
       gaps.push(...(page.gaps ?? []).filter(({ path }) => !sets.at(path)));
       caveats = { ...caveats, ...caveatsOf(page) };
@@ -408,8 +429,8 @@ export class SnapshotReader extends FileReader {
       const runs = await runsOfSets(sets, asked, (set) =>
         levelRunOf((scan) => this.#liveRun(set, scan, written), asked),
       );
-      const ids = own ? [idsOf(own, next)] : [];
-      const run = mergeRuns([storeRunOf(page, sets), ...runs, ...ids], limit);
+      const ids = { items: this.#idsFor(next) };
+      const run = mergeRuns([storeRunOf(page, sets), ...runs, ids], limit);
       const onTop = own && request.delimiter === '' ? written.metAt(directory) : [];
       if (run.items.length > 0 || run.end === undefined)
         return {
@@ -422,15 +443,20 @@ export class SnapshotReader extends FileReader {
       next = { ...request, after: run.end };
     }
   }
-}
 
-/** Only who lists the directory `.snapshot` of the root, one level deep, sees the own paths. */
-function idsOf(
-  { root, snapshots }: SnapshotSet,
-  { prefix, delimiter, after = '' }: LevelRequest,
-): LevelRun {
-  if (delimiter !== '/' || !prefix.startsWith(root + SNAPSHOT_DIRECTORY)) return { items: [] };
-  const paths = snapshots.map(({ id }) => `${snapshotPathOf(root, id)}/`);
-  const wanted = paths.filter((path) => path.startsWith(prefix) && comparePaths(path, after) > 0);
-  return { items: wanted.map((path) => ({ path })) };
+  /** The own paths can be listed while the store is down. */
+  async #storeLevel(request: LevelRequest): Promise<NameLevel> {
+    const browse = async () => parsedLevel(await super.browse(request));
+    if (this.#idsFor(request).length === 0) return browse();
+    return (await this.reach.ifReachable(request.prefix, browse)) ?? NOTHING;
+  }
+
+  /** Only who lists the directory `.snapshot` of a root, one level deep, sees the own paths. */
+  #idsFor({ prefix, delimiter, after = '' }: LevelRequest): LevelRun['items'] {
+    const set = delimiter === '/' ? this.#parts.state().snapshots.at(prefix) : undefined;
+    if (!set || !prefix.startsWith(set.root + SNAPSHOT_DIRECTORY)) return [];
+    return set.snapshots
+      .map(({ id }) => ({ path: `${snapshotPathOf(set.root, id)}/` }))
+      .filter(({ path }) => path.startsWith(prefix) && comparePaths(path, after) > 0);
+  }
 }

@@ -30,6 +30,7 @@ import {
 import { UNFINISHED, versionOf } from './protocol.ts';
 import { BlobWriter } from './writer.ts';
 import { versionIdFinder, type ListedVersion } from '../kit/version-ids.ts';
+import { takesWrites } from '../mounts.ts';
 
 /** Pages behind the first are full, because directories may fill many short ones. */
 const PAGE_COUNT = 1_000;
@@ -48,7 +49,7 @@ export class AzureStore extends KeyStore {
     this.findVersionId = versionIdFinder(dependencies, (path, token) =>
       this.#versions(path, token),
     );
-    if (mount.writes !== 'through') return;
+    if (!takesWrites(mount)) return;
     this.writer = new BlobWriter(this, protocol, async (signal) => {
       if (this.#isHierarchical === undefined) await this.#probeKind(`${mount.path}/`, signal);
       if (this.#isHierarchical !== undefined) return this.#isHierarchical;

@@ -27,7 +27,7 @@ import type {
   UnlistedPath,
 } from '../under-store.ts';
 import { checkMount } from '../mount-table.ts';
-import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
+import { takesWrites, UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
 import { comparePaths, isAmong, lastOf } from '../path.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { classed, describe, changed, FileVersions } from './versions.ts';
@@ -90,7 +90,7 @@ export class FileUnderStore implements UnderStore {
     this.#walks = new KeptWalks(clock);
     this.#browsed = new KeptWalks(clock);
     this.#leftOut = new LeftOutLinks(clock, logger);
-    if (mount.writes !== 'through') return;
+    if (!takesWrites(mount)) return;
     const closing = this.#closing.signal;
     this.writer = new FileWriter(this.#folder, {
       clock,

@@ -19,6 +19,7 @@ import {
 } from './objects.ts';
 import { GcsProtocol, resourceAt } from './protocol.ts';
 import { GcsWriter } from './writer.ts';
+import { takesWrites } from '../mounts.ts';
 
 const PAGE_MAX_COUNT = 1_000;
 /** A whole description is eight times as long. `kind` tells an empty listing from other JSON. */
@@ -34,7 +35,7 @@ export class GcsStore extends KeyStore {
     const protocol = new GcsProtocol(mount, dependencies);
     super(mount, dependencies, protocol);
     this.protocol = protocol;
-    if (mount.writes === 'through') this.writer = new GcsWriter(this, dependencies);
+    if (takesWrites(mount)) this.writer = new GcsWriter(this, dependencies);
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {

@@ -55,7 +55,7 @@ export const GCS: StoreKind<typeof settings> = {
     ufs_credentials:
       'give each peer an identity: workload identity, a service account of its machine, GOOGLE_APPLICATION_CREDENTIALS or credentials=file:/PATH; a public bucket needs credentials=anonymous',
     ufs_forbidden:
-      'grant the identity roles/storage.objectViewer on the bucket, or roles/storage.objectUser for writes=through; a bucket with requester pays needs billingProject=PROJECT',
+      'grant the identity roles/storage.objectViewer on the bucket, or roles/storage.objectUser for a store that takes writes; a bucket with requester pays needs billingProject=PROJECT',
     ufs_not_found: 'check the name of the bucket in the path of the store',
   },
 };

@@ -29,6 +29,7 @@ import { listingQuery, pageIn, versionsIn, versionsQuery } from './listing.ts';
 import { requestFor, S3Protocol, WITH_CHECKSUM } from './protocol.ts';
 import { S3Writer } from './writer.ts';
 import { isForbidden, versionIdFinder } from '../kit/version-ids.ts';
+import { takesWrites } from '../mounts.ts';
 
 /** A listing of 1,000 percent-encoded keys is smaller. */
 const PAGE_MAX_BYTES = 16 * MIB;
@@ -64,7 +65,7 @@ export class S3UnderStore extends KeyStore {
     this.findVersionId = versionIdFinder(dependencies, (path, token) =>
       this.#versions(path, token, this.closing),
     );
-    if (config.writes !== 'through') return;
+    if (!takesWrites(config)) return;
     const worth = async () => worthAt(await current.origin());
     this.writer = new S3Writer(this, new WriteConditions(this, worth, dependencies));
   }

@@ -106,7 +106,8 @@ export class VersionGuard {
   #isProtected(path: string): boolean {
     const { stores, mounted } = this.#options;
     const own = mountOf(path, stores.mounts);
-    return mounted.inForce.find((mount) => mount.path === own)?.['protectHidden'] !== false;
+    const mount = mounted.inForce.find((each) => each.path === own);
+    return mount?.['protectHidden'] !== false && mount?.writes !== 'live';
   }
 
   /** @param known the store's object, if it was just looked at */

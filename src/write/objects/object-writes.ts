@@ -1,5 +1,5 @@
 /**
- * The writes of all protocols. They go to the under store of a mount with writes=through, with the
+ * The writes of all protocols. They go to the under store of a mount that takes writes, with the
  * credentials of the mount. The log of changes has a write before the store is touched, so no peer serves
  * the old version of a path once the write has returned.
  *

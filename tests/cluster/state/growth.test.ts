@@ -27,6 +27,7 @@ import { FakeConsensus, FakeNetwork, idOf } from '../../node/support/fakes.ts';
 import { countWork } from '../../support/counted-work.ts';
 import { announcement, World } from './support.ts';
 import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
+import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';
 
 const USUAL = { members: 3, jobs: 10, rules: 8, frees: 8 };
 type Sizes = typeof USUAL;
@@ -87,7 +88,13 @@ const LOOKS: Readonly<Record<string, Look>> = {
     const context = { term: term(1), leaderId: undefined, elapsedMs: 0, stale: false };
     for (const job of state.jobs.values()) {
       const queuePlace = places.get(job.id);
-      viewJob(job, undefined, { ...context, state, failuresSavedTo: undefined, queuePlace });
+      viewJob(job, undefined, {
+        ...context,
+        state,
+        live: NO_LIVE_STORES,
+        failuresSavedTo: undefined,
+        queuePlace,
+      });
     }
   },
   'rules are looked up': ({ rules }) => {

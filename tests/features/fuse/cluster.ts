@@ -27,6 +27,8 @@ export let hub: TestHub;
 export let disk: TempFolder;
 /** The store of `s3://demo`, which takes writes. Below `versioned/` it responds as one with versioning. */
 export let weed: SeaweedFs;
+/** How peers reach {@link weed}, as `--mount` takes it. `s3://demo/live` is a live store. */
+export let demoSettings: string;
 /** The keys that the peers have asked {@link weed} to send. */
 export const fetched: string[] = [];
 /** The method and the decoded URL of each request of the peers to {@link weed}. */
@@ -61,11 +63,13 @@ sharedByTests(
       if (url.startsWith('/demo/versioned/')) response.setHeader('x-amz-version-id', 'id');
     });
     const { port } = proxy.address() as AddressInfo;
+    demoSettings = `endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET`;
     const mounts = [
       store.mount,
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
       `file://${disk.path},writes=through,bucket=disk`,
-      `s3://demo,endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET,writes=through`,
+      `s3://demo,${demoSettings},writes=through`,
+      `s3://demo/live,${demoSettings},writes=live`,
     ];
     const keys = { ID: weed.accessKeyId, SECRET: weed.secretAccessKey };
     const env = { ...keys, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };

@@ -58,7 +58,8 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
     calls,
     proposer: proposer as Proposer,
     state: () => world.state,
-    mounted: { ofCluster: (path) => world.state.mounts.get(path) },
+    mounted: { ofCluster: (path) => world.state.mounts.get(path), inForce: [] },
+    catchUp: () => Promise.resolve(),
     clock: systemClock,
   });
   return {

@@ -50,6 +50,7 @@ import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { loaderStandIns } from '../../support/stand-ins/load.ts';
 import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../support/stand-ins/read.ts';
 import { NO_SCAN, NO_USERS } from '../../support/stand-ins/cache.ts';
+import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';
 
 export const SEGMENT = 256 * 1024;
 const REGION = 4 * SEGMENT;
@@ -154,6 +155,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     });
     this.served = new ServedRecords({
       snapshots: new ShownRecords({
+        rules: { live: NO_LIVE_STORES },
         state: () => EMPTY_STATE,
         catalog,
         writes: { has: () => false },

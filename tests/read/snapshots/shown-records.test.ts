@@ -10,6 +10,7 @@ import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.t
 import { ServedRecords } from '../../../src/read/engine/records/served-records.ts';
 import { ShownRecords } from '../../../src/read/snapshots/shown-records.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
+import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';
 
 const ROOT = 's3://b/d';
 const idOf = (number: number, root = ROOT): string => snapshotIdOf(root, number, 'job');
@@ -42,7 +43,12 @@ class World {
     this.served = new ServedRecords({
       shared: this.shared,
       catalog,
-      snapshots: new ShownRecords({ state: () => this, catalog, writes }),
+      snapshots: new ShownRecords({
+        state: () => this,
+        rules: { live: NO_LIVE_STORES },
+        catalog,
+        writes,
+      }),
       isServed: () => true,
       changes: { afterFrees: (_root, walk) => walk() },
       hasAttributes: () => false,

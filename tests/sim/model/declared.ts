@@ -77,7 +77,9 @@ const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
 const DRY = { excuse: 'it changes nothing' };
 const BY_PATH = { excuse: 'the model finds a job by its first path' };
 const SIMULATED = { excuse: 'no client reaches the simulated store' };
+const NOT_LIVE = { excuse: 'no store of the model is live' };
 const REACH = {
+  force: NOT_LIVE,
   bucket: SIMULATED,
   credentials: SIMULATED,
   endpoint: SIMULATED,
@@ -103,6 +105,7 @@ export const FIELDS: {
     rules: SENT,
     schedules: SENT,
     prune: SENT,
+    force: NOT_LIVE,
     dryRun: DRY,
   },
   'POST /v1/snapshots/rollback': { id: SENT },

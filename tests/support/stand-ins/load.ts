@@ -15,6 +15,7 @@ import type { ExecutorOptions } from '../../../src/load/job/owner/executor.ts';
 import { Rooms, type RoomsOptions } from '../../../src/load/job/room/rooms.ts';
 import { ManualClock } from '../memory/manual-clock.ts';
 import { MemoryFileCatalog } from '../memory/memory-file-catalog.ts';
+import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';
 
 const ignore = (): undefined => undefined;
 const nothing = async (): Promise<undefined> => undefined;
@@ -123,5 +124,6 @@ export const DRIVER_STAND_INS = {
 export const PREFLIGHT_STAND_INS = {
   limits: { throttlePatienceMs: Infinity },
   isSkipped: () => false,
+  rules: { live: NO_LIVE_STORES },
   isCached: async () => false,
 } satisfies Partial<PreflightOptions>;

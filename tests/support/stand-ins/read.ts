@@ -14,6 +14,7 @@ import type { ThreadFilesOptions } from '../../../src/read/engine/thread-files.t
 import { rangesOf } from '../../../src/load/fill/pieces.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import type { UnderStores } from '../../../src/stores/under-store.ts';
+import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';
 
 const ignore = (): undefined => undefined;
 
@@ -79,6 +80,7 @@ export function readerStandIns(stores: UnderStores, clock: Clock) {
     },
     newestOf: ([first]) => first,
     freshnessOf: ignore,
+    rules: { live: NO_LIVE_STORES },
     atLoadedCommit: ignore,
     partOf: ignore,
     onFound: ignore,

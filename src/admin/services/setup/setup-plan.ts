@@ -29,10 +29,14 @@ import * as entries from './entries.ts';
 import { ANYONE } from '../../../read/rights/principal.ts';
 import type { ScheduleRequest, Setup, SetupChange, SetupEntry } from '../../../contract/values.ts';
 import { setup } from '../../../contract/schemas/setup.ts';
+import { checkLiveSwitch, type MountCommand } from '../../mounts/live-switch.ts';
+import { liveInsideError } from '../../../load/job/listing/job-preflight.ts';
 
 export interface PlanOptions extends SpecBounds {
   /** Remove what the setup does not have. */
   readonly prune: boolean;
+  /** Switch stores to or from `writes=live` also where that affects snapshots. */
+  readonly force?: boolean;
   /** The principal. It is the maker of the snapshots of a new schedule that names none. */
   readonly by?: string | undefined;
   /** The mounts of this peer's configuration. */
@@ -187,7 +191,12 @@ class SetupPlan {
     );
     if (!change) return;
     const changes = Object.fromEntries(change.fields.map((name) => [name, mount[name] ?? null]));
-    this.#add(change, known ? { kind: 'mount.set', path, changes } : { kind: 'mount.add', mount });
+    const command: MountCommand = known
+      ? { kind: 'mount.set', path, changes }
+      : { kind: 'mount.add', mount };
+    const { configured, force = false } = this.#options;
+    const warning = checkLiveSwitch({ state: this.#state, configured, force }, command);
+    this.#add(change, command, warning === undefined ? [] : [warning]);
   }
 
   /** A rule without fields is removed. */
@@ -228,6 +237,8 @@ class SetupPlan {
       if (rules.freshnessOf(path) !== 'skip') continue;
       throw invalidArgument(`path ${quoted(path)} has the freshness skip, so it is never cached`);
     }
+    const inside = spec.snapshot && rules.live.inside(spec.path);
+    if (inside) throw liveInsideError(spec.path, inside);
     if (spec.segmentSizeBytes > segmentMaxBytes) {
       const rule = `is more than a cache file holds: at most ${segmentMaxBytes} bytes`;
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);

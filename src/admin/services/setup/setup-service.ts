@@ -14,13 +14,13 @@ export interface SetupServiceOptions
   extends
     CatchUpOptions,
     Pick<ClusterParts, 'proposer'>,
-    Omit<PlanOptions, 'prune' | 'by' | 'atMs' | 'configured'> {
+    Omit<PlanOptions, 'prune' | 'force' | 'by' | 'atMs' | 'configured'> {
   readonly state: () => ClusterState;
   readonly mounts: MountService;
   readonly configured: () => PlanOptions['configured'];
 }
 
-interface ApplyOptions extends Pick<PlanOptions, 'prune' | 'by'> {
+interface ApplyOptions extends Pick<PlanOptions, 'prune' | 'force' | 'by'> {
   readonly dryRun: boolean;
   readonly onChange: (change: SetupChange) => void;
 }
@@ -54,7 +54,7 @@ export class SetupService {
 
   async #apply(
     setup: SetupEntry,
-    { dryRun, prune, by, onChange }: ApplyOptions,
+    { dryRun, prune, force = false, by, onChange }: ApplyOptions,
     attempt: Attempt,
   ): Promise<readonly SetupChange[]> {
     const { state, clock, proposer, configured } = this.#options;
@@ -62,13 +62,14 @@ export class SetupService {
       ...this.#options,
       configured: configured(),
       prune,
+      force,
       by,
       atMs: clock.wallMs(),
     });
     for (const { command } of steps) proposer.requireFormat(formatNeededBy(command));
     const changes = steps.map(({ change }) => change);
     for (const [doneCount, { change, command }] of dryRun ? [] : steps.entries()) {
-      const commit = (it: Attempt): Promise<unknown> => this.#commit(command, it);
+      const commit = (it: Attempt): Promise<unknown> => this.#commit(command, it, force);
       const isLast = doneCount === steps.length - 1;
       const committed = isLast ? attempt.responding(changes, commit) : commit(attempt.withoutKey());
       await committed.catch((thrown: unknown) => {
@@ -83,12 +84,13 @@ export class SetupService {
   }
 
   /** The service of mounts waits until a change is in force, and asks all peers what a removal keeps. */
-  async #commit(command: Command, attempt: Attempt): Promise<unknown> {
+  async #commit(command: Command, attempt: Attempt, force: boolean): Promise<unknown> {
     const { mounts, proposer } = this.#options;
-    if (command.kind === 'mount.set') return mounts.set(command.path, command.changes, attempt);
+    if (command.kind === 'mount.set')
+      return mounts.set(command.path, command.changes, attempt, force);
     if (command.kind === 'mount.remove') return mounts.remove(command.path, attempt);
     if (command.kind !== 'mount.add') return attempt.commit(proposer, command);
     const { path, ...settings } = command.mount;
-    return mounts.add(path, settings, attempt);
+    return mounts.add(path, settings, attempt, force);
   }
 }

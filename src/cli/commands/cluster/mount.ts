@@ -31,8 +31,9 @@ export async function runMountChange(
   const request = requestOf(input);
   printWarnings(context.terminal, storeDurationWarnings([request]));
   const client = await context.connect();
-  const response = await client.mounts[change](request);
-  const { mount, waitingFor } = response;
+  const response = await client.mounts[change](request, { force: input.flag('force') });
+  const { mount, waitingFor, warning } = response;
+  printWarnings(context.terminal, warning === undefined ? [] : [warning]);
   const list = await client.mounts.list();
   const nameOf = peerNames(await client.cluster());
   await context.print(response, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);

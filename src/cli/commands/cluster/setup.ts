@@ -22,10 +22,10 @@ export async function runClusterExport(context: CliContext): Promise<number> {
 export async function runClusterApply(context: CliContext, input: CommandInput): Promise<number> {
   const file = await readSetup(input.argument(0));
   printWarnings(context.terminal, storeDurationWarnings(mountsIn(file.content)));
-  const [dryRun, prune] = [input.flag('dryRun'), input.flag('prune')];
+  const [dryRun, prune, force] = [input.flag('dryRun'), input.flag('prune'), input.flag('force')];
   const { setup } = await context.connect();
   const planned = await setup
-    .apply(file.content, { dryRun: true, prune })
+    .apply(file.content, { dryRun: true, prune, force })
     .catch((thrown: unknown) => {
       const { code, message } = toRingloadError(thrown);
       if (code !== 'invalid_argument') throw thrown;
@@ -35,7 +35,7 @@ export async function runClusterApply(context: CliContext, input: CommandInput):
       throw invalidArgument(`${file.name} is refused, and nothing was changed`);
     });
   const isDone = dryRun || planned.length === 0;
-  const changes = isDone ? planned : await setup.apply(file.content, { dryRun, prune });
+  const changes = isDone ? planned : await setup.apply(file.content, { dryRun, prune, force });
   for (const { warnings } of changes) printWarnings(context.terminal, warnings);
   const count = plural(changes.length, 'change');
   await context.print({ changes, dryRun }, () => [

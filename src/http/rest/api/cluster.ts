@@ -27,6 +27,10 @@ const memberId = z
   .transform(peerId);
 const ACTIONS_ON_MEMBERS = ['transfer', 'remove', 'recover', 'placement'];
 
+export const forceSwitch = boolean(false).describe(
+  'true switches a store to or from `writes=live` also where that affects snapshots',
+);
+
 export const CLUSTER_ROUTES = [
   route('GET /v1/cluster', {
     right: { role: 'read', paths: 'own' },
@@ -220,20 +224,28 @@ export const CLUSTER_ROUTES = [
     right: { role: 'admin', paths: 'own' },
     change: 'keyed',
     summary: 'Add a store (a bucket, or a prefix of it) on all peers',
+    input: { force: forceSwitch },
     body: { schema: () => schemas.mount, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
-    run: async ({ body: { path, settings } }, call) =>
-      noted(call, await call.services.mounts.add(ownStore(call, path), settings, call.attempt)),
+    run: async ({ body: { path, settings }, force }, call) =>
+      noted(
+        call,
+        await call.services.mounts.add(ownStore(call, path), settings, call.attempt, force),
+      ),
   }),
 
   route('PATCH /v1/mounts', {
     right: { role: 'admin', paths: 'own' },
     change: 'keyed',
     summary: 'Change settings of a store of the cluster',
+    input: { force: forceSwitch },
     body: { schema: () => schemas.mountChange, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
-    run: async ({ body: { path, settings } }, call) =>
-      noted(call, await call.services.mounts.set(ownStore(call, path), settings, call.attempt)),
+    run: async ({ body: { path, settings }, force }, call) =>
+      noted(
+        call,
+        await call.services.mounts.set(ownStore(call, path), settings, call.attempt, force),
+      ),
   }),
 
   route('DELETE /v1/mounts', {

@@ -11,6 +11,7 @@ import { indexLimitOf, sees, shownSpec, specFor } from '../access/caller-jobs.ts
 import { scheduleRequest } from '../../../load/job/spec/spec-fields.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import type { ScheduleStatus, SetupChange } from '../../../contract/values.ts';
+import { forceSwitch } from './cluster.ts';
 
 export const SETUP_ROUTES = [
   route('POST /v1/schedules', {
@@ -77,13 +78,14 @@ export const SETUP_ROUTES = [
     input: {
       dryRun: boolean(false).describe('true changes nothing'),
       prune: boolean(false).describe('true also removes what the setup does not have'),
+      force: forceSwitch,
     },
     body: { schema: () => schemas.setup, parse: (body) => body },
     output: { 200: json(schemas.setupApplied, 'the changes') },
-    run: async ({ body, dryRun, prune }, { services, caller, attempt, note }) => {
+    run: async ({ body, dryRun, prune, force }, { services, caller, attempt, note }) => {
       const onChange = ({ action, kind, path, fields }: SetupChange): void =>
         note({ action: kind, subject: path, details: ['apply:', action, ...fields].join(' ') });
-      const options = { by: caller.name, dryRun, prune, onChange };
+      const options = { by: caller.name, dryRun, prune, force, onChange };
       return { changes: await services.setup.apply(body, options, attempt) };
     },
   }),

@@ -45,7 +45,7 @@ import {
 import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
-const path = file.describe('a file in a store with `writes=through`');
+const path = file.describe('a file in a store that takes writes');
 const upload = z.string().min(1, 'must not be empty').describe('the id of an upload in parts');
 const part = whole(`must be between 1 and ${PART_MAX_NUMBER}`, 1, PART_MAX_NUMBER);
 const ofPart = {

@@ -85,7 +85,7 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
 
 /** The metadata of a file without its optional fields. */
 export function minimalStat(
-  record: FileRecord & { readonly isUnsure?: true },
+  record: FileRecord & Pick<FileStat, 'isUnsure' | 'isLive'>,
   source: FileStat['source'],
 ): FileStat {
   const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented } = record;
@@ -99,5 +99,6 @@ export function minimalStat(
     ...copiesOf(record),
     source,
     ...(record.isUnsure && { isUnsure: true }),
+    ...(record.isLive && { isLive: true }),
   };
 }

@@ -13,6 +13,7 @@ import { beyondPatience, haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
+import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 const PREFLIGHT_TIMEOUT_MS = 5000;
 const INDEX_TIMEOUT_MS = 15_000;
@@ -22,11 +23,17 @@ export interface PreflightOptions {
   readonly clock: Clock;
   /** Whether a rule forbids caching the path. */
   readonly isSkipped: (path: string) => boolean;
+  readonly rules: KnowsLive;
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
   readonly limits: { readonly throttlePatienceMs: number };
   /** Largest segment: a segment must fit into one region of the cache. */
   readonly segmentMaxBytes: number;
+}
+
+export function liveInsideError(root: string, store: string): RingloadError {
+  const message = `the snapshot directory ${root} cannot contain the live store ${store}: its readers would get one version, and writers need the store as it is. Publish a directory beside the store, or write to a prefix outside ${root}`;
+  return new RingloadError('conflict', message);
 }
 
 export class JobPreflight {
@@ -54,6 +61,8 @@ export class JobPreflight {
       const message = `load ${path}: its freshness is skip, so it is never cached`;
       throw new RingloadError('conflict', message);
     }
+    const inside = spec.snapshot && this.#options.rules.live.inside(spec.path);
+    if (inside) throw liveInsideError(spec.path, inside);
     if (spec.segmentSizeBytes > segmentMaxBytes) {
       const message = `segment size ${String(spec.segmentSizeBytes)}: a cache file holds at most ${String(segmentMaxBytes)} bytes`;
       throw invalidArgument(message);

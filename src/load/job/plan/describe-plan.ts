@@ -30,10 +30,12 @@ import type { CountedListing, FilterCount, PlannedRemoval } from './counted-list
 import { FolderSums } from './folder-sums.ts';
 import type { PlannedOwners, PlannedOutcome, ReplacedBytes } from './planned-owners.ts';
 import type { PassOutcome } from './planned-pass.ts';
+import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 export interface PlannedCluster {
   readonly placement: Placement;
   readonly state: ClusterState;
+  readonly rules: KnowsLive;
 }
 
 /** Failed paths that a plan names. */
@@ -185,12 +187,12 @@ function obstaclesOf(
 /** What else a user should know. */
 function remarksOf(
   { spec, fit, outcome, peers, removal, listing }: PlanFacts,
-  { state, placement }: PlannedCluster,
+  { state, placement, rules }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
   const remarks = [
     ...[partWarning(fit, 'to be cached') ?? []].flat(),
-    ...hiddenWarnings(spec, state),
+    ...hiddenWarnings(spec, state, rules.live),
     ...departureWarnings(state, spec),
     ...singleCopyWarnings(spec),
   ];

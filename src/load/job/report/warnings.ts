@@ -12,7 +12,8 @@ import type { JobCounters } from './job-status.ts';
 import { hasSeveralCopies } from '../../../base/model/copies.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { nextSnapshotText } from '../../../cluster/state/next-snapshot.ts';
-import { currentOf, setsAround } from '../../../cluster/state/records/snapshot-record.ts';
+import { currentOf } from '../../../cluster/state/records/snapshot-record.ts';
+import type { LiveStores } from '../../../cluster/state/live-stores.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 
@@ -119,12 +120,18 @@ export function unversionedWarning(path: string): string {
   return `the store reports neither an ETag nor a time of some files (such as ${path}), so a change that keeps the size is not noticed: 'ringload load --reload' fetches them anew`;
 }
 
-/** For a load that makes no snapshot of a path that has one. */
+/** For a load whose files the readers of its path do not get. */
 export function hiddenWarnings(
   { snapshot, path, paths = [path], index }: JobSpec,
   state: ClusterState,
+  live: LiveStores,
 ): string[] {
-  const sets = new Set((snapshot ?? index) ? [] : paths.flatMap((each) => setsAround(state, each)));
+  if (snapshot && live.has(path))
+    return [
+      `the store has writes=live, so readers of ${path} get the store's files: only a versioned path, or a mount with --snapshot, shows the snapshot`,
+    ];
+  const around = (each: string) => live.shownAt(each, state.snapshots).around(each);
+  const sets = new Set((snapshot ?? index) ? [] : paths.flatMap(around));
   return [...sets]
     .slice(0, 1)
     .map(

@@ -45,7 +45,7 @@ export function openReaders(
       segmentSizeBytes: load.segmentSizeBytes,
       clock: local.clock,
     }),
-    behind: new BehindSnapshots({ state, files, stores: local.stores, clock: local.clock }),
+    behind: new BehindSnapshots({ state, files, rules, stores: local.stores, clock: local.clock }),
     limit: setting && [`ufs.${setting}`, ufs[setting]],
     troubles: (span) => ({
       setbacks: local.stores.mounts.flatMap((store) => {

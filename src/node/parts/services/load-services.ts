@@ -70,6 +70,7 @@ export function openLoadServices(context: Context): LoadServices {
     logger,
     stores,
     isSkipped,
+    rules,
     isCached,
     segmentMaxBytes,
     guests: cluster.guests,
@@ -102,6 +103,7 @@ export function openLoadServices(context: Context): LoadServices {
     stores,
     clock,
     isSkipped,
+    rules,
     isCached,
     limits,
     segmentMaxBytes,
@@ -143,6 +145,7 @@ export function openLoadServices(context: Context): LoadServices {
     stores,
     clock,
     isSkipped,
+    rules,
     isCached,
     segmentMaxBytes,
     calls,
@@ -173,6 +176,7 @@ export function openLoadServices(context: Context): LoadServices {
     proposer,
     state,
     risks: repair.risks,
+    rules,
   });
   closer.own('holds of snapshots', snapshots);
   return { jobs: jobService, waits, plans, schedules, snapshots, repositories, revisions };

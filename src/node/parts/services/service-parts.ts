@@ -28,6 +28,7 @@ import { openDoctor } from './doctor-parts.ts';
 import { openLoadServices } from './load-services.ts';
 import { openStatusServices } from './status-services.ts';
 import { watchMetrics } from './watch-metrics.ts';
+import { catchUp } from '../../../admin/services/catch-up.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -92,6 +93,7 @@ export function openServices(context: Context): ServiceParts {
   const mounts = new MountService({
     state: readState,
     mounted: local.mounted,
+    catchUp: () => catchUp({ calls, leader, consensus, clock }),
     clock,
     calls,
     proposer,
@@ -171,6 +173,7 @@ function openChangeFeed({ wiring, order, rules, jobs: { deadVersions } }: Contex
     clock: local.clock,
     guest: cluster.guests.follower && cluster.announcement.address,
   });
+  local.mounted.onChange(() => changes.storesChanged());
   cluster.changes.onChange((news) => {
     for (const path of [...news.unsure, ...news.files.map((change) => change.path)]) {
       changes.changed(path);

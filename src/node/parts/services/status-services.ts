@@ -68,7 +68,8 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     recovery: cluster.recovery,
   });
   const readiness = new PathReadiness({
-    files,
+    // Guests copy the current snapshot of a live store too.
+    files: { list: (request) => files.listPublished(request), find: (path) => files.find(path) },
     stores,
     cache: local.cache,
     state: readState,

@@ -18,6 +18,7 @@ import { MixedListings, type Mixture } from './mixed-listings.ts';
 import { StoreChanges, type Scope } from './store-changes.ts';
 import { AbsentNames } from './absent-names.ts';
 import { directoryError } from '../records/store-lookups.ts';
+import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 /** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
 const BROWSE_MAX_COUNT = 16;
@@ -36,6 +37,7 @@ export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
 interface ListerOptions
   extends ListerParts, ServedLevelsOptions, Omit<WalksOptions, 'browse' | 'loaded'> {
   readonly reach: StoreReach;
+  readonly rules: KnowsLive;
 }
 
 export class Lister {
@@ -70,7 +72,7 @@ export class Lister {
     by,
     ...request
   }: LevelRequest): Promise<NameLevel | string> {
-    const { stores, reach, names, inThread } = this.#options;
+    const { stores, reach, names, inThread, rules } = this.#options;
     const directory = directoryIn(request.prefix);
     const mount = given ?? mountOf(directory, stores.mounts) ?? directory;
     const store = stores.storeOf(mount);
@@ -78,13 +80,18 @@ export class Lister {
       inThread(mount, request) ?? browseStore(store, request);
     if (isLoadedOnly) return this.#limit.run(() => this.#served.loadedOnly(request), by);
     if (needsStore) return this.#limit.run(ask, by);
+    const live = rules.live.among(request.prefix);
+    // A listing of one level shows no file of a store further down.
+    const hasLiveFiles =
+      live !== 'none' && (request.delimiter !== '/' || rules.live.has(directory));
     return this.#limit.run(async () => {
       const page = await reach.ask<NameLevel | string>(
         mount,
         async () =>
           this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
-        async () => names.browse(request),
+        async () => (hasLiveFiles ? undefined : names.browse(request)),
       );
+      if (live === 'all') return page;
       const isFinal =
         typeof page !== 'string' &&
         (page.isCached ?? (page.objects.length === 0 && !this.#served.mayHaveDropped(directory)));

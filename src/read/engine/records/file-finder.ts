@@ -38,6 +38,7 @@ import { shownVersionOf, type LookUp, type ShownVersion } from './shown-version.
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import type { LookupBy } from '../../../base/http/lookup-by.ts';
+import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 export interface ReadThroughVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -59,6 +60,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
    * files is trusted for `metadataMaxAgeMs`.
    */
   readonly freshnessOf: (path: string) => Freshness | undefined;
+  readonly rules: KnowsLive;
   /**
    * How long the metadata of files that were never loaded is trusted, and that a file does not
    * exist. Default: 0.
@@ -144,7 +146,26 @@ export abstract class FileFinder {
     const ofPath = this.#factsOf(path);
     const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
     const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
-    return this.#carryOut({ ...search, path, facts, mark, by });
+    const found = await this.#carryOut({ ...search, path, facts, mark, by });
+    return this.isLive(path) ? { ...found, isLive: true } : found;
+  }
+
+  isLive(path: string): boolean {
+    return this.#options.rules.live.has(path);
+  }
+
+  /**
+   * For a client that got this version when it opened the file. A live store is not asked again if the version is
+   * the loaded one, or that of the store's last answer. Otherwise as `find`.
+   */
+  async findAgain(path: string, version: string): Promise<MarkedFile> {
+    if (!this.isLive(path)) return this.find(path);
+    const { record } = await this.#records.find(path);
+    const fact = this.#recordFactOf(path, record);
+    if (fact === 'holds' && record?.version === version) return { ...record, source: 'catalog' };
+    const seen = this.#heads.peek(path);
+    const isKnown = seen?.version === version && fact !== 'corrupt';
+    return isKnown ? this.store.confirmed(seen, record) : this.find(path);
   }
 
   /** What a read does if this is the best record of the file. */
@@ -298,7 +319,7 @@ export abstract class FileFinder {
   /** The record that `stat` finds, or the mark for which it refuses the file. */
   protected async recordOrMark(path: string): Promise<FileRecord> {
     try {
-      const { source: _, isUnsure: _unsure, ...record } = await this.stat(path);
+      const { source: _, isUnsure: _unsure, isLive: _live, ...record } = await this.stat(path);
       return record;
     } catch (thrown) {
       const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';

@@ -11,7 +11,7 @@ import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { versionGone } from '../door.ts';
 import type { FileFinder, FileFinderOptions, MarkedFile } from './file-finder.ts';
 
-type Finder = Pick<FileFinder, 'find' | 'mayTrustCaches'>;
+type Finder = Pick<FileFinder, 'findAgain' | 'mayTrustCaches' | 'isLive'>;
 
 /** @throws as `find`, if the failure forbids to serve any version */
 export async function findOpened(
@@ -24,9 +24,10 @@ export async function findOpened(
     path,
     `${path} was replaced or deleted: version ${opened.version} cannot be read`,
   );
-  const current = await files.find(path).catch((thrown: unknown) => {
+  const current = await files.findAgain(path, opened.version).catch((thrown: unknown) => {
     ifMissing = toRingloadError(thrown);
-    if (!leavesOpenFiles(ifMissing, files.mayTrustCaches(path))) throw thrown;
+    const needsNoStore = files.mayTrustCaches(path) || files.isLive(path);
+    if (!leavesOpenFiles(ifMissing, needsNoStore)) throw thrown;
     return undefined;
   });
   if (current?.version === opened.version) return current;
@@ -45,7 +46,7 @@ export async function findOpened(
 }
 
 /** The file is gone, or nobody can tell its present version and no rule of freshness needs that. */
-function leavesOpenFiles({ code, retryable }: RingloadError, mayTrustCaches: boolean): boolean {
+function leavesOpenFiles({ code, retryable }: RingloadError, needsNoStore: boolean): boolean {
   if (code === 'ufs_not_found' || code === 'snapshot_lost') return true;
-  return mayTrustCaches && retryable && code !== 'no_leader' && code !== 'ufs_corrupt';
+  return needsNoStore && retryable && code !== 'no_leader' && code !== 'ufs_corrupt';
 }

@@ -4,7 +4,11 @@
  * other rules none. The log of changes has the paths of writes and frees, but tells of none when a directory takes
  * the place of the written files in it.
  */
-import { snapshotDirectoryOf, snapshotPathOf } from '../../../base/model/snapshot-path.ts';
+import {
+  isAmongOwnPaths,
+  snapshotDirectoryOf,
+  snapshotPathOf,
+} from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RuledMount } from '../../../cluster/state/rule-book.ts';
 import { haveSeriesMoved } from '../../../cluster/state/snapshot-ids.ts';
@@ -58,7 +62,7 @@ export class ServedView {
       seen?.snapshots === snapshots && seen.loadMarks === loadMarks && seen.format === format;
     if (isSame && hasSameData && seen.mounts === mounts && seen.trees === trees && !hasGap) return;
     this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts, trees };
-    const ofMounts = mounts.map(({ path, freshness }) => `${path} ${freshness ?? ''}`).sort();
+    const ofMounts = mounts.map(textOf).sort();
     const ofAll = JSON.stringify([epoch, ofMounts]);
     const ofRules = freshnessIn(state);
     const ruled = differences(this.#ofRules, ofRules);
@@ -70,7 +74,8 @@ export class ServedView {
       if (after) this.#digest.add(digestOf(shownBy(after).join()));
     }
     if (hasGap || ofAll !== this.#ofAll) served.changed();
-    else for (const root of roots) served.changedBelow(root);
+    // Own paths first: the walk of a root in a live store puts its records there.
+    else for (const root of roots.sort(ownPathsFirst)) served.changedBelow(root);
     for (const root of seen ? ruled : []) onFreshness(root);
     [this.#ofAll, this.#ofRules] = [ofAll, ofRules];
     // Peers of the previous release list all roots, and have to come to the same text.
@@ -83,9 +88,17 @@ export class ServedView {
   }
 }
 
+function textOf({ path, freshness = '', writes }: RuledMount): string {
+  return `${path} ${freshness}${writes === 'live' ? ' live' : ''}`;
+}
+
 function freshnessIn({ rules }: Viewed): Map<string, string> {
   const ruled = [...rules.values()].filter(({ freshness }) => freshness !== undefined);
   return new Map(ruled.map(({ path, freshness }) => [path, JSON.stringify(freshness)]));
+}
+
+function ownPathsFirst(a: string, b: string): number {
+  return Number(isAmongOwnPaths(b)) - Number(isAmongOwnPaths(a));
 }
 
 function writesIn(trees: Trees = []): Map<string, string> {

@@ -13,6 +13,8 @@ export interface FoundFile extends FileRecord {
   readonly source: 'catalog' | 'ufs';
   /** Members that may have another loaded version do not respond. */
   readonly isUnsure?: true;
+  /** Its store has `writes=live`. */
+  readonly isLive?: true;
 }
 
 export class StoreLookups {
@@ -31,13 +33,18 @@ export class StoreLookups {
     maxAgeMs: number,
   ): Promise<FoundFile> {
     const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
+    return this.confirmed(object, record);
+  }
+
+  /** The same for an answer that the store has given. */
+  confirmed(object: UfsObject, record: FileRecord | undefined): FoundFile {
     if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
       return {
         ...withLinkTarget(withTimeOf(record, object), object.linkTarget),
         ...attributesIn(object),
         source: 'catalog',
       };
-    checkValidatorKept(path, record?.version, object.version);
+    checkValidatorKept(object.path, record?.version, object.version);
     return this.fileOf(object, record?.part);
   }
 

@@ -34,6 +34,7 @@ import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts'
 import { endpointOf, openPlanPeer, type PlanPeer } from './plan-peer.ts';
 import { NO_MOVES } from '../support/no-moves.ts';
 import { DRIVER_STAND_INS, EMPTY_CACHES, SILENT_ROOMS } from '../../../support/stand-ins/load.ts';
+import { NO_LIVE_STORES } from '../../../../src/cluster/state/live-stores.ts';
 
 export type Verdict = Extract<Command, { kind: 'job.finish' }>;
 
@@ -141,6 +142,7 @@ export class PlanCluster {
       spec,
       withinMs,
       {
+rules: { live: NO_LIVE_STORES },
         caches: EMPTY_CACHES,
         roomCalls: SILENT_ROOMS.calls,
         stores: { storeOf: () => this.under, mounts: ['s3://b'] },

@@ -26,6 +26,7 @@ import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts'
 import { decide } from '../../../../src/versions/decide.ts';
 import { noSums } from '../../../support/no-sums.ts';
 import { LISTER_STAND_INS } from '../../../support/stand-ins/read.ts';
+import { NO_LIVE_STORES } from '../../../../src/cluster/state/live-stores.ts';
 
 export const ROOT = 's3://bucket/set';
 export const FILE = { sizeBytes: 7, version: 'written', mtimeMs: 1 };
@@ -80,6 +81,7 @@ export class ListingStage {
       mayTell: () => true,
     });
     this.lister = new Lister({
+      rules: { live: NO_LIVE_STORES },
       ...LISTER_STAND_INS,
       ...{ stores, clock, list, names: this.known, maxAgeMs: 1000 },
       reach: new StoreReach({ timers: DEFAULT_TIMERS, stores, clock }),

@@ -36,9 +36,11 @@ import type { JobSpec } from '../../spec/spec.ts';
 import { jobBefore } from '../job-queue.ts';
 import { selectionText } from '../../../../base/model/copies.ts';
 import { roomTakerOf } from '../room-turns.ts';
+import type { LiveStores } from '../../../../cluster/state/live-stores.ts';
 
 export interface ViewContext {
   readonly state: ClusterState;
+  readonly live: LiveStores;
   readonly term: Term;
   readonly leaderId: PeerId | undefined;
   /** Total time of the job's runs. */
@@ -98,7 +100,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     copyWarnings(job),
     guestWarnings(guests),
     fullDiskWarnings(job, context.state),
-    hiddenWarnings(job.spec as JobSpec, context.state),
+    hiddenWarnings(job.spec as JobSpec, context.state, context.live),
     departureWarningsOfJob(context.state, job),
     keptCountWarnings(job),
     run && counters.listedFiles === 0 ? markerWarnings(job) : [],

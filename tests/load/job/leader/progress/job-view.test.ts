@@ -16,6 +16,7 @@ import { ZERO_COUNTERS, type FailedFile } from '../../../../../src/load/job/repo
 import { JOB_DEFAULTS } from '../../../../../src/load/job/spec/spec.ts';
 import { idOf, jobOf, memberOf, stateOf } from '../../../../node/support/fakes.ts';
 import { SnapshotSets } from '../../../../../src/cluster/state/records/snapshot-sets.ts';
+import { NO_LIVE_STORES } from '../../../../../src/cluster/state/live-stores.ts';
 
 const NOTHING = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };
 const INVENTORY: ExpectedInventory = { segmentCount: 1, bytes: 80, digest: '00000000000000aa' };
@@ -45,6 +46,7 @@ function viewOf(
   const record = jobOf('j', { ...given, checkpoint });
   return viewJob(record, run, {
     ...{ state, term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+    live: NO_LIVE_STORES,
     failuresSavedTo: undefined,
     ...context,
   });
@@ -62,6 +64,7 @@ test('job view: an outage of the store brings no advice to free the path', (t) =
   const warningAfter = (code: ErrorCode): string =>
     viewJob(jobOf('j', { state: 'FAILED', failure: { code, message: 'list' } }), undefined, {
       ...{ state: stateOf([]), term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+      live: NO_LIVE_STORES,
       failuresSavedTo: undefined,
     }).warning ?? '';
   t.regex(warningAfter('ufs_not_found'), /cache free/);
@@ -138,6 +141,7 @@ test('job view: a job that ends early says which files it has not counted, and s
     const checkpoint = { ...early, tallies: {}, expected: {}, failures: [], ...given };
     return viewJob(jobOf('j', { state: 'FAILED', checkpoint }), undefined, {
       ...{ state: stateOf([]), term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+      live: NO_LIVE_STORES,
       failuresSavedTo: undefined,
     });
   };

@@ -1,0 +1,84 @@
+/** What a change of the stores does to the readers of a path that becomes live, or stops being live. Pure. */
+import { RingloadError } from '../../base/errors.ts';
+import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { LiveStores, type WrittenMount } from '../../cluster/state/live-stores.ts';
+import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { liveInsideError } from '../../load/job/listing/job-preflight.ts';
+import { isAtOrBelow, mountOf } from '../../stores/path.ts';
+import type { CommandOf } from '../../cluster/state/commands.ts';
+import { changedMount } from '../../cluster/state/records/mount-record.ts';
+
+export type MountCommand = CommandOf<'mount.add' | 'mount.set'>;
+
+interface SwitchFacts {
+  /** Before the change. */
+  readonly state: ClusterState;
+  /** The stores of this peer's configuration. They win over those of the cluster. */
+  readonly configured: readonly WrittenMount[];
+  readonly force: boolean;
+}
+
+/**
+ * @returns the warning. Undefined: readers see what they saw
+ * @throws conflict if it affects snapshots without `force`, or puts a live store into a snapshot directory
+ */
+export function checkLiveSwitch(
+  { state, configured, force }: SwitchFacts,
+  command: MountCommand,
+): string | undefined {
+  const mount = mountAfter(state, command);
+  if (!mount) return undefined;
+  const { path } = mount;
+  const byPath = (...all: readonly WrittenMount[]) => new Map(all.map((it) => [it.path, it]));
+  const stores = byPath(...state.mounts.values(), ...configured);
+  const before = new LiveStores(stores.values());
+  const after = new LiveStores(byPath(...stores.values(), mount, ...configured).values());
+  const isLive = after.has(path);
+  if (before.has(path) === isLive) return undefined;
+  for (const root of publishedAround(state, path)) {
+    const inside = after.inside(root);
+    if (inside !== undefined && before.inside(root) === undefined)
+      throw liveInsideError(root, inside);
+  }
+  const sets = state.snapshots
+    .around(path)
+    .filter(({ root }) => before.has(root) !== after.has(root));
+  const [set] = sets;
+  if (!set) {
+    const isNew = mountOf(path, [...stores.keys()]) === undefined;
+    return isNew ? undefined : effectOn(path, isLive);
+  }
+  const roots = sets.length > 1 ? `${set.root} and ${sets.length - 1} more directories` : set.root;
+  const effect = isLive
+    ? `readers of ${roots} leave their snapshot and get the store's files, also those that are unpublished or were rolled back; the snapshot stays at ${snapshotPathOf(set.root, set.current)}`
+    : `readers of ${roots} go back to their current snapshot, and do not see what was written directly to the store since, until the next load with --snapshot`;
+  if (force) return `${effectOn(path, isLive)}; ${effect}`;
+  const change = `${path} is not switched ${isLive ? 'to' : 'from'} writes=live`;
+  throw new RingloadError('conflict', `${change}: ${effect}. To accept that, add --force`);
+}
+
+/** Undefined: the command adds a store that exists, or changes one that does not. */
+function mountAfter({ mounts }: ClusterState, command: MountCommand): WrittenMount | undefined {
+  if (command.kind === 'mount.add')
+    return mounts.has(command.mount.path) ? undefined : command.mount;
+  const known = mounts.get(command.path);
+  return known && changedMount(known, command.changes);
+}
+
+function effectOn(path: string, isLive: boolean): string {
+  return isLive
+    ? `readers of ${path} get the store's files in place of the loaded ones, and their reads fail while the store is down`
+    : `readers of ${path} get the loaded versions again, which may be older than the store's, until the next load`;
+}
+
+/** The directories at, above and below the path that have snapshots, or are about to get one. */
+function publishedAround({ snapshots, jobs, schedules }: ClusterState, path: string): string[] {
+  const active = [...jobs.values()].filter(({ state }) => isActiveState(state));
+  const coming = [...active, ...schedules.values()].flatMap(({ spec }) =>
+    spec.snapshot && (isAtOrBelow(spec.path, path) || isAtOrBelow(path, spec.path))
+      ? spec.path
+      : [],
+  );
+  return [...snapshots.around(path).map(({ root }) => root), ...coming];
+}

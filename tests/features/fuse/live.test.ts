@@ -1,0 +1,132 @@
+/** A live store inside one with `writes=through`: what readers see, and what that costs. */
+import { Folder, ringload, run } from '../../fuse/folder.ts';
+import { directWeed } from '../../support/direct-store.ts';
+import { cluster, demoSettings, outage, peer, requested, weed, withFuse } from './cluster.ts';
+import type { SnapshotStatus } from '../../../src/contract/values.ts';
+
+const MIB = 1024 * 1024;
+
+const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
+const atS3 = (key: string, index = 0, init?: RequestInit): Promise<Response> =>
+  fetch(`${cluster.peers[index]!.s3Url}/demo/${key}`, init);
+const textAt = async (key: string, index = 0): Promise<string> => (await atS3(key, index)).text();
+
+async function namesAt(prefix: string, delimiter = ''): Promise<string[]> {
+  const page = await textAt(`?list-type=2&prefix=${prefix}&delimiter=${delimiter}`);
+  return [...page.matchAll(/<(?:Key|CommonPrefixes><Prefix)>([^<]+)/g)].map(([, key]) => key!);
+}
+
+async function publish(key: string): Promise<SnapshotStatus> {
+  const path = `s3://demo/${key}`;
+  await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
+  const { stdout } = await command('snapshot', 'list', path, '--json');
+  const { snapshots } = JSON.parse(stdout) as { snapshots: SnapshotStatus[] };
+  return snapshots.find(({ current }) => current)!;
+}
+
+/** The methods of the requests to the store for this key during the work. */
+async function costOf(key: string, work: () => Promise<unknown>): Promise<string[]> {
+  const from = requested.length;
+  await work();
+  const own = requested.slice(from).filter((line) => line.includes(key));
+  return own.map((line) => line.split(' ')[0]!);
+}
+
+async function duringOutage(work: () => Promise<void>): Promise<void> {
+  outage.isOn = true;
+  await work().finally(() => (outage.isOn = false));
+}
+
+withFuse('live: ordinary paths show the store, and versioned paths their snapshot', async (t) => {
+  const [direct, root] = [directWeed(weed), 'live/shown'];
+  for (const name of ['kept', 'changed', 'deleted']) await direct.put(`${root}/${name}`, 'old');
+  const first = await publish(root);
+  await direct.put(`${root}/changed`, 'newer');
+  await direct.put(`${root}/added`, 'newer');
+  await direct.delete(`${root}/deleted`);
+  await command('cache', 'rule', `s3://demo/${root}`, '--freshness', 'immutable');
+  const own = `${root}/.snapshot/${first.id}`;
+  const stored = ['added', 'changed', 'kept'].map((name) => `${root}/${name}`);
+  for (const index of [0, 1]) {
+    t.is(await textAt(`${root}/changed`, index), 'newer');
+    t.is((await atS3(`${root}/deleted`, index)).status, 404);
+    t.deepEqual(await costOf(root, () => textAt(`${root}/kept`, index)), ['HEAD']);
+    t.deepEqual(await costOf(root, () => textAt(`${own}/changed`, index)), []);
+    t.is(await textAt(`${own}/deleted`, index), 'old');
+  }
+  t.deepEqual(await namesAt(`${root}/`), stored);
+  t.deepEqual(await namesAt('live/sho'), stored);
+  t.deepEqual(await namesAt(`${root}/.snapshot/`, '/'), [`${own}/`]);
+
+  const source = { 'x-amz-copy-source': `/demo/${root}/changed` };
+  await atS3(`${root}/copy`, 0, { method: 'PUT', headers: source });
+  t.is(await direct.get(`${root}/copy`), 'newer');
+  t.is((await atS3(`${root}/changed`, 1, { method: 'DELETE' })).status, 204);
+  t.is(await direct.get(`${root}/changed`), undefined);
+
+  await publish(root);
+  const { stderr } = await command('snapshot', 'rollback', `s3://demo/${root}`);
+  t.regex(stderr, /changes only which snapshot is current/);
+  t.is(await textAt(`${root}/added`), 'newer');
+  t.regex((await command('explain', `s3://demo/${root}/kept`)).stdout, /has writes=live/);
+});
+
+withFuse('live: an open file asks the store once, and outlasts an outage', async (t) => {
+  const [direct, root] = [directWeed(weed), 'live/opened'];
+  await direct.put(`${root}/large`, 'a'.repeat(6 * MIB));
+  const { id } = await publish(root);
+  await using folder = await Folder.mount(peer(), `s3://demo/${root}`);
+  await using fixed = await Folder.mount(peer(), `s3://demo/${root}`, ['--snapshot']);
+  const read = 'dd if="$M/large" iflag=direct bs=128k status=none | wc -c';
+  t.deepEqual(await costOf(`${root}/large`, () => folder.sh(read)), ['HEAD']);
+  t.deepEqual(await costOf(root, () => fixed.sh(read)), []);
+  await fixed.sh('stat "$M/large"');
+  const { lookups } = (await fixed.status()).counters;
+  await fixed.sh('for _ in 1 2 3; do head -c 1 "$M/large"; done');
+  t.is((await fixed.status()).counters.lookups, lookups);
+
+  const script = `exec 3< "$M/large"; touch "$T/open"; until [ -e "$T/down" ]; do sleep 0.05; done
+    dd iflag=direct bs=128k status=none <&3 | wc -c`;
+  const reading = folder.sh(script);
+  await folder.until('test -e "$T/open"');
+  await duringOutage(async () => {
+    await run(['touch', `${folder.scratch}/down`]);
+    t.is(Number(await reading), 6 * MIB);
+    t.is(Number(await fixed.sh(read)), 6 * MIB);
+    const [refused, unlisted] = await Promise.all([
+      atS3(`${root}/large`),
+      atS3(`?list-type=2&prefix=${root}/`),
+    ]);
+    t.deepEqual([refused.status, unlisted.status], [503, 503]);
+    t.regex(await refused.text(), /store/);
+    t.deepEqual(await namesAt(`${root}/.snapshot/`, '/'), [`${root}/.snapshot/${id}/`]);
+  });
+  await direct.put(`${root}/large`, 'newer');
+  t.is(await folder.sh('cat "$M/large"'), 'newer');
+});
+
+withFuse('live: a switch says what readers see, and needs --force for snapshots', async (t) => {
+  const [direct, key] = [directWeed(weed), 'switched/d'];
+  const store = 's3://demo/switched';
+  await direct.put(`${key}/f`, 'old');
+  await publish(key);
+  await direct.put(`${key}/f`, 'newer');
+  await using folder = await Folder.mount(peer(), `s3://demo/${key}`);
+  const expect = async (content: string): Promise<void> => {
+    for (const index of [0, 1]) t.is(await textAt(`${key}/f`, index), content);
+    await folder.until(`test "$(cat "$M/f")" = ${content}`);
+  };
+  const add = (path: string, ...flags: string[]) =>
+    command('mount', 'add', `${path},${demoSettings}`, 'writes=live', ...flags);
+  t.regex((await add(`${store}/d/out`, '--force')).stderr, /cannot contain the live store/);
+  t.regex((await add(store)).stderr, /unpublished or were rolled back.*add --force/s);
+  await expect('old');
+  t.regex((await add(store, '--force')).stderr, /get the store's files/);
+  await expect('newer');
+  const back = ['mount', 'set', store, 'writes=through'];
+  t.regex((await command(...back)).stderr, /go back to their current snapshot.*add --force/s);
+  t.is((await command(...back, '--force')).code, 0);
+  await expect('old');
+  const whole = await command('load', 's3://demo', '--snapshot');
+  t.regex(whole.stderr, /cannot contain the live store s3:\/\/demo\/live/);
+});
