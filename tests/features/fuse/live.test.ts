@@ -76,7 +76,7 @@ withFuse('live: an open file asks the store once, and outlasts an outage', async
   await direct.put(`${root}/large`, 'a'.repeat(6 * MIB));
   const { id } = await publish(root);
   await using folder = await Folder.mount(peer(), `s3://demo/${root}`);
-  await using fixed = await Folder.mount(peer(), `s3://demo/${root}`, ['--snapshot']);
+  await using fixed = await Folder.mount(peer(), `s3://demo/${root}`, ['--snapshot', 'current']);
   const read = 'dd if="$M/large" iflag=direct bs=128k status=none | wc -c';
   t.deepEqual(await costOf(`${root}/large`, () => folder.sh(read)), ['HEAD']);
   t.deepEqual(await costOf(root, () => fixed.sh(read)), []);
@@ -98,7 +98,7 @@ withFuse('live: an open file asks the store once, and outlasts an outage', async
       atS3(`?list-type=2&prefix=${root}/`),
     ]);
     t.deepEqual([refused.status, unlisted.status], [503, 503]);
-    t.regex(await refused.text(), /store/);
+    t.regex(await refused.text(), /only versioned paths work while it is down/);
     t.deepEqual(await namesAt(`${root}/.snapshot/`, '/'), [`${root}/.snapshot/${id}/`]);
   });
   await direct.put(`${root}/large`, 'newer');

@@ -2,11 +2,11 @@
  * The names that readers get, the same for all principals and protocols. They come from the store, or from
  * `known-names.ts` while the store is away. A loaded file is described as a read gets it (`served-levels.ts`).
  */
-import { RingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { WorkLimit } from '../../../base/limits/work-limit.ts';
 import { browseStore, directoryIn } from '../../../stores/browse.ts';
 import { mountOf } from '../../../stores/path.ts';
-import type { StoreReach } from '../../../stores/reach.ts';
+import { isUnreachable, type StoreReach } from '../../../stores/reach.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
 import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
@@ -85,12 +85,14 @@ export class Lister {
     const hasLiveFiles =
       live !== 'none' && (request.delimiter !== '/' || rules.live.has(directory));
     return this.#limit.run(async () => {
-      const page = await reach.ask<NameLevel | string>(
-        mount,
-        async () =>
-          this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
-        async () => (hasLiveFiles ? undefined : names.browse(request)),
-      );
+      const page = await reach
+        .ask<NameLevel | string>(
+          mount,
+          async () =>
+            this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
+          async () => (hasLiveFiles ? undefined : names.browse(request)),
+        )
+        .catch((thrown: unknown) => this.#fail(directory, thrown));
       if (live === 'all') return page;
       const isFinal =
         typeof page !== 'string' &&
@@ -134,14 +136,28 @@ export class Lister {
   async lookUp(path: string, stat: () => Promise<UfsObject>, wasSeen: boolean): Promise<UfsObject> {
     const { reach, names } = this.#options;
     if (this.#walks.isOnlyDirectory(path)) throw directoryError(path);
-    return reach.ask(path, stat, async () => {
-      const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
-      // A load by a partial listing has not seen that a file is missing.
-      if (wasSeen || listsPartly || !(await names.lacks(path))) return undefined;
-      // One failed request to a server is no reason to deny a file.
-      if (!isDirectory && !(await reach.isAway(path))) return undefined;
-      throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);
-    });
+    return reach
+      .ask(path, stat, async () => {
+        const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
+        // A load by a partial listing has not seen that a file is missing.
+        if (wasSeen || listsPartly || !(await names.lacks(path))) return undefined;
+        // One failed request to a server is no reason to deny a file.
+        if (!isDirectory && !(await reach.isAway(path))) return undefined;
+        throw new RingloadError(
+          'ufs_not_found',
+          `${path} does not exist, as its last load has seen`,
+        );
+      })
+      .catch((thrown: unknown) => this.#fail(path, thrown));
+  }
+
+  /** A reader of a loaded path does not expect to need the store, so the error says why it does. */
+  #fail(path: string, thrown: unknown): never {
+    const store = this.#options.rules.live.storeOf(path);
+    if (store === undefined || !isUnreachable(thrown)) throw thrown;
+    const { code, message, details } = toRingloadError(thrown);
+    const cause = `the store ${store} has writes=live, so only versioned paths work while it is down`;
+    throw new RingloadError(code, `${message}; ${cause}`, { details, cause: thrown });
   }
 
   /** Something at or below the path has changed. An empty text stands for all paths. */

@@ -142,7 +142,7 @@ export class PlanCluster {
       spec,
       withinMs,
       {
-rules: { live: NO_LIVE_STORES },
+        rules: { live: NO_LIVE_STORES },
         caches: EMPTY_CACHES,
         roomCalls: SILENT_ROOMS.calls,
         stores: { storeOf: () => this.under, mounts: ['s3://b'] },

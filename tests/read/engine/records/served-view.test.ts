@@ -55,9 +55,9 @@ test('served view: a change takes out the records that it concerns, before the n
   t.deepEqual(after(repeated()), ['same']);
   t.deepEqual(after(repeated(1)), [`${ROOT}/.snapshot`, 'same'], 'an id that is not listed ends');
   t.deepEqual(after({ snapshots: SnapshotSets.of() }), [
+    `${ROOT}/.snapshot`,
     own('2'),
     ROOT,
-    `${ROOT}/.snapshot`,
     'same',
   ]);
   t.deepEqual(after({}, true), ['all', 'same']);
