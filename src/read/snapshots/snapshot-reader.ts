@@ -160,10 +160,27 @@ export class SnapshotReader extends FileReader {
     // Peers may have deleted the records of a snapshot that has gone meanwhile.
     if (snapshotSetAt(state(), path)?.current !== snapshot.id)
       return this.shownVersionOf(path, lookUp);
-    const { root } = set;
-    if (record === 'unknown')
-      return { ...besideUnknown(await lookUp(), snapshot.createdAtMs), root };
-    return { ...(record ? compared(record, await lookUp()) : { shown: 'none' }), root };
+    const view = { ...(await this.#shownIn(snapshot, path, record, lookUp)), root: set.root };
+    // Where the log has only the directory of many writes, readers get each file there as a written one.
+    const isWritten = !this.#options.changes.isChanging(path) && (await writes.has(snapshot, path));
+    if (view.shown === 'stored' || !isWritten) return view;
+    const { stored } = view;
+    const plain = await super.shownVersionOf(path, stored ? () => Promise.resolve(stored) : lookUp);
+    const mayBeOlder = plain.shown === 'older' || plain.maxAgeMs !== undefined;
+    return mayBeOlder && view.shown !== 'older' ? view : plain;
+  }
+
+  /** @param record `unknown`: the members that respond do not have all names of the snapshot */
+  async #shownIn(
+    snapshot: SnapshotRecord,
+    path: string,
+    record: FileRecord | 'unknown' | undefined,
+    lookUp: LookUp,
+  ): Promise<ShownVersion> {
+    if (record !== 'unknown') return record ? compared(record, await lookUp()) : { shown: 'none' };
+    const view = besideUnknown(await lookUp(), snapshot.createdAtMs);
+    const isNew = view.isUnsure && (await this.#options.absent.rulesOut(path, undefined, snapshot));
+    return isNew ? { shown: 'none', stored: view.stored ?? null } : view;
   }
 
   override async explainLoss(loss: Loss): Promise<WireError> {

@@ -15,6 +15,7 @@
  * Memory is bounded: what does not fit leads to a sweep.
  */
 import { within, type Clock, type Timer } from '../../base/clock.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -68,6 +69,8 @@ export class DeadVersions {
   #due: Replaced[] = [];
   /** Paths to search for, each with the versions that the search leaves alone. */
   #wanted = new Map<string, readonly string[]>();
+  /** Of the writes that wait for a round, the paths that they have deleted. */
+  readonly #deleted = new BoundedMap<string, true>(WAITING_MAX_COUNT);
   /** Roots to sweep. Empty text: all segments. */
   #unswept = new Set<string>();
   /** Paths of which a version was retired. */
@@ -124,7 +127,9 @@ export class DeadVersions {
     return this.#reporting;
   }
 
-  written(path: string): void {
+  written(path: string, isDeleted = false): void {
+    if (isDeleted) this.#deleted.set(path, true);
+    else this.#deleted.delete(path);
     this.#want(path, []);
     this.#wake();
   }
@@ -222,6 +227,7 @@ export class DeadVersions {
   #wake(): void {
     const counts = [this.#fresh.length, this.#due.length, this.#wanted.size, this.#later.size];
     const isIdle = this.#unswept.size + this.#missed.size === 0 && counts.every((n) => n === 0);
+    if (isIdle && !this.#timer) this.#deleted.clear();
     if (isIdle || this.#isClosed) return;
     this.#timer ??= this.#options.clock.setTimer(ROUND_MS, () => {
       void this.#inTurn(async () => {
@@ -340,7 +346,9 @@ export class DeadVersions {
   }
 
   async #judge(versions: readonly CachedVersion[]): Promise<void> {
-    const verdicts = await this.#options.judge.verdictsOn(versions);
+    const verdicts = await this.#options.judge.verdictsOn(
+      versions.map((it) => ({ ...it, isDeleted: this.#deleted.has(it.path) })),
+    );
     await Promise.all(
       [...verdicts].map(async ([version, verdict]) => {
         if (verdict === 'alive' || (verdict === 'dead' && (await this.#retire(version)))) return;

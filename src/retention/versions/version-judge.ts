@@ -7,6 +7,7 @@
  * | is held, as by a snapshot, or a home has its record | alive |
  * | is held only by a pass that has made no snapshot yet, and may have replaced its own record since | later |
  * | was replaced at a home by another record, or an earlier load than the record's has stored it | dead |
+ * | has no such proof, and the file was just deleted through a peer | dead, so that a delete costs no further request to the store |
  * | has no such proof, and a free drops it | alive, so that a free costs no request to the store |
  * | has no such proof: it may be newer than the record, or was only read through | dead if the store has another one or none. The store is asked only for pinned files and reported ones; eviction takes the rest |
  * | is dead, and a response of any peer still needs it | later |
@@ -40,6 +41,8 @@ export interface CachedVersion extends VersionName {
   /** Why it is looked at: a home has given up its record, a write or a load has changed the file, or neither. */
   readonly cause: 'replaced' | 'changed' | 'sweep';
   readonly loadedBy?: JobId | undefined;
+  /** The last change of the file is a delete through a peer. */
+  readonly isDeleted?: boolean;
 }
 
 export type Verdict = 'alive' | 'dead' | 'later';
@@ -115,6 +118,7 @@ export class VersionJudge {
       other !== undefined &&
       (jobOrder(loadedBy) ?? -1) < (loadNumber ?? jobOrder(other) ?? -1);
     if (records.some((record) => cause === 'replaced' || isLater(record))) return 'dead';
+    if (cause !== 'sweep' && cached.isDeleted) return 'dead';
     if (cause === 'sweep' && !rules.isPinned(path)) return 'alive';
     // A free is about to drop the version here, or it is gone already.
     if (!changes.mayStore({ path })) return 'alive';

@@ -29,13 +29,28 @@ export interface GuardParts {
 
 export function guardedWrites(writes: W.Writes, parts: GuardParts): W.Writes {
   const guarded = new GuardedWrites(writes, parts);
+  const revealing = <T>(path: string, by: Conditions, change: Promise<T>): Promise<T> =>
+    change.catch(async (thrown: unknown) => {
+      if (isUnmet(by, thrown)) await parts.guard.reveal(path);
+      throw thrown;
+    });
   return overriding(writes, () => ({
-    write: (...given) => guarded.write(...given),
-    copy: (...given) => guarded.copy(...given),
-    delete: (...given) => guarded.delete(...given),
+    write: (path, body, by) => revealing(path, by, guarded.write(path, body, by)),
+    copy: (path, source, by) => revealing(path, by, guarded.copy(path, source, by)),
+    delete: (path, by) => revealing(path, by, guarded.delete(path, by)),
     deleteAll: (...given) => guarded.deleteAll(...given),
-    completeUpload: (...given) => guarded.completeUpload(...given),
+    completeUpload: (path, listed, by, onHead) =>
+      revealing(path, by, guarded.completeUpload(path, listed, by, onHead)),
   }));
+}
+
+type Conditions = Pick<W.WriteOptions, 'ifMatch' | 'ifNoneMatch'>;
+
+/** AWS responds to `If-Match` with 404 if the object is gone. */
+function isUnmet({ ifMatch, ifNoneMatch }: Conditions, thrown: unknown): boolean {
+  const { code } = toRingloadError(thrown);
+  if (code === 'ufs_not_found') return ifMatch !== undefined;
+  return code === 'ufs_changed' && (ifMatch ?? ifNoneMatch) !== undefined;
 }
 
 class GuardedWrites {

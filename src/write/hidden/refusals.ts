@@ -1,12 +1,20 @@
 /** The words with which a change of a hidden version is refused. */
 import type { RingloadError } from '../../base/errors.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
-import { REPEAT_ADVICE, type NextSnapshot } from '../../base/model/snapshot-risk.ts';
+import type { NextSnapshot } from '../../base/model/snapshot-risk.ts';
 import { refusal } from '../objects/refusals.ts';
 import type { Act } from './rule.ts';
 
 /** Why a reader may have the older version. */
 export type OlderVersionCause = keyof typeof CAUSES;
+
+export interface RefusalFacts {
+  /** Nobody knows whether the file has an older version. */
+  readonly isUnsure: boolean;
+  readonly cause: OlderVersionCause | undefined;
+  /** The snapshot directory of the file, if readers get it from there. */
+  readonly snapshot: (NextSnapshot & { readonly root: string }) | undefined;
+}
 
 const CAUSES = {
   read: 'Its loaded path was read after the newer one was written.',
@@ -17,36 +25,34 @@ const CAUSES = {
 } as const;
 
 const NEWER = 'the store has a newer version than readers get.';
+const UNSURE =
+  'the cluster cannot tell whether readers have got an older version. The members that may know its loaded version do not respond.';
 
-const TEXTS: Readonly<Record<Act, readonly [what: string, otherWay: string]>> = {
-  delete: [`is not deleted: ${NEWER}`, ' To discard the newer one, delete with If-Match: *.'],
-  replace: [`is not replaced: this mount has read it, and ${NEWER}`, ''],
+const TEXTS: Readonly<Record<Act, readonly [what: string, why: string, otherWay?: string]>> = {
+  delete: ['deleted', NEWER, "discard the store's version by a delete with If-Match: *"],
+  replace: ['replaced', `this mount has read it, and ${NEWER}`],
   rewrite: [
-    "is not copied onto itself: the store has a version that the directory's snapshot does not show.",
-    " To restore the snapshot's version, copy it from the versioned path.",
+    'copied onto itself',
+    "the store has a version that the directory's snapshot does not show. A copy from the versioned path restores the snapshot's version.",
+    "name the store's version in x-amz-copy-source-if-match",
   ],
-  'copy range': [`is not copied in parts: ${NEWER}`, ''],
-  'join ranges': [`is not copied: the parts do not make up one whole version, and ${NEWER}`, ''],
+  'copy range': ['copied in parts', NEWER],
+  'join ranges': ['copied', `the parts do not make up one whole version, and ${NEWER}`],
 };
 
-/** @param next of the snapshot directory of the file, if it has one */
-export function hiddenRefusal(
-  act: Act,
-  path: string,
-  next: NextSnapshot | undefined,
-  cause?: OlderVersionCause,
-): RingloadError {
-  const [what, otherWay] = TEXTS[act];
-  const why = cause === undefined ? '' : ` ${CAUSES[cause]}`;
-  const load = next
-    ? snapshotAdvice(next)
-    : `Run \`ringload load ${shellWord(path)}\`, or load its whole directory.`;
-  const remedy = `${load} Then repeat the whole command.`;
-  return refusal('hidden', `${path} ${what}${why} ${remedy}${otherWay}`);
+export function hiddenRefusal(act: Act, path: string, facts: RefusalFacts): RingloadError {
+  const { isUnsure, cause, snapshot } = facts;
+  const [what, known, otherWay] = TEXTS[act];
+  const why = isUnsure ? UNSURE : cause ? `${known} ${CAUSES[cause]}` : known;
+  const load = snapshot ? snapshotAdvice(snapshot) : `Run \`ringload load ${shellWord(path)}\``;
+  const remedy = `${load} and repeat the whole command${otherWay ? `, or ${otherWay}` : ''}.`;
+  return refusal('hidden', `${path} is not ${what}: ${why} ${remedy}`);
 }
 
-function snapshotAdvice({ command, obstacle = REPEAT_ADVICE }: NextSnapshot): string {
-  return command
-    ? `Run \`${command}\`, or ask whoever publishes that directory.`
-    : `Its directory needs a new snapshot: ${obstacle}.`;
+function snapshotAdvice(next: NonNullable<RefusalFacts['snapshot']>): string {
+  const { root, command, obstacle } = next;
+  const load = command
+    ? `\`${command}\``
+    : `\`ringload load ${shellWord(root)} --snapshot\` with the options of the current snapshot,`;
+  return `If the directory's publisher agrees${obstacle ? ` (${obstacle})` : ''}, run ${load}`;
 }

@@ -25,7 +25,7 @@ export interface VersionGuardOptions {
   readonly handOuts: Pick<HandOuts, 'ask'>;
   readonly changes: Pick<ChangesInForce, 'isChanging' | 'isUnordered' | 'numberOf'>;
   readonly switches: Pick<Switches, 'lastMsOf'>;
-  readonly order: Pick<WriteOrder, 'untilNumberedAt'>;
+  readonly order: Pick<WriteOrder, 'begin' | 'untilNumberedAt'>;
   readonly stores: UnderStores;
   readonly mounted: { readonly inForce: readonly MountConfig[] };
   readonly nextSnapshotOf: (root: string) => NextSnapshot;
@@ -79,6 +79,23 @@ export class VersionGuard {
     return this.#withPeers(path, await this.#viewAt(path, undefined, stored));
   }
 
+  /**
+   * After the store has refused the condition of a client, which would name the same version again for ever. If
+   * readers get another state than the store has, the log takes the store's as a write. Never rejects.
+   */
+  async reveal(path: string): Promise<void> {
+    try {
+      const { shown } = await this.#withPeers(path, await this.#viewAt(path));
+      if (shown !== 'older' && shown !== 'deleted') return;
+      const notice = await this.#options.order.begin([path], 'write');
+      const stored = await this.#stat(path).catch(() => undefined);
+      const left = stored && { ...stored, etag: stored.version };
+      await notice.end(left === undefined || new Map([[path, left]]));
+    } catch {
+      // The client's next attempt comes here again.
+    }
+  }
+
   /** @throws a refusal */
   require(change: RequestedChange, path: string, view: ShownVersion): void {
     if (this.#refuses(change, path, view)) throw this.#refusal(change.act, path, view);
@@ -87,11 +104,11 @@ export class VersionGuard {
   #refusal(
     act: Act,
     path: string,
-    { root }: ShownVersion,
+    { root, isUnsure = false }: ShownVersion,
     cause?: OlderVersionCause,
   ): RingloadError {
-    const next = root === undefined ? undefined : this.#options.nextSnapshotOf(root);
-    return hiddenRefusal(act, path, next, cause);
+    const snapshot = root === undefined ? root : { ...this.#options.nextSnapshotOf(root), root };
+    return hiddenRefusal(act, path, { isUnsure, cause, snapshot });
   }
 
   #refuses(

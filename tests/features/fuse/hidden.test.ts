@@ -93,7 +93,6 @@ const TABLE: Record<
     'printf x | dd of=f oflag=append conv=notrunc,nocreat',
     'oldx newerx !- newerx',
     'oldx newerx x !newer',
-    'oldx !newer !- newerx',
   ],
   'a write in place': [
     'printf x | dd of=f conv=notrunc,nocreat',

@@ -59,7 +59,7 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
     changes: { isChanging: () => false, isUnordered: () => false, numberOf: () => 0 },
     nextSnapshotOf: () => ({}),
     switches: { lastMsOf: () => scene.switchedMs },
-    order: { untilNumberedAt: async () => undefined },
+    order: { begin, untilNumberedAt: async () => undefined },
     stores,
     mounted: { inForce: [] },
     clock,

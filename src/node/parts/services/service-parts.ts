@@ -175,9 +175,14 @@ function openChangeFeed({ wiring, order, rules, jobs: { deadVersions } }: Contex
   });
   local.mounted.onChange(() => changes.storesChanged());
   cluster.changes.onChange((news) => {
-    for (const path of [...news.unsure, ...news.files.map((change) => change.path)]) {
+    for (const path of news.unsure) {
       changes.changed(path);
-      deadVersions.written(path);
+      // An intent that changes its file ends with a change of its own.
+      if (!cluster.changes.isOpen(path)) deadVersions.written(path);
+    }
+    for (const { path, kind, result } of news.files) {
+      changes.changed(path);
+      deadVersions.written(path, kind === 'delete' || result?.file === null);
     }
     for (const { path } of news.marks) {
       changes.changed(path);

@@ -1,5 +1,5 @@
 /** Opens what keeps changes from destroying hidden versions. */
-import { nextSnapshotOf } from '../../../cluster/state/next-snapshot.ts';
+import { neededSnapshotOf } from '../../../cluster/state/next-snapshot.ts';
 import { CopiedParts } from '../../../write/hidden/copied-parts.ts';
 import { Followers } from '../../../write/hidden/followers.ts';
 import type { GuardParts } from '../../../write/hidden/guarded-writes.ts';
@@ -52,7 +52,7 @@ export function openHiddenParts({
     mounted,
     nextSnapshotOf: (root) => {
       const set = cluster.state.current.snapshots.get(root);
-      return set ? nextSnapshotOf(cluster.state.current, set) : {};
+      return set ? neededSnapshotOf(cluster.state.current, set) : {};
     },
     clock,
   });

@@ -70,7 +70,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup: (path: string) => void;
   readonly waits: WaitMeter;
-  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
+  readonly absent: Pick<AbsentRecords, 'of' | 'rulesOut' | 'damagedSince'>;
   readonly loaded: () => ClusterState;
   readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
   /** A file or a page was served with the decision `mark`. */

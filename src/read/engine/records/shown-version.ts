@@ -23,6 +23,8 @@ export type LookUp = () => Promise<UfsObject | null>;
 
 export interface ShownVersion {
   readonly shown: Shown;
+  /** With `older`: the members that respond cannot tell whether there is such a version. */
+  readonly isUnsure?: boolean;
   /** Absent if the store was not asked. */
   readonly stored?: UfsObject | null;
   /** Of the older version, if that is known. */
@@ -41,7 +43,7 @@ export interface ShownVersionParts {
   readonly state: ClusterState | undefined;
   /** Finds the record of a load, unless a change that has ended has overtaken it. */
   readonly search: () => Promise<SearchResult>;
-  readonly absent: Pick<AbsentRecords, 'of'> | undefined;
+  readonly absent: Pick<AbsentRecords, 'of' | 'rulesOut'>;
   /** The version that the first home keeps of a file that was read through. */
   readonly remembered: () => Promise<FileRecord | undefined>;
 }
@@ -65,12 +67,16 @@ export async function shownVersionOf(
     return { shown: 'stored', stored, ...(stored && !isLoaded && { maxAgeMs }) };
   }
   if (record) return compared(record, await lookUp());
-  if (state && (await absent?.of([{ path }], wasSilent))?.has(path)) {
+  if (state && (await absent.of([{ path }], wasSilent)).has(path)) {
     const stored = await lookUp();
-    const { away } = (stored && (await absent?.of([stored], wasSilent))?.get(path)) ?? {};
-    if (away === undefined) return { shown: 'stored', stored };
+    const other = stored && (await absent.of([stored], wasSilent)).get(path);
+    if (!other) return { shown: 'stored', stored };
+    if (other.isWitnessed) return { shown: 'older', stored };
     const times = recordsAround(state, path).map(({ proof }) => proof?.submittedMs ?? 0);
-    return besideUnknown(stored, away === 'unknown' ? Math.min(...times) : -Infinity);
+    const loadedAtMs = other.away === 'unknown' ? Math.min(...times) : -Infinity;
+    const view = besideUnknown(stored, loadedAtMs);
+    if (!view.isUnsure || !(await absent.rulesOut(path, wasSilent))) return view;
+    return { shown: 'stored', stored };
   }
   const kept = decision === 'remember' ? await remembered() : undefined;
   if (kept) return compared(kept, await lookUp());
@@ -90,5 +96,6 @@ export function compared(
 
 /** No member that responds knows the loaded version. An object that is later than its load may hide behind it. */
 export function besideUnknown(stored: UfsObject | null, loadedAtMs: number): ShownVersion {
-  return { shown: stored && isLaterTime(stored.mtimeMs, loadedAtMs) ? 'older' : 'stored', stored };
+  const isLater = stored && isLaterTime(stored.mtimeMs, loadedAtMs);
+  return isLater ? { shown: 'older', isUnsure: true, stored } : { shown: 'stored', stored };
 }

@@ -38,7 +38,8 @@ export class Originals {
     if (write.kind === 'delete')
       return {
         ...common,
-        invalid_argument: !write.ifMatch && this.#mayBeHidden(write.path, sinceMs),
+        invalid_argument:
+          !write.ifMatch && (this.#mayBeHidden(write.path, sinceMs) || this.#cannotTell(sinceMs)),
       };
     const { path, source } = write;
     const sources = filesIn(source);
@@ -61,6 +62,12 @@ export class Originals {
       ufs_changed: isHidden && (isFile || sources.some((it) => model.shownOf(it).held)),
       conflict: !isFile && filesIn(path).some(isStored),
     };
+  }
+
+  /** Whether the members may not know if a file was loaded: two are unreachable or lost, or one beside a load. */
+  #cannotTell(sinceMs: number): boolean {
+    const { hosts, passes } = this.#model;
+    return hosts.faultCount + hosts.awayCount(sinceMs) >= (passes.size > 0 ? 1 : 2);
   }
 
   /** Whether readers may get another version than the bucket has. */
