@@ -27,6 +27,11 @@ export interface Failure {
   readonly waitMs?: number;
 }
 
+/** Whether the cause of the failure is gone. */
+export function isCured({ again }: Failure): boolean {
+  return again === 'corrected' || again === 'moved';
+}
+
 /** The budget that all calls to one store share: a retry takes one token, a success adds a tenth. */
 export class RetryBudget {
   static readonly CAPACITY = 64;

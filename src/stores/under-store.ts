@@ -5,7 +5,7 @@
  * percent-encoded and never normalised. Paths are ordered by their UTF-8 bytes.
  */
 import type { HashAlgorithm } from '../base/checksums/crc-combine.ts';
-import type { WireError } from '../base/errors.ts';
+import type { RingloadError, WireError } from '../base/errors.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { ObjectChecksum, ObjectSum } from './object-sums.ts';
@@ -206,6 +206,11 @@ export interface UnderStore {
   readonly respondsFromMemory?: boolean;
   /** By at least so much the store's clock is ahead of this host's, as its last response says. Absent: unknown. */
   aheadMs?(): number;
+  /**
+   * Why requests cannot be sent at the moment: the source of credentials has failed, or has yet to respond.
+   * For callers whose deadline ends before a call does, and who would otherwise blame the store.
+   */
+  lackOfCredentials?(): RingloadError | undefined;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
@@ -217,13 +222,14 @@ export interface UnderStore {
   browse?(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage>;
   /**
    * Where one part of a multipart object is, counted from 1, and how many parts there are. Undefined
-   * if the store does not say. Absent if the store has no multipart objects.
+   * if the store does not say. `whole` if it declines the question: the object then counts as one part.
+   * Absent if the store has no multipart objects.
    * @throws as `stat`, and range_not_satisfiable
    */
   part?(
     request: { readonly path: string; readonly version: string; readonly partNumber: number },
     signal: AbortSignal,
-  ): Promise<ObjectPart | undefined>;
+  ): Promise<ObjectPart | 'whole' | undefined>;
   /**
    * The path that symbolic links lead this one to now, whether something exists there or not. Absent
    * if the store has no links. @throws ufs_forbidden for a link that leaves the mount, ufs_unavailable

@@ -67,13 +67,13 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
   const progress: Progress = { step: 'list' };
   try {
     return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
+      const store = stores.storeOf(path);
       try {
-        const store = stores.storeOf(path);
         const maxBytes = options.isLight === true ? 1 : READ_MAX_BYTES;
         const results = await tryStore(path, { store, clock, progress, maxBytes }, signal);
         return [...(await checkConditions(path, store)), ...results];
       } catch (thrown) {
-        throw signal.aborted ? signal.reason : thrown;
+        throw signal.aborted ? (store.lackOfCredentials?.() ?? signal.reason) : thrown;
       }
     });
   } catch (thrown) {
@@ -89,10 +89,11 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const reason = isStalled
       ? 'it lists its files, but a read stalls or is very slow'
       : error.message;
-    const text = `${path}: cannot ${progress.step} it: ${known ?? reason}`;
     const mount = inForce.find((each) => each.path === path) ?? { path, source: 'configuration' };
     const remedy = remedyOf(error, mount, progress.step);
-    const result = wrong(MOUNT, text, remedy);
+    // An error of credentials ends with its remedy.
+    const cause = (known ?? reason).replace(`: ${remedy}`, '');
+    const result = wrong(MOUNT, `${path}: cannot ${progress.step} it: ${cause}`, remedy);
     return [isLate && known === undefined ? timed(result) : result];
   }
 }

@@ -117,7 +117,10 @@ export class MountHealth {
     });
   }
 
-  /** Resolves when the state of each mount is at most that old, or after `waitMs`. */
+  /**
+   * Resolves when the state of each mount is at most that old, or after `waitMs`. A store whose probe still
+   * waits for credentials then has that as its state, until the probe ends.
+   */
   async refresh(maxAgeMs: number, waitMs: number): Promise<void> {
     const mounts = (this.#stores?.mounts ?? []).filter((mount) => this.#isOlder(mount, maxAgeMs));
     if (mounts.length === 0) return;
@@ -125,6 +128,11 @@ export class MountHealth {
     const late = sleep(this.#clock, waitMs, responded.signal).catch(() => undefined);
     await Promise.race([this.#probeAll(mounts), late]);
     responded.abort();
+    for (const mount of mounts) {
+      const store = this.#storeOf(mount);
+      const lack = store && this.#probes.has(store) ? store.lackOfCredentials?.() : undefined;
+      if (lack) this.note(mount, lack);
+    }
   }
 
   /** Asks the failed stores again, so that a fault that is being shown does not outlast its cause. */
@@ -169,7 +177,9 @@ export class MountHealth {
       await probeStore(store, mount, signal);
     })
       .catch((thrown: unknown) => {
-        if (store === this.#storeOf(mount)) this.#noteProbe(mount, toRingloadError(thrown));
+        const error = toRingloadError(thrown);
+        const lack = error.code === 'deadline_exceeded' ? store.lackOfCredentials?.() : undefined;
+        if (store === this.#storeOf(mount)) this.#noteProbe(mount, lack ?? error);
       })
       .finally(() => this.#probes.delete(store));
     this.#probes.set(store, probe);

@@ -10,7 +10,7 @@ import type { XmlElement } from '../../base/text/xml-text.ts';
 import type { BrowsedObject, DescribedObject, UfsObject } from '../under-store.ts';
 import { percentDecoded } from '../kind.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
-import { badResponse } from '../kit/failures.ts';
+import { badResponse, unlessDeclined } from '../kit/failures.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, firstFilled, type StorePage } from '../kit/listing-order.ts';
 import { factsIn, queryOf, sumOf, type Headers } from '../kit/protocol.ts';
@@ -55,8 +55,8 @@ export class AzureStore extends KeyStore {
       if (this.#isHierarchical !== undefined) return this.#isHierarchical;
       // The mount is empty.
       const request = protocol.to(mount.path, 'HEAD', {}, '?restype=account&comp=properties');
-      const { headers } = await this.document('ask for the kind of account', request, signal);
-      return headers['x-ms-is-hns-enabled'] === 'true';
+      const asked = this.document('ask for the kind of account', request, signal);
+      return (await asked.catch(unlessDeclined))?.headers['x-ms-is-hns-enabled'] === 'true';
     });
   }
 

@@ -7,7 +7,13 @@ import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
 import { checkExtent, encodeKey, queryOf, rangeHeader, sumOf } from '../kit/protocol.ts';
-import type { Headers, RangeFacts, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import type {
+  CredentialSource,
+  Headers,
+  RangeFacts,
+  StoreProtocol,
+  StoreRequest,
+} from '../kit/protocol.ts';
 import { API_VERSION, type AzureIdentity } from './identity.ts';
 
 /** Names that begin so belong to uploads in parts. */
@@ -30,6 +36,7 @@ export const STORAGE_CLASSES = new Map([
 export class BlobProtocol implements StoreProtocol {
   readonly identity: AzureIdentity;
   readonly dialect: StoreDialect;
+  readonly credentialSource: CredentialSource;
   readonly origins: readonly [string, string];
   /** The origin of the Data Lake API. */
   readonly dataLake: string;
@@ -40,6 +47,11 @@ export class BlobProtocol implements StoreProtocol {
   constructor(identity: AzureIdentity) {
     const { origin, pathname } = new URL(identity.endpoint);
     this.identity = identity;
+    this.credentialSource = {
+      name: `Microsoft Entra, for ${identity.name}`,
+      remedy:
+        "check that the peer reaches Entra, or for a managed identity the host's endpoint of tokens",
+    };
     this.dialect = dialectOf(identity.name, pathname === '/' && !origin.includes('.blob.'));
     this.dataLake = origin.replace('.blob.', '.dfs.');
     this.origins = [origin, this.dataLake];
@@ -194,6 +206,9 @@ function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
       LeaseIdMissing: forbidden('another client has a lease on the blob'),
       SnapshotsPresent: forbidden(
         'the blob has snapshots, which Ringload never deletes: delete them in Azure first',
+      ),
+      InvalidBlobOrBlock: forbidden(
+        "another program's unfinished upload may have left blocks under this name, which Azure keeps for a week: write a small blob of that name to drop them",
       ),
       BlobAlreadyExists: CHANGED,
       PathAlreadyExists: CHANGED,

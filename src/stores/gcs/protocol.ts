@@ -71,6 +71,11 @@ export class GcsProtocol implements StoreProtocol {
   readonly dialect = DIALECT;
   readonly origins: readonly [string];
   readonly readsByVersion = true;
+  readonly credentialSource = {
+    name: "Google's token service, or the metadata server",
+    remedy:
+      "check that the peer reaches the token service of its credentials file; without such a file, check the machine's service account or the pod's workload identity",
+  };
   readonly #tokens: BearerTokens | undefined;
   readonly #project: string | undefined;
 

@@ -67,7 +67,10 @@ export class HubProtocol implements StoreProtocol {
     const byCode = {
       GatedRepo: { ...FORBIDDEN, hint: `the repository is gated, and ${this.gatedHint}` },
       RepoNotFound: { ...NOT_FOUND, hint: unknown },
-      RevisionNotFound: { ...NOT_FOUND, hint: 'the repository has no such branch, tag or commit' },
+      RevisionNotFound: {
+        ...NOT_FOUND,
+        hint: 'the repository has no such branch, tag or commit; a slash in its name is written %2F',
+      },
     };
     this.dialect = { byCode, byStatus: { 401: { ...CREDENTIALS, hint: refused } } };
   }

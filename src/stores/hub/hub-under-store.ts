@@ -29,9 +29,9 @@ import { isRedirectHead } from '../kit/requests/store-client.ts';
 import { isOwnFile } from '../table.ts';
 import { apiValueIn } from './documents.ts';
 import { hashOf, HubProtocol, type FileVersion, type Wanted } from './hub-protocol.ts';
-import { HUB_INDEX_FILE, isRepositoryId, placeOf, type HubPlace } from './kind.ts';
+import { HUB_INDEX_FILE, isRepositoryId, placeOf, respell, type HubPlace } from './kind.ts';
 import { BRANCH_KEPT_MS, readIndex, Snapshots, type Head, type Snapshot } from './snapshots.ts';
-import { unlessMissing } from '../kit/failures.ts';
+import { unlessDeclined, unlessMissing } from '../kit/failures.ts';
 
 const ADDRESS_MAX_COUNT = 4_096;
 /** The hub's addresses hold longer. The limit ends the use of a server that is gone. */
@@ -123,29 +123,57 @@ export class HubUnderStore extends HttpStore {
    */
   async probe(signal: AbortSignal): Promise<void> {
     const { path } = this.#mount;
-    const protocol = this.#protocol;
     const isDue = this.#clock.nowMs() - this.#confirmedMs >= CONFIRMED_MS;
-    const place = isDue && placeOf(path) ? parseHubPath(path) : undefined;
-    const request = place
-      ? protocol.api(place.name, `/revision/${encodeURIComponent(place.revision)}?expand=sha`)
-      : protocol.at(isDue && protocol.hasToken ? '/api/whoami-v2' : '/robots.txt');
-    const ask = (asked: StoreRequest) => this.document(`reach ${path}`, asked, signal);
-    // A mirror may send its home page for a route that it lacks. A proxy sends its page for the API too.
-    const askAgain = (thrown: unknown) => {
-      if (place || toRingloadError(thrown).code !== 'ufs_bad_response') throw thrown;
-      return ask(protocol.at('/api/models?limit=1'));
-    };
-    await ask(request)
-      .catch(askAgain)
-      .catch((thrown: unknown) => {
-        const { code, message } = toRingloadError(thrown);
-        // Nothing of the mount can be read, as with a missing bucket.
-        if (place && code === 'ufs_not_found')
-          throw new RingloadError(code, message, { details: { bucket: true } });
-        // A mirror need not have the other routes: its refusal is a response, too.
-        if (place || (code !== 'ufs_not_found' && code !== 'ufs_forbidden')) throw thrown;
-      });
+    if (isDue && placeOf(path)) await this.#checkRepository(parseHubPath(path), signal);
+    else if (!(isDue && (await this.#isTokenTaken(signal)))) await this.#checkReach(signal);
     if (isDue) this.#confirmedMs = this.#clock.nowMs();
+  }
+
+  async #checkRepository({ name, revision }: HubPlace, signal: AbortSignal): Promise<void> {
+    const question = `/revision/${encodeURIComponent(revision)}?expand=sha`;
+    try {
+      await this.document(`reach ${this.#mount.path}`, this.#protocol.api(name, question), signal);
+    } catch (thrown) {
+      const { code, message } = toRingloadError(thrown);
+      // Nothing of the mount can be read, as with a missing bucket.
+      if (code === 'ufs_not_found')
+        throw new RingloadError(code, message, { details: { bucket: true } });
+      throw thrown;
+    }
+  }
+
+  /**
+   * False if there is no token, or the hub does not say: this route has a strict quota of its own, and a
+   * mirror may lack it. @throws ufs_credentials
+   */
+  async #isTokenTaken(signal: AbortSignal): Promise<boolean> {
+    if (!this.#protocol.hasToken) return false;
+    const request = this.#protocol.at('/api/whoami-v2');
+    try {
+      await this.optionalDocument(`reach ${this.#mount.path}`, request, signal);
+      return true;
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_credentials') throw thrown;
+      return false;
+    }
+  }
+
+  async #checkReach(signal: AbortSignal): Promise<void> {
+    const ask = (target: string, hasOwnQuota: boolean): Promise<unknown> =>
+      this.document(
+        `reach ${this.#mount.path}`,
+        { ...this.#protocol.at(target), hasOwnQuota },
+        signal,
+      );
+    await ask('/robots.txt', true)
+      .catch((thrown: unknown) => {
+        // A mirror may send its home page for a route that it lacks. A proxy sends its page for the API too.
+        if (toRingloadError(thrown).code !== 'ufs_bad_response') throw thrown;
+        return ask('/api/models?limit=1', false);
+      })
+      // A mirror need not have these routes: its refusal is a response, too.
+      .catch(unlessDeclined)
+      .catch(unlessMissing);
   }
 
   askApi(path: string, question: string, signal: AbortSignal): Promise<ApiResponse> {
@@ -311,12 +339,18 @@ export class HubUnderStore extends HttpStore {
 export function parseHubPath(path: string): HubPlace {
   parsePath(path);
   const place = placeOf(path);
-  if (place && isRepositoryId(place.id) && REVISION.test(place.revision)) return place;
-  const rule =
-    place && isRepositoryId(place.id)
-      ? `has the unfit revision '${place.revision}'`
-      : 'names no repository: write hf://org/name or hf://datasets/org/name, likewise for kernels and spaces';
-  throw new RingloadError('invalid_argument', `path '${path}' ${rule}`);
+  const refused = (rule: string) => new RingloadError('invalid_argument', `path '${path}' ${rule}`);
+  if (path.startsWith('hf://buckets/'))
+    throw refused("names a bucket of the hub, and Ringload reads only the hub's repositories");
+  const canonical = respell(path);
+  if (canonical !== undefined) throw refused(`has to be written ${canonical} here`);
+  if (!place || !isRepositoryId(place.id)) {
+    throw refused(
+      'names no repository: write hf://org/name or hf://datasets/org/name, likewise for kernels and spaces',
+    );
+  }
+  if (!REVISION.test(place.revision)) throw refused(`has the unfit revision '${place.revision}'`);
+  return place;
 }
 
 /** The requests that locate a file have had their own retries. */

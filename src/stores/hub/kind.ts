@@ -32,6 +32,21 @@ const PAGE = new RegExp(
   String.raw`^https?://(?:huggingface|hf)\.co/(${TYPE_PREFIX}?[\w.-]+(?:/[\w.-]+)?)`,
 );
 
+/** The hub's library names the type of models too, and leaves the slashes in these revisions. */
+const OF_MODELS = /^hf:\/\/models(?:\/|$)/;
+const WITH_SLASHES = new RegExp(
+  String.raw`(?<=^hf://${TYPE_PREFIX}?[^/@]+/[^/@]+@)refs/(?:convert/[\w.-]+|pr/\d+)(?=/|$)`,
+);
+
+/** The canonical path for a spelling of the hub's library. Undefined for all other texts. */
+export function respell(text: string): string | undefined {
+  if (!text.startsWith('hf://')) return undefined;
+  const path = text
+    .replace(OF_MODELS, 'hf://')
+    .replace(WITH_SLASHES, (revision) => revision.replaceAll('/', '%2F'));
+  return path === text ? undefined : path;
+}
+
 export interface HubPlace {
   /** `hf://org/name@revision`, as in the paths of its files. */
   readonly root: string;
@@ -62,6 +77,7 @@ export const HUB: StoreKind<typeof settings> = {
   schemes: ['hf'],
   form: 'hf://org[/name]',
   pathFault: (path) => (path.authority + path.key === '' ? undefined : bucketFault(path)),
+  respell,
   meantBy(address) {
     const name = PAGE.exec(address)?.[1];
     return name === undefined ? undefined : `hf://${name}`;

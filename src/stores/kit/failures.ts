@@ -9,6 +9,7 @@
 import { isOutOfDescriptors } from '../../base/limits/descriptors.ts';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { Failure } from '../retry.ts';
+import { isUnable } from '../write-outcome.ts';
 import { AUTHORITY_VARIABLES } from '../../base/net/io/authorities.ts';
 import { ProxyRefusal } from '../../base/net/io/tunnel.ts';
 
@@ -68,6 +69,7 @@ const REDIRECTED: FailureMeaning = {
   hint: 'redirects are not followed',
   isFinal: true,
 };
+const UNIMPLEMENTED: FailureMeaning = { code: 'ufs_unavailable', again: 'never' };
 const NO_TLS: FailureMeaning = { code: 'ufs_unavailable', again: 'never', isFinal: true };
 const PROXY_LOGIN: FailureMeaning = {
   code: 'ufs_unavailable',
@@ -193,6 +195,7 @@ function verdictOn(status: number): FailureMeaning {
   if (status === 407) return PROXY_LOGIN;
   if (status === 412 || status === 416) return CHANGED;
   if (status === 429 || status === 503) return THROTTLED;
+  if (status === 501) return UNIMPLEMENTED;
   if (status >= 300 && status < 400) return REDIRECTED;
   if (status === 408 || status === 409 || status >= 500) return UNAVAILABLE;
   return status >= 400 ? FORBIDDEN : BAD_RESPONSE;
@@ -266,9 +269,14 @@ export function unlessMissing(thrown: unknown): undefined {
   throw thrown;
 }
 
-/** For `catch`, where a request that the policy denies only leaves a question open. */
-export function unlessForbidden(thrown: unknown): undefined {
-  if (thrown instanceof RingloadError && thrown.code === 'ufs_forbidden') return undefined;
+/** Whether the store will not answer this question: its policy denies it, or it does not implement it. */
+export function isDeclined(thrown: unknown): boolean {
+  return thrown instanceof RingloadError && (thrown.code === 'ufs_forbidden' || isUnable(thrown));
+}
+
+/** For `catch` after an optional question, which every store may decline. */
+export function unlessDeclined(thrown: unknown): undefined {
+  if (isDeclined(thrown)) return undefined;
   throw thrown;
 }
 

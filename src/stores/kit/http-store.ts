@@ -18,7 +18,7 @@ import {
 } from '../range-reads.ts';
 import type { ListPage, ListRequest, UfsObject, UnderStore } from '../under-store.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
-import type { Failure } from '../retry.ts';
+import { isCured, type Failure } from '../retry.ts';
 import { inDoubt, isRefusal, isUnable, leftUntouched } from '../write-outcome.ts';
 import { badResponse, MalformedDocument } from './failures.ts';
 import { LaneReads } from './requests/lane-reads.ts';
@@ -112,6 +112,10 @@ export abstract class HttpStore implements UnderStore {
     return this.client.aheadMs;
   }
 
+  lackOfCredentials(): RingloadError | undefined {
+    return this.client.signers.lack();
+  }
+
   abstract list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   abstract stat(path: string, signal: AbortSignal): Promise<UfsObject>;
 
@@ -134,6 +138,20 @@ export abstract class HttpStore implements UnderStore {
     read?: (document: StoreDocument) => T,
   ): Promise<T> {
     return this.calls.document(action, signal, (scope) => this.attempt(request, scope, read));
+  }
+
+  /**
+   * As {@link document} for a question that the caller can do without. It is not retried, and a wait that its
+   * refusal announces holds back no other request.
+   */
+  optionalDocument<T = StoreDocument>(
+    action: string,
+    request: DocumentRequest,
+    signal: AbortSignal,
+    read?: (document: StoreDocument) => T,
+  ): Promise<T> {
+    const ask = (scope: Scope) => this.attempt({ ...request, hasOwnQuota: true }, scope, read);
+    return this.calls.document(action, signal, ask, true);
   }
 
   /**
@@ -381,10 +399,6 @@ export abstract class HttpStore implements UnderStore {
       throw badResponse(scope.action, `the response is malformed${why}`);
     }
   }
-}
-
-function isCured({ again }: Failure): boolean {
-  return again === 'corrected' || again === 'moved';
 }
 
 /** A bare 503 may be that of a proxy, behind which the store has carried out the request. */

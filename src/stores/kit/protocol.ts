@@ -63,6 +63,14 @@ export interface RangeFacts {
   readonly isUnranged?: boolean;
 }
 
+/** A service or program that gives credentials, and may take its time. */
+export interface CredentialSource {
+  /** It follows the words "credentials from". */
+  readonly name: string;
+  /** What to do if it gives none. */
+  readonly remedy: string;
+}
+
 export interface StoreProtocol {
   readonly dialect: StoreDialect;
   /** The only origins that get credentials. */
@@ -78,6 +86,8 @@ export interface StoreProtocol {
   readonly hasLateErrors?: boolean;
   /** Called for each attempt, and once for a batch of ranges. @throws ufs_credentials */
   signer(): Signer | Promise<Signer>;
+  /** Absent if {@link signer} never waits. */
+  readonly credentialSource?: CredentialSource;
   /**
    * Drops what may have caused the failure, such as a token or a signed address.
    * @param request the last one of the attempt, without credentials

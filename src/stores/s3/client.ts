@@ -17,7 +17,7 @@ import { Secrets } from '../kit/secrets.ts';
 import { hostOf, urlOf, type StoreNetwork, type StoreSockets } from '../kit/requests/sockets.ts';
 import type { S3Mount } from './kind.ts';
 import type { Credentials } from './sigv4.ts';
-import { credentialsError } from './credential-errors.ts';
+import { credentialsError, sourceOfChain } from './credential-errors.ts';
 import { R2_REGION } from './errors.ts';
 
 const DEFAULT_REGION = 'us-east-1';
@@ -122,8 +122,9 @@ export class SdkClient {
     if (this.mount.credentials?.kind === 'anonymous') return undefined;
     return new Promise((resolve, reject) => {
       const timer = this.#clock.setTimer(this.#timeoutMs, () => {
-        const message = `store ${this.mount.path}: the source of credentials did not answer within ${this.#timeoutMs} ms`;
-        reject(new RingloadError('ufs_credentials', message));
+        const { name, remedy } = sourceOfChain(this.#env);
+        const message = `store ${this.mount.path}: the source of credentials did not answer within ${this.#timeoutMs} ms: it is ${name}`;
+        reject(new RingloadError('ufs_credentials', message, { details: { remedy } }));
       });
       const found = this.sdk.config.credentials().finally(() => timer.cancel());
       found.then(resolve, (thrown: unknown) =>

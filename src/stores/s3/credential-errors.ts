@@ -5,6 +5,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { classifyFailure, statusOf, tokenOf, type ServiceError } from '../kit/failures.ts';
+import type { CredentialSource } from '../kit/protocol.ts';
 
 type Environment = UnderStoreDependencies['env'];
 
@@ -29,6 +30,41 @@ const NO_RENEWAL: Cause = {
   remedy: SSO_AWAY,
   isPassing: true,
 };
+
+const FOR_POD =
+  "bind a role to the pod's service account, by EKS Pod Identity or the annotation eks.amazonaws.com/role-arn, or give the peer AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+const FOR_HOST = 'give the peer AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE';
+
+/** The source that the chain is going to ask, by the order in which it reads the variables. */
+export function sourceOfChain(env: Environment): CredentialSource {
+  const { AWS_PROFILE: profile, AWS_ROLE_ARN: role = '' } = env;
+  const isPod = Boolean(env['KUBERNETES_SERVICE_HOST']);
+  if (profile) {
+    const remedy = `check the profile '${profile}' with aws sts get-caller-identity, as the peer's user`;
+    return { name: `the AWS profile '${profile}'`, remedy };
+  }
+  if (env['AWS_WEB_IDENTITY_TOKEN_FILE'])
+    return { name: `STS, for the role ${role}`, remedy: 'check that the peer reaches STS' };
+  if (!hasContainerEndpoint(env)) {
+    return {
+      name: "the default AWS profile or the instance's metadata service",
+      remedy: `${isPod ? FOR_POD : FOR_HOST}, or set credentials=anonymous for a public bucket`,
+    };
+  }
+  if (!isPod && !env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'])
+    return { name: "the container's endpoint", remedy: 'check the role of the task' };
+  return {
+    name: 'the agent of EKS Pod Identity',
+    remedy:
+      "check that the agent runs on the node, and that the role of the pod's service account trusts pods.eks.amazonaws.com",
+  };
+}
+
+function hasContainerEndpoint(env: Environment): boolean {
+  return Boolean(
+    env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] || env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI'],
+  );
+}
 
 export function credentialsError(
   thrown: unknown,
@@ -82,14 +118,8 @@ function causeInChain(message: string, env: Environment): Cause {
       isPassing,
     };
   }
-  if (env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] || env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) {
-    const remedy = "if this lasts, check the role of the task, or the pod's identity and its agent";
-    return { text: "the container's endpoint gives no credentials", remedy, isPassing: true };
-  }
-  return {
-    text: 'no credentials could be loaded',
-    remedy: env['AWS_PROFILE']
-      ? `check the profile '${env['AWS_PROFILE']}' with aws sts get-caller-identity, as the peer's user`
-      : 'give the peer AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or set credentials=anonymous for a public bucket',
-  };
+  const { name, remedy } = sourceOfChain(env);
+  return hasContainerEndpoint(env)
+    ? { text: `${name} gives no credentials`, remedy: `if this lasts, ${remedy}`, isPassing: true }
+    : { text: 'no credentials could be loaded', remedy };
 }

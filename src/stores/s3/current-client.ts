@@ -16,11 +16,12 @@ import type { Failure } from '../retry.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import type { StoreFunction, UnderStoreDependencies } from '../dependencies.ts';
 import { classifyFailure } from '../kit/failures.ts';
-import type { RefusedRequest, Signer, StoreRequest } from '../kit/protocol.ts';
+import type { CredentialSource, RefusedRequest, Signer, StoreRequest } from '../kit/protocol.ts';
 import { createSockets, type StoreSockets } from '../kit/requests/sockets.ts';
 import { refusedIn } from '../kit/requests/store-client.ts';
 import { StoreTime } from '../kit/store-time.ts';
 import { SdkClient } from './client.ts';
+import { sourceOfChain } from './credential-errors.ts';
 import { mayBeWrongRegion, regionIn, S3_DIALECT } from './errors.ts';
 import type { S3Mount } from './kind.ts';
 import { signatures, type Credentials } from './sigv4.ts';
@@ -50,6 +51,7 @@ interface Renewal {
 
 export class CurrentClient {
   readonly bucket: string;
+  readonly source: CredentialSource;
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
   readonly #sendHead: SendHead;
@@ -73,6 +75,7 @@ export class CurrentClient {
   /** @throws config_invalid */
   constructor(mount: S3Mount, dependencies: UnderStoreDependencies, sendHead: SendHead) {
     this.bucket = parsePath(mount.path).authority;
+    this.source = sourceOfChain(dependencies.env);
     this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.#dependencies = dependencies;
     this.#sendHead = sendHead;

@@ -7,7 +7,7 @@
  */
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { groupOf } from '../browse.ts';
-import { unlessForbidden } from '../kit/failures.ts';
+import { unlessDeclined } from '../kit/failures.ts';
 import type { KeyEntry, KeyQuery } from '../kit/key-store.ts';
 import { firstFilled, type StorePage } from '../kit/listing-order.ts';
 import type { Headers } from '../kit/protocol.ts';
@@ -20,8 +20,7 @@ const PAGE_COUNT = 1000;
 export interface GroupedBucket {
   /** A page as the store sends it. */
   page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>>;
-  /** False if versioning was never turned on. */
-  hasHadVersioning(signal: AbortSignal): Promise<boolean>;
+  mayHaveVersions(): Promise<boolean>;
 }
 
 /** A proxy may replace the name of the server. In `x-amz-id-2`, MinIO sends a SHA-256 in hex digits. */
@@ -31,8 +30,6 @@ export function isMinio(headers: Headers): boolean {
 
 export class EmptyGroups {
   readonly #bucket: GroupedBucket;
-  /** A bucket never loses its versioning. */
-  #arePossible = false;
 
   constructor(bucket: GroupedBucket) {
     this.#bucket = bucket;
@@ -57,15 +54,11 @@ export class EmptyGroups {
     signal: AbortSignal,
   ): Promise<StorePage<KeyEntry>> {
     const groups = page.entries.filter((entry) => 'isGroup' in entry).map(({ path }) => path);
-    if (groups.length === 0) return page;
-    // Keys that may not ask for the versioning leave it open.
-    this.#arePossible ||=
-      (await this.#bucket.hasHadVersioning(signal).catch(unlessForbidden)) ?? true;
-    if (!this.#arePossible) return page;
+    if (groups.length === 0 || !(await this.#bucket.mayHaveVersions())) return page;
     const empty = new Set<string>();
     const open = await this.#sweep(groups.sort(comparePaths), empty, query, signal);
     await forEachAtOnce(open, AT_ONCE_COUNT, async (group) => {
-      if ((await this.#hasKey(group, signal).catch(unlessForbidden)) === false) empty.add(group);
+      if ((await this.#hasKey(group, signal).catch(unlessDeclined)) === false) empty.add(group);
     });
     return { ...page, entries: page.entries.filter(({ path }) => !empty.has(path)) };
   }
@@ -82,7 +75,7 @@ export class EmptyGroups {
       const start = open[0]?.slice(0, -delimiter.length);
       const page = await this.#bucket
         .page({ prefix, start, limit: PAGE_COUNT }, signal)
-        .catch(unlessForbidden);
+        .catch(unlessDeclined);
       if (!page) break;
       const filled = new Set(page.entries.map(({ path }) => groupOf(path, { prefix, delimiter })));
       const last = page.entries.at(-1)?.path ?? '';

@@ -67,7 +67,7 @@ export const S3: StoreKind<typeof settings> = {
       ? 'kmsKeyId needs serverSideEncryption=aws:kms or aws:kms:dsse'
       : undefined,
   credentials: { absent: 'the standard AWS chain', two: 'a key id and its secret' },
-  variables: ['AWS_'],
+  variables: ['AWS_', 'KUBERNETES_SERVICE_HOST'],
   secrets: [
     [
       'x-amz-',
@@ -77,7 +77,8 @@ export const S3: StoreKind<typeof settings> = {
   advice: {
     ufs_forbidden: 'allow these keys to list the bucket and to read its objects',
   },
-  checksumAdvice: 'upload with a checksum, such as --checksum-algorithm CRC64NVME',
+  checksumAdvice:
+    'upload with a checksum, such as --checksum-algorithm CRC32C, which costs a load the least CPU time',
 };
 
 const S3_SCHEME = /^s3[an]?:\/\//i;

@@ -11,6 +11,7 @@ import type { RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
+import type { StoreDocument } from '../kit/http-store.ts';
 import { namesOf } from '../kit/key-store.ts';
 import {
   checkExtent,
@@ -21,21 +22,26 @@ import {
   rangeHeader,
 } from '../kit/protocol.ts';
 import type { Headers, RangeFacts, Refusal, RefusedRequest } from '../kit/protocol.ts';
-import type { Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
+import type { CredentialSource, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { sumHeadersOf, sumIn } from './checksum.ts';
+import { ChecksumMode } from './checksum-mode.ts';
 import type { CurrentClient } from './current-client.ts';
 import { remedyIn, S3_DIALECT } from './errors.ts';
 import type { S3Mount } from './kind.ts';
+import { PackedObjects } from './packed-objects.ts';
 import { WriteSums } from './write-sums.ts';
-
-/** Asks the store to send the checksum that it has for the whole object. */
-export const WITH_CHECKSUM = { 'x-amz-checksum-mode': 'ENABLED' };
-const UNPACKED = 'the store has sent it unpacked';
 
 /** @throws invalid_argument for a bucket */
 export function requestFor(path: string, headers: Headers, query = ''): StoreRequest {
   const { bucket, key } = namesOf(path);
   return { origin: `s3://${bucket}`, target: `/${encodeKey(key)}${query}`, headers };
+}
+
+export interface ObjectQuestion {
+  readonly headers?: Headers;
+  readonly query?: string | undefined;
+  /** True: the store is to send the checksum that it has for the whole object. */
+  readonly wantsChecksum?: boolean;
 }
 
 export class S3Protocol implements StoreProtocol {
@@ -44,15 +50,19 @@ export class S3Protocol implements StoreProtocol {
   readonly refusesRedirects = true;
   readonly hasLateErrors = true;
   readonly sumHeaders: NonNullable<StoreProtocol['sumHeaders']>;
+  readonly credentialSource: CredentialSource;
   readonly current: CurrentClient;
   readonly writeSums = new WriteSums();
   readonly #checksums: S3Mount['responseChecksums'];
-  /** What a request for an object needs to get the bytes as they are stored. */
-  #encoding: Headers = {};
+  readonly #checksumMode = new ChecksumMode();
+  readonly #packed = new PackedObjects();
+  /** The ranges whose last request has accepted gzip. */
+  readonly #acceptingGzip = new WeakSet<RangeRequest>();
 
   constructor(mount: S3Mount, current: CurrentClient) {
     this.origins = [`s3://${current.bucket}`];
     this.current = current;
+    this.credentialSource = current.source;
     this.#checksums = mount.responseChecksums;
     this.sumHeaders = sumHeadersOf(this.#checksums === 'thorough');
   }
@@ -77,54 +87,59 @@ export class S3Protocol implements StoreProtocol {
   }
 
   async reconsider(failure: Failure, refused: RefusedRequest | undefined): Promise<Failure> {
-    if (failure.error.message.endsWith(UNPACKED)) return { ...failure, again: 'moved' };
+    if (failure.error.details['recoded'] === true) return { ...failure, again: 'moved' };
     if (refused && this.writeSums.cures(refused)) return { ...failure, again: 'moved' };
     // Another write of the key has come between. At the end of an upload in parts, that drops the parts.
     const isConflict = failure.error.details['s3Code'] === 'ConditionalRequestConflict';
     if (isConflict && refused?.request.method !== 'POST') return { ...failure, again: 'corrected' };
-    return this.current.reconsider(failure, refused);
+    const verdict = await this.current.reconsider(failure, refused);
+    const isCured =
+      refused && verdict.again === 'never' && this.#checksumMode.cures(refused, verdict);
+    return isCured === true ? { ...failure, again: 'moved' } : verdict;
   }
 
   /** For the bytes of an object, or for their description. */
-  toObject(path: string, headers: Headers, query?: string): StoreRequest {
-    return requestFor(path, Object.assign({}, this.#encoding, headers), query);
+  toObject(path: string, { headers, query, wantsChecksum }: ObjectQuestion): StoreRequest {
+    const checksum = wantsChecksum === true && this.#checksumMode.headersFor(path);
+    const all = Object.assign({}, this.#packed.headersFor(path), headers, checksum);
+    return requestFor(path, all, query);
+  }
+
+  /** Sees the response to a HEAD of {@link toObject}. @throws ufs_bad_response, which asks for another attempt */
+  judgeDescription(path: string, { headers, request }: StoreDocument, asked: ObjectQuestion): void {
+    const hasAcceptedGzip = request.headers?.['accept-encoding'] !== undefined;
+    this.#packed.checkStored(headers, { path, hasAcceptedGzip });
+    if (asked.wantsChecksum === true) this.#checksumMode.taken(path);
   }
 
   request(range: RangeRequest, from: number): StoreRequest {
-    const isChecked = isWhole(range, from) && this.#checksums !== 'ignore';
-    const asked = isChecked ? WITH_CHECKSUM : rangeHeader(range, from);
-    const query = range.versionId && queryOf({ versionId: range.versionId });
-    return this.toObject(range.path, Object.assign(conditionHeader(range.version), asked), query);
+    const request = this.toObject(range.path, {
+      headers: Object.assign(conditionHeader(range.version), rangeHeader(range, from)),
+      query: range.versionId && queryOf({ versionId: range.versionId }),
+      wantsChecksum: isWhole(range, from) && this.#checksums !== 'ignore',
+    });
+    if (request.headers?.['accept-encoding'] === undefined) this.#acceptingGzip.delete(range);
+    else this.#acceptingGzip.add(range);
+    return request;
   }
 
   /** A range gives no checksums: some stores send that of the range in place of that of the object. */
   judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts {
     const { headers } = head;
     this.observe(head);
-    this.checkStored(headers, range.path);
+    const { path, version } = range;
+    const hasAcceptedGzip = this.#acceptingGzip.has(range);
+    this.#packed.checkStored(headers, { path, version, hasAcceptedGzip });
     checkVersion(headers, range);
     checkExtent(head, range, from);
     const all = attributesIn(headers);
     const isAll = isWhole(range, from);
+    if (isAll) this.#checksumMode.taken(path);
     const attributes = isAll ? all : all.filter(([name]) => !name.startsWith('x-amz-checksum-'));
     return {
       sum: isAll ? sumIn(headers, this.#checksums === 'thorough') : undefined,
       attributes: fitInRecord(attributes) ? attributes : undefined,
     };
-  }
-
-  /**
-   * Unless a request accepts gzip, Google Cloud Storage sends objects with `Content-Encoding: gzip`
-   * unpacked: without a length, and whole where a range was requested. Source: "Transcoding of
-   * gzip-compressed files" in its documentation. Other stores are not told that gzip is accepted,
-   * because a proxy in front of them may then pack objects that are stored without it.
-   * @throws ufs_bad_response, after which the request is sent again at once
-   */
-  checkStored(headers: Headers, path: string): void {
-    const isPacked = headers['x-goog-stored-content-encoding'] === 'gzip';
-    if (!isPacked || headers['content-encoding'] === 'gzip') return;
-    this.#encoding = { 'accept-encoding': 'gzip' };
-    throw badResponse(`use the answer for ${path}`, UNPACKED);
   }
 }
 

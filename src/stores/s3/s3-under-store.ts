@@ -9,7 +9,7 @@ import type { ObjectChecksum } from '../object-sums.ts';
 import type { ObjectPart, UfsObject } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { conditionHeader, versionFrom } from '../kit/etags.ts';
-import { statusOf, unlessForbidden } from '../kit/failures.ts';
+import { isDeclined, statusOf, unlessDeclined } from '../kit/failures.ts';
 import type { StoreDocument, Upload } from '../kit/http-store.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import type { StorePage } from '../kit/listing-order.ts';
@@ -26,7 +26,8 @@ import { propertiesIn } from './encryption.ts';
 import { FIRST_BYTE } from './errors.ts';
 import type { S3Mount } from './kind.ts';
 import { listingQuery, pageIn, versionsIn, versionsQuery } from './listing.ts';
-import { requestFor, S3Protocol, WITH_CHECKSUM } from './protocol.ts';
+import { requestFor, S3Protocol, type ObjectQuestion } from './protocol.ts';
+import { NO_VERSION_ID, VERSION_ID, Versioning } from './versioning.ts';
 import { S3Writer } from './writer.ts';
 import { isForbidden, versionIdFinder } from '../kit/version-ids.ts';
 import { takesWrites } from '../mounts.ts';
@@ -49,7 +50,11 @@ export class S3UnderStore extends KeyStore {
   readonly #protocol: S3Protocol;
   readonly #emptyGroups = new EmptyGroups({
     page: (query, signal) => this.#sentPage(query, signal),
-    hasHadVersioning: (signal) => this.#hasHadVersioning(signal),
+    mayHaveVersions: () => this.#versioning.mayHaveVersions(),
+  });
+  readonly #versioning = new Versioning(this.clock, {
+    hasStatus: () => this.#hasVersioningStatus(),
+    idOf: async (path) => (await this.#describe('stat', path, {}, this.closing))[VERSION_ID],
   });
 
   /** @throws config_invalid */
@@ -67,12 +72,16 @@ export class S3UnderStore extends KeyStore {
     );
     if (!takesWrites(config)) return;
     const worth = async () => worthAt(await current.origin());
-    this.writer = new S3Writer(this, new WriteConditions(this, worth, dependencies));
+    this.writer = new S3Writer(
+      this,
+      new WriteConditions(this, worth, dependencies),
+      this.#versioning,
+    );
   }
 
   async stat(path: string, signal: AbortSignal): Promise<UfsObject> {
     // The checksum costs no extra request, and S3 clients may ask for it.
-    const asked = this.mount.responseChecksums === 'ignore' ? {} : WITH_CHECKSUM;
+    const asked = { wantsChecksum: this.mount.responseChecksums !== 'ignore' };
     const headers = await this.#describe('stat', path, asked, signal);
     if (hasPageType(headers) && !('x-amz-request-id' in headers))
       await this.#checkSender(path, signal);
@@ -97,8 +106,8 @@ export class S3UnderStore extends KeyStore {
   }
 
   async lackingVersionRight(path: string, signal: AbortSignal): Promise<string | undefined> {
-    const { 'x-amz-version-id': id = 'null' } = await this.#describe('stat', path, {}, signal);
-    if (id === 'null') return undefined;
+    const { [VERSION_ID]: id = NO_VERSION_ID } = await this.#describe('stat', path, {}, signal);
+    if (id === NO_VERSION_ID) return undefined;
     const isRefused = (request: Promise<unknown>): Promise<boolean> =>
       request.then(
         () => false,
@@ -109,7 +118,7 @@ export class S3UnderStore extends KeyStore {
       (await isRefused(this.#versions(path, undefined, signal))) && VERSION_RIGHTS.list,
       (await isRefused(
         this.calls.document(`stat ${path}`, signal, (scope) =>
-          this.#sendHead(this.#protocol.toObject(path, {}, query), scope),
+          this.#sendHead(this.#protocol.toObject(path, { query }), scope),
         ),
       )) && VERSION_RIGHTS.read,
     ];
@@ -119,9 +128,10 @@ export class S3UnderStore extends KeyStore {
   async part(
     { path, version, partNumber }: Version & { readonly partNumber: number },
     signal: AbortSignal,
-  ): Promise<ObjectPart | undefined> {
-    const query = `?partNumber=${partNumber}`;
-    const headers = await this.#describe('part of', path, conditionHeader(version), signal, query);
+  ): Promise<ObjectPart | 'whole' | undefined> {
+    const asked = { headers: conditionHeader(version), query: `?partNumber=${partNumber}` };
+    const headers = await this.#describe('part of', path, asked, signal).catch(unlessDeclined);
+    if (!headers) return 'whole';
     const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '') ?? [];
     const partCount = Number(headers['x-amz-mp-parts-count']);
     if (first === undefined || last === undefined || Number.isNaN(partCount)) return undefined;
@@ -133,7 +143,7 @@ export class S3UnderStore extends KeyStore {
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
     if (this.mount.responseChecksums === 'ignore') return undefined;
-    const asked = { ...conditionHeader(version), ...WITH_CHECKSUM };
+    const asked = { headers: conditionHeader(version), wantsChecksum: true };
     return objectChecksumIn(await this.#describe('checksum of', path, asked, signal));
   }
 
@@ -163,7 +173,11 @@ export class S3UnderStore extends KeyStore {
   }
 
   protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
-    const { isOfMinio, ...page } = await this.#sentPage(query, signal);
+    const { isOfMinio, ...page } = await this.#sentPage(query, signal).catch((thrown: unknown) => {
+      const { level } = query;
+      if (level?.withOwner !== true || !isDeclined(thrown)) throw thrown;
+      return this.#sentPage({ ...query, level: { ...level, withOwner: false } }, signal);
+    });
     return isOfMinio && query.delimiter ? this.#emptyGroups.leaveOut(page, query, signal) : page;
   }
 
@@ -178,7 +192,7 @@ export class S3UnderStore extends KeyStore {
   ): Promise<unknown> {
     if (!(thrown instanceof RingloadError) || thrown.details['s3Code'] !== 'AccessDenied')
       return thrown;
-    const isMissing = await this.isLeftOutOfListing(path, signal).catch(unlessForbidden);
+    const isMissing = await this.isLeftOutOfListing(path, signal).catch(unlessDeclined);
     if (isMissing !== true) return thrown;
     return new RingloadError('ufs_not_found', `the under store has no object ${path}`);
   }
@@ -196,11 +210,14 @@ export class S3UnderStore extends KeyStore {
     }));
   }
 
-  #hasHadVersioning(signal: AbortSignal): Promise<boolean> {
+  #hasVersioningStatus(): Promise<boolean> {
     const [origin] = this.#protocol.origins;
     const request = { origin, target: '/?versioning' };
-    return this.document(`ask for the versioning of ${origin}`, request, signal, (document) =>
-      Boolean(textIn(xmlOf(document), 'Status')),
+    return this.optionalDocument(
+      `ask for the versioning of ${origin}`,
+      request,
+      this.closing,
+      (document) => Boolean(textIn(xmlOf(document), 'Status')),
     );
   }
 
@@ -214,22 +231,20 @@ export class S3UnderStore extends KeyStore {
 
   /** An object may be a page too. But a proxy that sends its own page sends it for a listing as well. */
   async #checkSender(path: string, signal: AbortSignal): Promise<void> {
-    await this.page({ prefix: path, limit: 1 }, signal).catch(unlessForbidden);
+    await this.page({ prefix: path, limit: 1 }, signal).catch(unlessDeclined);
   }
 
   async #describe(
     verb: string,
     path: string,
-    asked: Headers,
+    asked: ObjectQuestion,
     signal: AbortSignal,
-    query?: string,
   ): Promise<Headers> {
     try {
       return await this.calls.document(`${verb} ${path}`, signal, async (scope) => {
-        const request = this.#protocol.toObject(path, asked, query);
-        const { headers } = await this.#explainedHead(request, scope);
-        this.#protocol.checkStored(headers, path);
-        return headers;
+        const response = await this.#explainedHead(this.#protocol.toObject(path, asked), scope);
+        this.#protocol.judgeDescription(path, response, asked);
+        return response.headers;
       });
     } catch (thrown) {
       throw await this.explained(thrown, path, signal);

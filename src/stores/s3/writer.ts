@@ -17,15 +17,18 @@ import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { withEncryption } from './encryption.ts';
 import { requestFor } from './protocol.ts';
+import type { Versioning } from './versioning.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { isUnable } from '../write-outcome.ts';
 
 export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   readonly #conditions: WriteConditions;
+  readonly #versioning: Versioning;
 
-  constructor(store: HttpStore, conditions: WriteConditions) {
+  constructor(store: HttpStore, conditions: WriteConditions, versioning: Versioning) {
     super(store);
     this.#conditions = conditions;
+    this.#versioning = versioning;
   }
 
   conditionDoubt(): Promise<string | undefined> {
@@ -39,7 +42,7 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   async put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     if (put.isExclusive === true)
       await this.#conditions.requireObeyed((name) => this.#probe(put, name, signal));
-    return this.#put(put, signal);
+    return this.#versioning.withRealId(put.path, await this.#put(put, signal));
   }
 
   /** Whether the store takes the first exclusive write of a name beside that one, and refuses the second. */
@@ -116,9 +119,10 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   /** Some versions of Ceph name no ETag here. The object is written, also if it cannot be asked for one. */
   override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
     const write = { ...upload, kind: 'uploads in parts' } as const;
-    const response = await this.#conditions.send(write, signal, (fields, beforeChange) =>
+    const sent = await this.#conditions.send(write, signal, (fields, beforeChange) =>
       super.complete({ ...upload, fields }, signal, beforeChange),
     );
+    const response = await this.#versioning.withRealId(upload.path, sent);
     if (response.fields.some(([name]) => name === 'etag')) return response;
     const object = await this.store.stat(upload.path, signal).catch(() => undefined);
     return object ? { fields: [...response.fields, ...writtenAs(object).fields] } : response;

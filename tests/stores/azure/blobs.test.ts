@@ -328,3 +328,26 @@ test('azure: a timed-out operation is throttling, and no outage', async (t) => {
   fake.intercept = () => ({ status: 500, headers: { 'x-ms-error-code': 'OperationTimedOut' } });
   await t.throwsAsync(store.stat(`${MOUNT}/a`, never), { code: 'ufs_throttled' });
 });
+
+test("azure: a part that meets the blocks of another program's upload names that cause", async (t) => {
+  await using fake = await startAzure();
+  const block = `${fake.mount.split('endpoint=')[1]}/container/big?comp=block&blockid=MQ%3D%3D`;
+  t.is(
+    (
+      await fetch(`${block}&${containerSas('w')}`, {
+        method: 'PUT',
+        body: 'x',
+        headers: { 'x-ms-version': '2023-11-03' },
+      })
+    ).status,
+    201,
+  );
+  await using store = await open(`${fake.mount},writes=through`, fake.env);
+  const [writer, path] = [store.writer!, `${MOUNT}/big`];
+  const uploadId = await writer.uploads!.create(path, [], never);
+  const content = { path, body: BYTE, sizeBytes: 1, fields: [] };
+  const putPart = () => writer.uploads!.putPart({ ...content, uploadId, partNumber: 1 }, never);
+  t.regex(await outcomeOf(putPart()), /unfinished upload.*write a small blob of that name/);
+  await writer.put(content, never);
+  t.is(await outcomeOf(putPart()), 'succeeded');
+});

@@ -3,6 +3,7 @@ import type { MountConfig } from '../../../src/stores/mounts.ts';
 import { HUB_INDEX_FILE } from '../../../src/stores/hub/kind.ts';
 import { HubUnderStore, parseHubPath } from '../../../src/stores/hub/hub-under-store.ts';
 import type { HubIndex } from '../../../src/stores/repository-index.ts';
+import { respelled } from '../../../src/stores/table.ts';
 import type { UfsObject } from '../../../src/stores/under-store.ts';
 import { LaneReader } from '../../support/lane-reader.ts';
 import { LARGE_BYTES, TestHub } from '../../support/test-hub.ts';
@@ -304,4 +305,21 @@ test('hub: what a branch has replaced or deleted is read at the loaded commit, w
   t.is(await read(store, weights!, 2), WEIGHTS.toString().slice(2));
   hub.squash('org/model');
   await t.throwsAsync(read(store, config!), { code: 'ufs_changed' });
+});
+
+test("hub: the spellings of the hub's library are the same paths", (t) => {
+  for (const [typed, path = typed] of [
+    ['hf://models/org/name/models/a', 'hf://org/name/models/a'],
+    ['hf://models/org', 'hf://org'],
+    ['hf://models/org/name@refs/pr/12/a', 'hf://org/name@refs%2Fpr%2F12/a'],
+    ['hf://datasets/o/set@refs/convert/parquet', 'hf://datasets/o/set@refs%2Fconvert%2Fparquet'],
+    ['hf://models-inc/name'],
+    ['hf://org/name/file@refs/pr/1'],
+    ['hf://org/name@v1/refs/pr/1'],
+  ] as [string, string?][]) {
+    t.is(respelled(typed), path);
+    t.is(respelled(path), path);
+  }
+  t.throws(() => parseHubPath('hf://models/org/name'), { message: /written hf:\/\/org\/name / });
+  t.throws(() => parseHubPath('hf://buckets/org/name'), { message: /names a bucket of the hub/ });
 });

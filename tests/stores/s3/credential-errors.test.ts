@@ -85,6 +85,14 @@ test.serial(
   },
 );
 
+test.serial('s3 credentials: a pod without a role is told of its service account', async (t) => {
+  const { fails } = await setUp(t, []);
+  await fails('ufs_credentials', /bind a role to the pod's service account/, {
+    AWS_WEB_IDENTITY_TOKEN_FILE: '',
+    KUBERNETES_SERVICE_HOST: '127.0.0.1',
+  });
+});
+
 test.serial('s3 credentials: passing errors of STS are retried', async (t) => {
   const { open } = await setUp(t, [
     [400, 'IDPCommunicationError'],

@@ -9,16 +9,17 @@ const NAMED = { server: 'MinIO' };
 interface Bucket {
   readonly keys: readonly string[];
   readonly deleted?: readonly string[];
-  readonly versioning?: 'Enabled' | 'Suspended' | 'never' | 'denied';
+  readonly versioning?: 'Enabled' | 'Suspended' | 'never' | number;
   readonly headers?: Record<string, string>;
-  readonly denies?: (query: URLSearchParams) => boolean;
+  readonly refusalOf?: (query: URLSearchParams) => number | undefined;
 }
 
-function start({ keys, deleted = [], versioning = 'Enabled', headers = NAMED, denies }: Bucket) {
+function start({ keys, deleted = [], versioning = 'Enabled', headers = NAMED, refusalOf }: Bucket) {
   return startScriptedStore(({ url: { searchParams: query } }, response) => {
     const say = (status: number, body: string) => response.writeHead(status, headers).end(body);
-    if (query.has('versioning') ? versioning === 'denied' : denies?.(query))
-      return say(403, '<Error><Code>AccessDenied</Code></Error>');
+    if (query.has('versioning') && typeof versioning === 'number') return say(versioning, '');
+    const refusal = refusalOf?.(query);
+    if (refusal !== undefined) return say(refusal, '');
     const status = versioning === 'never' ? '' : `<Status>${versioning}</Status>`;
     if (query.has('versioning'))
       return say(200, `<VersioningConfiguration>${status}</VersioningConfiguration>`);
@@ -60,7 +61,8 @@ const RUN = {
 for (const [name, bucket] of Object.entries<Partial<Bucket>>({
   'with versioning': {},
   'with suspended versioning': { versioning: 'Suspended' },
-  'whose versioning may not be asked for': { versioning: 'denied' },
+  'whose versioning may not be asked for': { versioning: 403 },
+  'that fails to tell its versioning': { versioning: 500 },
   'behind a proxy': { headers: { server: 'nginx', 'x-amz-id-2': '0f'.repeat(32) } },
 })) {
   test(`minio: a bucket ${name} lists only groups that have an object`, async (t) => {
@@ -75,6 +77,12 @@ test('minio: no group is checked without versioning, or at another store', async
   await using other = await start({ keys: RUN.keys, headers: { server: 'AmazonS3' } });
   for (const { store } of [plain, other]) t.is((await namesIn(store)).length, 4);
   t.deepEqual([plain.requests.length, other.requests.length], [2, 1]);
+});
+
+test('minio: a gateway without versioning is asked for it once, and no group is checked', async (t) => {
+  await using gateway = await start({ keys: RUN.keys, versioning: 501 });
+  for (let round = 0; round < 3; round++) t.is((await namesIn(gateway.store)).length, 4);
+  t.is(gateway.requests.length, 3 + 1);
 });
 
 test('minio: hundreds of small or empty groups take a few requests', async (t) => {
@@ -105,6 +113,10 @@ test('minio: large groups are not listed whole', async (t) => {
 
 test('minio: a group stays if its keys may not be listed', async (t) => {
   const keys = numbered(20, (number) => `r/${number}/file`);
-  await using minio = await start({ keys, denies: (query) => !query.has('delimiter') });
-  t.is((await namesIn(minio.store)).length, 20);
+  for (const status of [403, 501]) {
+    const refusalOf = (query: URLSearchParams) =>
+      query.has('prefix') && !query.has('delimiter') ? status : undefined;
+    await using minio = await start({ keys, refusalOf });
+    t.is((await namesIn(minio.store)).length, 20);
+  }
 });

@@ -207,7 +207,7 @@ export class LaneReads {
       sign,
       await this.#client.wayTo(sign.origin ?? origin),
     ];
-    const signer = this.#client.protocol.signer();
+    const signer = this.#client.signers.next();
     if (typeof signer === 'function') return withWay(signer);
     const scope = new Scope(action, [signal]);
     try {

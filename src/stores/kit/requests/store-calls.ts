@@ -12,7 +12,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { cancellation, Scope, throwIfCancelled } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';
-import type { Failure, RetryLoop } from '../../retry.ts';
+import { isCured, type Failure, type RetryLoop } from '../../retry.ts';
 import type { ObjectSum } from '../../object-sums.ts';
 import type { RangeRequest } from '../../range-reads.ts';
 import { lacksValidator } from '../../validators.ts';
@@ -88,11 +88,15 @@ export class StoreCalls {
     setMaxListeners(0, parts.closing);
   }
 
-  /** @param action names the call in messages, for example `stat s3://bucket/key` */
+  /**
+   * @param action names the call in messages, for example `stat s3://bucket/key`
+   * @param isOptional the caller can do without the answer, so only a failure that is cured is retried
+   */
   async document<T>(
     action: string,
     signal: AbortSignal,
     call: (scope: Scope) => Promise<T>,
+    isOptional = false,
   ): Promise<T> {
     const { clock, limits, closing } = this.#parts;
     // Hundreds of calls of a job share one signal. Node would warn about a listener leak.
@@ -109,8 +113,10 @@ export class StoreCalls {
       } catch (thrown) {
         throwIfCancelled(signal);
         throwIfCancelled(closing);
+        const failure = await this.#attempts.failureOf(thrown, action);
+        if (isOptional && !isCured(failure)) throw failure.error;
         retries ??= this.#attempts.retriesFor(0);
-        await retries.waitOrThrow(await this.#attempts.failureOf(thrown, action), signal);
+        await retries.waitOrThrow(failure, signal);
       } finally {
         scope.release();
       }

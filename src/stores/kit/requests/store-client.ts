@@ -26,6 +26,7 @@ import { headOf, sendByNode } from './node-requests.ts';
 import type { ResponseBody } from './store-calls.ts';
 import type { RefusedRequest, Signer, StoreProtocol, StoreRequest } from '../protocol.ts';
 import { SchemeCheck } from './scheme-check.ts';
+import { Signers } from './signers.ts';
 import { createSockets, hostOf, type StoreSockets } from './sockets.ts';
 
 const REDIRECT_MAX_COUNT = 5;
@@ -64,6 +65,8 @@ export interface SendOptions {
   readonly keepsRedirect?: boolean;
   /** Default: documents. */
   readonly quota?: RequestClass;
+  /** True: the store counts such requests apart, so a wait that it announces for one is not kept. */
+  readonly hasOwnQuota?: boolean;
   /** True: also a HEAD goes through Node's client, which costs more and has a timeout for connecting. */
   readonly usesNodeClient?: boolean;
 }
@@ -102,6 +105,7 @@ export class StoreClient {
   readonly protocol: StoreProtocol;
   readonly sockets: StoreSockets;
   readonly ways: LaneWays;
+  readonly signers: Signers;
   readonly #heads: HeadRequests;
   readonly #schemes: SchemeCheck;
   readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
@@ -123,6 +127,7 @@ export class StoreClient {
     isCompared: boolean,
   ) {
     this.protocol = protocol;
+    this.signers = new Signers(protocol);
     this.#figures = dependencies.thread?.figures ?? new Float64Array(3);
     this.#budget = new RetryBudget(this.#figures);
     this.sockets = createSockets(limits, dependencies);
@@ -152,7 +157,7 @@ export class StoreClient {
   async send(first: StoreRequest, scope: Scope, options: SendOptions = {}): Promise<StoreResponse> {
     const { keepsRedirect = false, quota = 'documents', usesNodeClient = false } = options;
     if (this.waitMsOf(quota) > 0) await this.obeyWait(quota, scope.action, scope.stop);
-    const signer = this.protocol.signer();
+    const signer = this.signers.next();
     const sign = typeof signer === 'function' ? signer : await scope.race(signer);
     let request = first;
     for (let count = 0; ; count++) {
@@ -171,7 +176,9 @@ export class StoreClient {
       // The connection is kept if the body is short.
       const { bytes } = await scope.race(firstBytes(body, REFUSAL_MAX_BYTES));
       if (!isRedirect || request.body) {
-        throw this.refusal({ head, body: bytes.toString(), request, sign }, quota);
+        const refused = { head, body: bytes.toString(), request, sign };
+        if (options.hasOwnQuota === true) throw new StoreRefusal(refused, this.protocol);
+        throw this.refusal(refused, quota);
       }
       request = this.follow(request, head.headers['location'] ?? '', scope.action, count);
     }
