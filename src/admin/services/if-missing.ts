@@ -1,6 +1,9 @@
 /**
  * Loads with `ifMissing`. `cluster/state/presence.ts` has their rule. This adds what the state does not know:
- * whether the caches still have the bytes, and a file at the path. It never asks the store.
+ * whether the caches still have the bytes, and a file at the path. It asks the store only before a load.
+ *
+ * A plain load replaces the versions that others read. So where the store has changed a fully cached file, the load
+ * names only what is missing.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
@@ -8,10 +11,16 @@ import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { isTooOld } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
 import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';
-import { brings, presenceOf, type Presence } from '../../cluster/state/presence.ts';
+import {
+  brings,
+  presenceOf,
+  type Presence,
+  type PresenceRule,
+} from '../../cluster/state/presence.ts';
 import {
   isSameLoad,
   rootsOf,
@@ -19,7 +28,12 @@ import {
   type JobRecord,
   type SnapshotSettings,
 } from '../../cluster/state/records/job-record.ts';
-import type { PathRecord } from '../../cluster/state/records/loaded-paths.ts';
+import { missedBy } from '../../cluster/state/records/holdings.ts';
+import {
+  recordsAround,
+  touches,
+  type PathRecord,
+} from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import { currentOf, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
@@ -28,22 +42,34 @@ import { filtersText } from '../../load/job/report/warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
 import { untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
+import {
+  MissingFiles,
+  pathsOfOneJob,
+  type Comparison,
+  type MissingFilesOptions,
+} from './missing-files.ts';
 
-export interface IfMissingOptions extends CatchUpOptions {
-  readonly state: () => ClusterState;
+export interface IfMissingOptions extends CatchUpOptions, MissingFilesOptions {
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
 }
 
 /** Submits the load. @throws pending if `apply` finds that something else than that load is called for */
-type Load = (spec: JobSpec, lackingUpTo: number) => Promise<Submitted>;
+type Load = (spec: JobSpec, rule: PresenceRule) => Promise<Submitted>;
 
 /** Where the files of one path come from. */
-type Source = Submitted | Extract<Presence, { readonly kind: 'missing' }>;
+type Source = Submitted | Lack;
+
+type Lack = Extract<Presence, { readonly kind: 'missing' }> & {
+  readonly path: string;
+  /** Present if a plain load would meet cached files. */
+  readonly compared?: Comparison | undefined;
+};
 
 interface Look {
   readonly state: ClusterState;
   readonly asked: JobSpec;
+  readonly rule: Pick<PresenceRule, 'followsRemoval'>;
   /** Of the loads or snapshots of these jobs. Empty if no leader tells. */
   readonly conditionsOf: (jobIds: readonly JobId[]) => Promise<readonly PathCondition[]>;
 }
@@ -56,14 +82,16 @@ const STALE_WARNING = 'no leader has confirmed that this answer is current';
 
 export class IfMissing {
   readonly #options: IfMissingOptions;
+  readonly #files: MissingFiles;
 
   constructor(options: IfMissingOptions) {
     this.#options = options;
+    this.#files = new MissingFiles(options);
   }
 
   /** @throws pending; not_found or snapshot_lost if the path's snapshot lacks it; as `load` */
   async submit(asked: JobSpec, attempt: Attempt, load: Load): Promise<Submitted> {
-    for (let count = 1; ; count++) {
+    for (let count = 1, hasOldPeers = false; ; count++) {
       const isCurrent = await untilCaughtUp(this.#options).then(
         () => true,
         () => false,
@@ -71,29 +99,42 @@ export class IfMissing {
       const state = this.#options.state();
       // The submit gives the first result again, or refuses the versioned path.
       if (attempt.isDecided || rootsOf(asked).some((path) => snapshotPlaceOf(path)))
-        return load(asked, state.changes.last);
-      const look = { state, asked, conditionsOf: this.#conditions(isCurrent) };
+        return load(asked, { lackingUpTo: state.changes.last });
+      const rule = !hasOldPeers && asked.snapshot ? { followsRemoval: true as const } : {};
+      const look = { state, asked, rule, conditionsOf: this.#conditions(isCurrent) };
       const sources = await Promise.all(rootsOf(asked).map((path) => this.#sourceOf(look, path)));
-      const missing = rootsOf(asked).filter((_, at) => 'kind' in (sources[at] as Source));
+      const lacks = sources.filter((it) => 'kind' in it);
       const warnings = [...sources.flatMap(warningsOf), ...(isCurrent ? [] : [STALE_WARNING])];
-      if (missing.length === 0) {
+      const withoutLoad = (): Submitted => {
         const pin = asked.keepMs === undefined ? [] : ['it starts no load, so it pins nothing'];
-        return withWarnings(commonAnswer(sources as Submitted[]), [...warnings, ...pin]);
-      }
+        const answers = sources.map((it) => ('kind' in it ? presentAt(state, it.path) : it));
+        return withWarnings(commonAnswer(answers), [...warnings, ...pin]);
+      };
+      const wanted = lacks.flatMap(pathsToLoad);
+      if (wanted.length === 0) return withoutLoad();
       try {
-        const spec = loadOf(asked, missing, sources);
-        const answer = await load(spec, state.changes.last);
-        const own = [...ownLoadWarnings(spec, asked), ...(answer.warnings ?? [])];
+        const spec = loadOf(asked, pathsOfOneJob(wanted), lacks);
+        const isAfterRemoval = recordsAround(state, spec.path).some((it) => it.wasSnapshot);
+        const answer = await load(spec, {
+          lackingUpTo: state.changes.last,
+          ...(spec.snapshot && isAfterRemoval && rule),
+        });
+        const own = [...ownLoadWarnings(spec, asked, wanted), ...(answer.warnings ?? [])];
         return withWarnings(answer, [...warnings, ...own]);
       } catch (thrown) {
-        if (toRingloadError(thrown).code !== 'pending' || count === LOOK_MAX_COUNT) throw thrown;
+        const error = toRingloadError(thrown);
+        // Such a load would only renew the proof that the path is complete.
+        if (error.code === 'forbidden' && lacks.every((it) => it.compared?.missingCount === 0))
+          return withoutLoad();
+        if (isTooOld(error) && !hasOldPeers) hasOldPeers = true;
+        else if (error.code !== 'pending' || count >= LOOK_MAX_COUNT) throw thrown;
       }
     }
   }
 
-  async #sourceOf(look: Look, path: string, lackingUpTo?: number): Promise<Source> {
-    const { state, asked } = look;
-    const found = presenceOf(state, asked, path, lackingUpTo);
+  async #sourceOf(look: Look, path: string, lackingUpTo = -1): Promise<Source> {
+    const { state, asked, rule } = look;
+    const found = presenceOf(state, asked, path, { ...rule, lackingUpTo });
     switch (found.kind) {
       case 'snapshot':
         return this.#inSnapshot(look, found.set, path);
@@ -106,8 +147,12 @@ export class IfMissing {
         return inJob(found.job, asked, path);
       case 'planned':
         throw awaited(found.schedule, asked, path);
-      case 'missing':
-        return found;
+      case 'missing': {
+        const isPlain = !asked.snapshot || found.whyPlain;
+        const mayReplace = isPlain && recordsAround(state, path).length > 0;
+        const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
+        return { ...found, path, compared };
+      }
     }
   }
 
@@ -118,13 +163,15 @@ export class IfMissing {
     const settings = snapshotSettingsOf(look.state, snapshot);
     const part = `has only the files that pass ${filtersText(settings ?? {})}`;
     const [condition] = await look.conditionsOf([jobId]);
-    if (condition && !condition.hasAllBytes && condition.pathState !== 'unproved') {
+    const versioned = snapshotPathOf(root, id) + path.slice(root.length);
+    const isLacking = condition && !condition.hasAllBytes && condition.pathState !== 'unproved';
+    if (isLacking && (path === root || !(await this.#haveAllBytes(look.asked, versioned)))) {
       const text = pathStateText({ ...condition, path: root, snapshot: id });
       throw condition.pathState === 'restoring'
         ? new RingloadError('pending', text)
         : new RingloadError('snapshot_lost', `${text}; ${remedy()}`);
     }
-    if (path !== root && !(await this.#has(snapshotPathOf(root, id) + path.slice(root.length)))) {
+    if (path !== root && !(await this.#has(versioned))) {
       const cause = hasAllFiles(settings ?? {}, {}) ? '' : `, which ${part}`;
       throw new RingloadError('not_found', `${path} is not in snapshot ${id}${cause}; ${remedy()}`);
     }
@@ -135,7 +182,7 @@ export class IfMissing {
 
   /** A load would change versions under the readers, so a path that cannot be counted is not missing. */
   async #inLoads(
-    { asked, conditionsOf }: Look,
+    { state, asked, conditionsOf }: Look,
     loads: readonly PathRecord[],
     path: string,
   ): Promise<Submitted | undefined> {
@@ -145,7 +192,14 @@ export class IfMissing {
     const conditions = await conditionsOf(loads.map(({ jobId }) => jobId));
     const wholeAt = conditions.findIndex(({ hasAllBytes }) => hasAllBytes);
     const load = loads[Math.max(0, wholeAt)] as PathRecord;
-    const [doubt] = wholeAt < 0 ? conditions : [];
+    let [doubt] = wholeAt < 0 ? conditions : [];
+    const isLacking = doubt?.pathState === 'short' || doubt?.pathState === 'restoring';
+    if (
+      isLacking &&
+      mayLackOnlyElsewhere(state, load, path) &&
+      (await this.#haveAllBytes(asked, path))
+    )
+      doubt = undefined;
     if (doubt?.pathState === 'short') return undefined;
     if (doubt?.pathState === 'restoring')
       throw new RingloadError('pending', pathStateText({ ...doubt, path }));
@@ -155,6 +209,14 @@ export class IfMissing {
       ...lessOf(`the load of ${path}`, gapsOfEnded(load, load.filters, asked)),
     ];
     return { jobId: load.jobId, outcome: 'present', warnings };
+  }
+
+  /** False also if its names are lost. @throws pending */
+  #haveAllBytes(asked: JobSpec, path: string): Promise<boolean> {
+    return this.#files.haveAllBytes(asked, path).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'pending') throw thrown;
+      return false;
+    });
   }
 
   /** True also if members do not tell. */
@@ -182,6 +244,22 @@ export class IfMissing {
       if (!isOpen || count === QUESTION_MAX_COUNT) return told;
     }
   }
+}
+
+/** Whether the load has files beside the path, and the path has all its names. */
+function mayLackOnlyElsewhere(state: ClusterState, load: PathRecord, path: string): boolean {
+  const givenUp = load.held?.givenUp.map((it) => it.path.replace(/\/$/, '')) ?? [];
+  if (missedBy(load, state).length > 0 || touches(givenUp, path)) return false;
+  return load.paths.some((it) => it !== path);
+}
+
+/** For a path whose files several loads have brought. */
+function presentAt(state: ClusterState, path: string): Submitted {
+  return { jobId: (recordsAround(state, path).at(-1) as PathRecord).jobId, outcome: 'present' };
+}
+
+function pathsToLoad({ path, compared }: Lack): readonly string[] {
+  return compared?.endangeredCount ? compared.paths : [path];
 }
 
 /** Only a job whose end settles the request is named in a response. */
@@ -233,8 +311,15 @@ function lessOf(name: string, gaps: readonly Gap[]): string[] {
 }
 
 /** Of the load that the request itself starts. */
-function ownLoadWarnings(spec: JobSpec, asked: JobSpec): string[] {
-  if (!spec.snapshot) return lessOf('a plain load', gapsOf(spec, asked));
+function ownLoadWarnings(spec: JobSpec, asked: JobSpec, wanted: readonly string[]): string[] {
+  if (!spec.snapshot) {
+    const { length } = rootsOf(spec);
+    const rest = `the load takes only ${String(length)} of the missing paths: the others are fetched when they are read, or by the next start`;
+    return [
+      ...lessOf('a plain load', gapsOf(spec, asked)),
+      ...(length < wanted.length ? [rest] : []),
+    ];
+  }
   if (hasAllFiles(spec, {})) return [];
   return [
     `this load makes the first snapshot of ${spec.path}, so all its readers get only the files that pass ${filtersText(spec)}`,
@@ -247,8 +332,15 @@ function plainWarning(reason: string): string {
 
 function warningsOf(source: Source): readonly string[] {
   if (!('kind' in source)) return source.warnings ?? [];
-  const { whyPlain, unfinished } = source;
-  if (!unfinished) return whyPlain === undefined ? [] : [plainWarning(whyPlain)];
+  const { whyPlain, unfinished, path, compared } = source;
+  if (!unfinished) {
+    const count = compared?.endangeredCount ?? 0;
+    const kept = `the store has changed ${String(count)} of the cached files of ${path}, which stay as they were loaded`;
+    return [
+      ...(whyPlain === undefined ? [] : [plainWarning(whyPlain)]),
+      ...(count > 0 ? [kept] : []),
+    ];
+  }
   const { id, spec, state } = unfinished;
   return [
     `job ${id} is ${state} and had the marker ${spec.when}, so this load waits for that marker too`,
@@ -265,8 +357,7 @@ function withWarnings({ warnings: _, ...answer }: Submitted, all: readonly strin
   return { ...answer, ...(all.length > 0 && { warnings: [...new Set(all)] }) };
 }
 
-function loadOf(asked: JobSpec, missing: readonly string[], sources: readonly Source[]): JobSpec {
-  const lacking = sources.filter((it) => 'kind' in it);
+function loadOf(asked: JobSpec, missing: readonly string[], lacking: readonly Lack[]): JobSpec {
   const isPlain = lacking.some(({ whyPlain }) => whyPlain);
   // Only a load of one path makes a snapshot.
   const when = lacking[0]?.unfinished?.spec.when;

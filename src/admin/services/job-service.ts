@@ -22,7 +22,7 @@ import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
-import { IfMissing } from './if-missing.ts';
+import { IfMissing, type IfMissingOptions } from './if-missing.ts';
 import type { VerifyService } from './verify-service.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import {
@@ -45,6 +45,7 @@ const RETRY_DELAY_MS = 100;
 export interface JobServiceOptions
   extends
     PreflightOptions,
+    Pick<IfMissingOptions, 'cache'>,
     Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
   readonly coordinator: Coordinator;
   readonly verifier: Pick<VerifyService, 'verify'>;
@@ -95,9 +96,9 @@ export class JobService {
    */
   submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
-    return this.#ifMissing.submit(spec, attempt, (missing, lackingUpTo) => {
+    return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
       mayLoad?.(missing.path);
-      return this.#start(missing, { mayLoad, attempt, ifMissing: { lackingUpTo } });
+      return this.#start(missing, { mayLoad, attempt, ifMissing });
     });
   }
 

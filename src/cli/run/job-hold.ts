@@ -3,6 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { pause } from '../../client/peer-caller.ts';
+import { isTooOld } from '../../cluster/state/cluster-format.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { whilePending } from '../commands/loads/load-missing.ts';
 import { printWarnings } from '../text/warn.ts';
@@ -86,7 +87,7 @@ export class JobHold {
 }
 
 /** A peer of 0.7.0 does not know the field, and a newer one does not begin the format beside it. */
-function isOfOldPeer({ code, message }: RingloadError): boolean {
-  if (code === 'conflict') return message.includes('needs a newer version');
-  return code === 'invalid_argument' && /^field .job. is unknown/.test(message);
+function isOfOldPeer(error: RingloadError): boolean {
+  if (isTooOld(error)) return true;
+  return error.code === 'invalid_argument' && /^field .job. is unknown/.test(error.message);
 }

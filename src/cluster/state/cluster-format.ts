@@ -48,10 +48,10 @@ const REPEATS_FORMAT = 9;
 const HIDDEN_FORMAT = 10;
 /** The first format in which the cluster knows how a data set was published, and loads only what is missing. */
 export const DATA_SETS_FORMAT = 10;
-/** The first format in which the hosts of a training job share a hold. */
-const JOB_HOLDS_FORMAT = 11;
 /** The first format with `writes=live`. A peer that does not know it would leave the store out. */
 const LIVE_FORMAT = 11;
+/** The first format in which the hosts of a training job share a hold, and its start makes a snapshot after a removal. */
+const JOB_STARTS_FORMAT = 11;
 
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
 export const TAGS_FORMAT = 11;
@@ -117,9 +117,10 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
-  if (command.kind === 'snapshot.hold' && command.job) return JOB_HOLDS_FORMAT;
-  if (command.kind === 'snapshot.release' && command.start !== undefined) return JOB_HOLDS_FORMAT;
-  if (command.kind === 'job.submit' && command.ifMissing) return DATA_SETS_FORMAT;
+  if (command.kind === 'snapshot.hold' && command.job) return JOB_STARTS_FORMAT;
+  if (command.kind === 'snapshot.release' && command.start !== undefined) return JOB_STARTS_FORMAT;
+  if (command.kind === 'job.submit' && command.ifMissing)
+    return command.ifMissing.followsRemoval ? JOB_STARTS_FORMAT : DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
   if (ignoresNew(command)) return DATA_SETS_FORMAT;
   if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
@@ -196,6 +197,17 @@ function formatOfMount(path: string, { path: _path, ...settings }: MountChanges)
       ? FORMAT_2_ENDPOINT.test(value)
       : value === null || FORMAT_2_SETTINGS.includes(name);
   return FORMAT_2_PATH.test(path) && Object.entries(settings).every(isKnown) ? 2 : 3;
+}
+
+const TOO_OLD = 'this needs a newer version of Ringload on';
+
+/** The refusal of a command whose format these peers do not read. */
+export function tooOld(peers: string, format: number): RingloadError {
+  return new RingloadError('conflict', `${TOO_OLD} ${peers}`, { details: { format } });
+}
+
+export function isTooOld({ code, message }: RingloadError): boolean {
+  return code === 'conflict' && message.startsWith(TOO_OLD);
 }
 
 /** The error of a peer that meets a format which it does not read. */

@@ -87,7 +87,7 @@ type Change =
       /** It gets no follow-up. */
       readonly joinsOnly?: true;
       /** It is refused unless its paths are missing: see `presence.ts`. From format 10 on. */
-      readonly ifMissing?: { readonly lackingUpTo: number };
+      readonly ifMissing?: { readonly lackingUpTo: number; readonly followsRemoval?: true };
       /** The spec has the default number of snapshots, which an inherited one may replace. */
       readonly omitsKeptCount?: true;
       readonly atMs: number;

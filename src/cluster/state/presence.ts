@@ -6,9 +6,10 @@
  * so that of many requests at once only the first makes a job.
  */
 import { hasAllFiles } from '../../base/model/load-filters.ts';
+import { mayLackFreesAfter } from './apply/apply-free.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
-import { loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
+import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
 import { setsAround, snapshotSetAt, type SnapshotSet } from './records/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
@@ -27,15 +28,23 @@ export type Presence =
       readonly unfinished: JobRecord | undefined;
     };
 
+export interface PresenceRule {
+  /** The loads up to this change number are known to lack bytes of the path. */
+  readonly lackingUpTo: number;
+  /** The files of removed snapshots count as no plain load. From format 11 on. */
+  readonly followsRemoval?: true;
+}
+
 /**
  * @param path one of the request's
- * @param lackingUpTo the loads up to this change number are known to lack bytes of the path
+ * @param isUnfreed whether no free has taken files of the load at the path
  */
 export function presenceOf(
   state: ClusterState,
   asked: RecordedSpec,
   path: string,
-  lackingUpTo = -1,
+  { lackingUpTo, followsRemoval }: PresenceRule,
+  isUnfreed = (load: PathRecord): boolean => isUnfreedAt(state, load, path),
 ): Presence {
   const set = snapshotSetAt(state, path);
   if (set) return { kind: 'snapshot', set };
@@ -49,7 +58,7 @@ export function presenceOf(
     if (schedule) return { kind: 'planned', schedule };
   }
   const loads = loadedPathsOf(state).filter(
-    (it) => it.number > lackingUpTo && hasLoaded(it, asked, path),
+    (it) => it.number > lackingUpTo && hasLoaded(it, asked, path) && isUnfreed(it),
   );
   if (loads.length > 0) return { kind: 'loaded', loads: loads.reverse() };
   // A plain load need not wait for the marker of a directory above it.
@@ -57,16 +66,16 @@ export function presenceOf(
     ({ spec }) => rootsOf(spec).includes(path) || (brings(spec, asked) && !spec.when),
   );
   if (job) return { kind: 'loading', job };
-  const reason = asked.snapshot && whyPlain(state, path);
+  const reason = asked.snapshot && whyPlain(state, path, followsRemoval);
   const last = asked.snapshot && !asked.when && !reason ? newestJobOf(state, { path }) : undefined;
   const unfinished = last?.spec.when && last.state !== 'SUCCEEDED' ? last : undefined;
   return { kind: 'missing', whyPlain: reason, unfinished };
 }
 
-/** Whether the load may start just as it is. */
-export function isMissing(state: ClusterState, spec: RecordedSpec, lackingUpTo: number): boolean {
+/** Whether the load may start just as it is. The peer that asks has judged the loads of which a part was freed. */
+export function isMissing(state: ClusterState, spec: RecordedSpec, rule: PresenceRule): boolean {
   return rootsOf(spec).every((path) => {
-    const found = presenceOf(state, spec, path, lackingUpTo);
+    const found = presenceOf(state, spec, path, rule, ({ proof }) => proof?.lastFree === 0);
     return found.kind === 'missing' && !found.whyPlain && !found.unfinished;
   });
 }
@@ -79,13 +88,22 @@ export function brings(job: RecordedSpec, asked: RecordedSpec): boolean {
 }
 
 function hasLoaded(load: PathRecord, asked: RecordedSpec, path: string): boolean {
-  const { proof, filters, metadataOnly, paths } = load;
-  if (proof?.lastFree !== 0 || !filters || (metadataOnly && !asked.metadataOnly)) return false;
+  const { filters, metadataOnly, paths } = load;
+  if (!filters || (metadataOnly && !asked.metadataOnly)) return false;
   return RootSet.of(paths).covers(path) && hasAllFiles(filters, asked);
 }
 
+/** A load loses its proof when one of its paths is freed. */
+function isUnfreedAt(state: ClusterState, load: PathRecord, path: string): boolean {
+  const { proof, number, isScattered } = load;
+  if (proof?.lastFree === 0) return true;
+  if (load.state !== 'SUCCEEDED' || isScattered || mayLackFreesAfter(state.frees, number))
+    return false;
+  return state.frees.every((free) => free.number <= number || freedShareOf(path, free) === 'none');
+}
+
 /** A snapshot would freeze the readers of a plain load, and stand in the way of another's snapshots. */
-function whyPlain(state: ClusterState, path: string): string | undefined {
+function whyPlain(state: ClusterState, path: string, followsRemoval = false): string | undefined {
   if (setsAround(state, path).length > 0) return 'a directory below it has snapshots';
   // The publisher of a directory above may try again after a failure.
   const counts = ({ state: now, spec }: JobRecord): boolean =>
@@ -97,8 +115,11 @@ function whyPlain(state: ClusterState, path: string): string | undefined {
     return 'another load is to make the snapshots of its files';
   // The files of a scattered load may lie anywhere within its paths, unless it knows no paths at all.
   // A run whose filters have taken no file leaves those of earlier runs loaded.
-  const hasFilesIn = ({ paths, fileCount, state: end }: PathRecord): boolean =>
-    (fileCount > 0 || end === 'SUCCEEDED') && paths[0] !== '' && touches(paths, path);
+  const hasFilesIn = ({ paths, fileCount, state: end, wasSnapshot }: PathRecord): boolean =>
+    !(wasSnapshot && followsRemoval) &&
+    (fileCount > 0 || end === 'SUCCEEDED') &&
+    paths[0] !== '' &&
+    touches(paths, path);
   return others.length > 0 || loadedPathsOf(state).some(hasFilesIn)
     ? 'its files are loaded without snapshots'
     : undefined;

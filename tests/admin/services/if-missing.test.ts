@@ -1,6 +1,7 @@
 /** Loads with `ifMissing`, among peers with real consensus and repair, on virtual time. */
+import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
-import { errorText } from '../../../src/base/errors.ts';
+import { errorText, RingloadError } from '../../../src/base/errors.ts';
 import type { Submitted } from '../../../src/contract/values.ts';
 import { checkSchedules } from '../../../src/findings/schedule-checks.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
@@ -152,4 +153,93 @@ test('if missing: a part does not count, and a snapshot that is short is not rep
   story.third.powerOff();
   await fleet.pass(120_000);
   t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^snapshot_lost: .* is short.*--snapshot$/);
+});
+
+const MODELS = ['old', 'new'].map((name) => `${ROOT}/${name}`) as [string, string];
+
+/** Two directories beside the files of the story, all loaded plainly. */
+async function openModels(t: ExecutionContext, spec: Partial<JobSpec> = {}) {
+  const opened = await open(t);
+  const { story, fleet } = opened;
+  for (const path of MODELS)
+    for (const name of ['a/1', 'a/2', 'b']) story.ufs.put(`${path}/${name}`, Buffer.from(name));
+  await story.load(spec);
+  const { cache } = story.leader.services!;
+  return {
+    ...opened,
+    async free(path: string): Promise<void> {
+      const events = cache.free({ path, evenPinned: false }, new AbortController().signal);
+      await fleet.settle('a free', Readable.from(events).toArray());
+      await fleet.pass(3000);
+    },
+    async evict(paths: readonly string[]): Promise<void> {
+      for (const peer of fleet.peers)
+        for await (const { key } of peer.cache.segments())
+          if (paths.includes(key.path)) await peer.cache.drop(key);
+      await fleet.pass(60_000);
+    },
+  };
+}
+
+for (const [name, spec] of Object.entries({
+  directory: {},
+  paths: { path: MODELS[1], paths: [MODELS[1], MODELS[0], SUB] },
+})) {
+  test(`if missing: a free beside the path starts no load, after a load of ${name}`, async (t) => {
+    const { story, start, free } = await openModels(t, spec);
+    await free(MODELS[0]);
+    const versions = story.stored;
+    story.change();
+    const { requestCount } = story;
+    t.like(await start({ ...SNAPSHOT, path: SUB }), { outcome: 'present', snapshot: undefined });
+    t.is(story.requestCount, requestCount);
+    await story.expect(t, versions);
+    t.like(await start({ path: MODELS[0] }), { outcome: 'created' });
+  });
+}
+
+test('if missing: an eviction beside the path starts no load', async (t) => {
+  const { story, start, evict } = await openModels(t);
+  await evict([`${MODELS[0]}/b`]);
+  const { requestCount } = story;
+  t.like(await start({ path: SUB }), { outcome: 'present', warnings: undefined });
+  t.is(story.requestCount, requestCount);
+  t.like(await start({ path: MODELS[0] }), { outcome: 'created' });
+});
+
+test('if missing: it fetches what is missing, and replaces no cached version', async (t) => {
+  const { story, start, free, evict } = await openModels(t);
+  await evict([`${MODELS[1]}/b`, PATHS[0]!]);
+  await free(MODELS[0]);
+  const versions = story.stored;
+  story.change();
+  story.ufs.delete(PATHS[1]!);
+  const { jobId, warnings } = await start();
+  t.deepEqual(story.state.jobs.get(jobId)?.spec.paths, [MODELS[1], MODELS[0], PATHS[0]]);
+  t.regex(String(warnings), /the store has changed 11 of the cached files of /);
+  await story.succeeded(jobId);
+  await story.expect(t, versions.with(0, story.stored[0]!));
+  t.like(await start(), { outcome: 'present' });
+});
+
+test('if missing: the role read starts on a path whose files several loads have brought', async (t) => {
+  const { story, fleet } = await open(t);
+  await story.load({ path: SUB });
+  const asReader = () =>
+    story.second.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ifMissing: true }, () => {
+      throw new RingloadError('forbidden', 'the role read');
+    });
+  t.like(await fleet.settle('a start', asReader()), { outcome: 'present' });
+  story.ufs.put(`${ROOT}/more`, Buffer.from('more'));
+  await t.throwsAsync(fleet.settle('a start', asReader()), { code: 'forbidden' });
+});
+
+test('if missing: after the removal of all snapshots, a start makes one again', async (t) => {
+  const { story, fleet, start, snapshots, current } = await open(t);
+  await story.load(SNAPSHOT);
+  await fleet.settle('the removal', snapshots.remove(ROOT, undefined, false));
+  const { jobId, warnings } = await start();
+  t.is(warnings, undefined);
+  await story.succeeded(jobId);
+  t.like(await start(), { outcome: 'present', jobId, snapshot: current() ?? 'none' });
 });

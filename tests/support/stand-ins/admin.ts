@@ -1,4 +1,5 @@
 /** Collaborators of services that do nothing. A test spreads them first, and then gives those that it looks at. */
+import { Readable } from 'node:stream';
 import type { HealthOptions } from '../../../src/admin/services/health-service.ts';
 import type { JobServiceOptions } from '../../../src/admin/services/job-service.ts';
 import type { Clock } from '../../../src/base/clock.ts';
@@ -21,6 +22,7 @@ export const HEALTH_STAND_INS = {
 
 export const JOB_SERVICE_STAND_INS = {
   ...PREFLIGHT_STAND_INS,
+  cache: { check: () => Readable.from([]) },
   expectLoad: ignore,
   onJob: ignore,
   refuseOversized: async () => undefined,

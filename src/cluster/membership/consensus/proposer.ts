@@ -18,6 +18,7 @@ import {
   membersHolding,
   PREVIOUS_RELEASE,
   startsOf,
+  tooOld,
 } from '../../state/cluster-format.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Command, CommandOf, CommandResult } from '../../state/commands.ts';
@@ -235,11 +236,6 @@ export class Proposer {
     }
     return (await consensus.propose(JSON.stringify(command), deadlineMs)) as CommandResult;
   }
-}
-
-function tooOld(peers: string, format: number): RingloadError {
-  const message = `this needs a newer version of Ringload on ${peers}`;
-  return new RingloadError('conflict', message, { details: { format } });
 }
 
 function unwrap(result: CommandResult): unknown {

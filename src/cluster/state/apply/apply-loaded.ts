@@ -8,15 +8,14 @@
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
-import { isAtOrBelow } from '../../../stores/path.ts';
 import { knowsDataSets } from '../cluster-format.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import { keepReason, type FreeRecord } from '../records/frees.ts';
-import { isWithin } from '../records/guests.ts';
+import type { FreeRecord } from '../records/frees.ts';
 import { isActiveState } from '../records/job-record.ts';
 import {
   fewPathsAbove,
+  freedShareOf,
   recordsOfJobs,
   touches,
   withEndedRun,
@@ -79,15 +78,6 @@ function afterFree(
   const { proof, ...rest } = record;
   if (paths.length < shares.length) return { ...rest, ...held, paths };
   return { ...record, ...held, ...(proof && { proof: { ...proof, lastFree: free.number } }) };
-}
-
-function freedShareOf(root: string, free: FreeRecord): 'all' | 'some' | 'none' {
-  if (!touches([root], free.path)) return 'none';
-  const top = isWithin(root, free.path) ? free.path : root;
-  const pins = free.pins.filter(({ path }) => isAtOrBelow(top, path));
-  const areFreed = [top, ...pins.map(({ path }) => path)].map((path) => !keepReason(free, path));
-  if (!areFreed.includes(true)) return 'none';
-  return top === root && !areFreed.includes(false) && !touches(free.inUse, top) ? 'all' : 'some';
 }
 
 function roomOf(records: readonly PathRecord[]): number {

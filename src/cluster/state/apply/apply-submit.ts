@@ -46,7 +46,7 @@ export function submit(
   command: CommandOf<'job.submit'>,
   scheduleId?: string,
 ): Applied {
-  if (command.ifMissing && !isMissing(state, command.spec, command.ifMissing.lackingUpTo))
+  if (command.ifMissing && !isMissing(state, command.spec, command.ifMissing))
     return refuse(state, 'pending', `another load of ${command.spec.path} has come first`);
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);

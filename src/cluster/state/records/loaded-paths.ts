@@ -9,10 +9,11 @@
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Copies } from '../../../base/model/copies.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
 import { RootSearch, RootSet } from '../root-set.ts';
 import { pathsUpwards } from '../rule-book.ts';
 import type { ListedAt } from './changes.ts';
-import type { FreeRecord } from './frees.ts';
+import { keepReason, type FreeRecord } from './frees.ts';
 import {
   commonDirectoryOf,
   distinctSelections,
@@ -247,6 +248,16 @@ export function isTouchedByLoad(state: LoadedState, path: string): boolean {
 /** Whether one of the roots is at, above or below the path. */
 export function touches(roots: readonly string[], path: string): boolean {
   return roots.some((root) => isWithin(root, path) || isWithin(path, root));
+}
+
+/** Which of the files at the root the free takes. */
+export function freedShareOf(root: string, free: FreeRecord): 'all' | 'some' | 'none' {
+  if (!touches([root], free.path)) return 'none';
+  const top = isWithin(root, free.path) ? free.path : root;
+  const pins = free.pins.filter(({ path }) => isAtOrBelow(top, path));
+  const areFreed = [top, ...pins.map(({ path }) => path)].map((path) => !keepReason(free, path));
+  if (!areFreed.includes(true)) return 'none';
+  return top === root && !areFreed.includes(false) && !touches(free.inUse, top) ? 'all' : 'some';
 }
 
 /** Cuts the paths off at the greatest depth at which few enough are left. */

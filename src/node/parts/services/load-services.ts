@@ -1,5 +1,6 @@
 /** Opens the services that start loads, plan them and repeat them. */
 import { jobId } from '../../../base/ids.ts';
+import type { CacheService } from '../../../admin/services/cache-service.ts';
 import { JobService, JobWaits } from '../../../admin/services/job-service.ts';
 import { PlanService } from '../../../admin/services/plan-service.ts';
 import { ScheduleService } from '../../../admin/services/schedule-service.ts';
@@ -28,6 +29,7 @@ interface Context {
   readonly rules: RulesInForce;
   readonly reads: Pick<ReadParts, 'files'>;
   readonly jobs: JobParts;
+  readonly cacheService: CacheService;
 }
 
 export interface LoadServices {
@@ -93,6 +95,7 @@ export function openLoadServices(context: Context): LoadServices {
   const onJob = ({ path, paths }: JobSpec): void =>
     void repositories.keepIndexes(reads.files, paths ?? [path]);
   const jobService = new JobService({
+    cache: context.cacheService,
     coordinator,
     state: readState,
     times: jobs.times,

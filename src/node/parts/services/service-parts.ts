@@ -88,7 +88,16 @@ export function openServices(context: Context): ServiceParts {
     segmentSizeBytes: load.segmentSizeBytes,
   });
   closer.own('frees', cacheService);
-  const loads = openLoadServices({ wiring, order, readLink, repair, rules, reads, jobs });
+  const loads = openLoadServices({
+    wiring,
+    order,
+    readLink,
+    repair,
+    rules,
+    reads,
+    jobs,
+    cacheService,
+  });
   const { schedules, plans } = loads;
   const mounts = new MountService({
     state: readState,
