@@ -365,11 +365,14 @@ export const ROOT: CommandSpec = {
       line: 'load s3://bucket/data --snapshot --replicas 2',
       does: 'load a data set into a cluster',
     },
-    { line: 'fuse mount s3://bucket/data data', does: 'read it there as a local directory' },
+    {
+      line: 'run --cluster --load s3://bucket/data --mount data -- python train.py',
+      does: 'start a job on it there',
+    },
     { line: 'top', does: 'see whether a program waits for data' },
   ],
   subcommands: Object.entries({
-    'Start without a cluster': [demo, run, sampleStore],
+    'Get started': [demo, run, sampleStore],
     'Load data': [load, job, snapshot, cache],
     'Read data': [fuse, ...files],
     'Run a cluster': [serve, mount, cluster, access, config, csi],

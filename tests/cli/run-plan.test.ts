@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import test from 'ava';
 import { CommandInput } from '../../src/cli/input.ts';
 import { placeOf, reachablePlaceOf } from '../../src/cli/run/place.ts';
-import { planOf } from '../../src/cli/run/plan.ts';
+import { planOf, termsOf } from '../../src/cli/run/plan.ts';
 import { runInside } from './support/run-inside.ts';
 
 const input = (values: Record<string, unknown> = {}) => new CommandInput(['true'], values);
@@ -127,4 +127,32 @@ test('run: a wrong option is refused with its value and the rule', async (t) => 
   for (const [values, message] of cases) {
     await t.throwsAsync(planOf(input({ load: ['s3://b'], ...values }), {}), { message });
   }
+});
+
+test('run: --cluster refuses what would change the cluster, or needs a cache of its own', async (t) => {
+  const refusals: [flags: string, message: RegExp][] = [
+    ['--cluster --load s3://b/d --cache-size 1GiB', /--cache-size exclude each other/],
+    ['--cluster --load s3://b/d --include *.jpg', /only a part/],
+    ['--cluster --load s3://b/d --hub', /HF_ENDPOINT/],
+    ['--cluster --load s3://b/d,endpoint=http://127.0.0.1:1', /changes no store/],
+    ['--cluster --load s3://b/d --write s3://b/w,writes=through', /changes no store/],
+    ['--cluster --load s3://b/d,snapshot=', /name a snapshot/],
+    ['--cluster --load s3://b/d --keep-written', /needs --write-mount/],
+    ['--load s3://b/d --max-wait 1s', /--max-wait needs --cluster/],
+  ];
+  for (const [flags, message] of refusals) {
+    const { exitCode, stderr } = await runInside(['run', ...flags.split(' '), '--', 'true']);
+    t.is(exitCode, 2, flags);
+    t.regex(stderr, message);
+  }
+});
+
+test('run: only --cluster makes it use RINGLOAD_PEER', async (t) => {
+  const env = { RINGLOAD_PEER: '127.0.0.1:1', RINGLOAD_TOKEN: 'secret' };
+  t.like(await planOf(input({ load: ['s3://b/d'] }), env), { cluster: undefined });
+  const load = ['s3://b/d,snapshot=7', 's3://b/e,snapshot=current'];
+  const plan = await planOf(input({ cluster: true, load }), env);
+  t.deepEqual(plan.cluster?.paths, [{ path: 's3://b/d', snapshot: '7' }, { path: 's3://b/e' }]);
+  t.deepEqual([plan.stores, plan.cluster?.peers], [[], ['http://127.0.0.1:1']]);
+  t.notRegex(termsOf(plan, 'tasks'), /secret/);
 });

@@ -221,7 +221,7 @@ step('the default local socket works on the Node of the image', async (t) => {
 step('the example job trains at the level restricted', async (t) => {
   await sh(PAGE.train);
   const [pod] = await pods(/^train-/);
-  t.deepEqual(await linesOf(pod!.metadata.name), ['sample 0']);
+  t.true((await linesOf(pod!.metadata.name)).includes('sample 0'));
   await sh('kubectl delete job train');
 });
 

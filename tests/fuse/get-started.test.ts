@@ -10,7 +10,7 @@ import { Folder, lacks, NO_FUSE } from './folder.ts';
 const test = requires(NO_FUSE ?? lacks('curl', 'python3'));
 const PORTS = ['9000', '19999', '20000', '20001', '20002', '29998', '29999', '30000', '30001'];
 /** Only the campaign runs these. */
-const GUEST_AND_RUN = /^## Put a model on a guest$[^]*?(?=^## )|^ringload run .*/gm;
+const GUEST_AND_RUN = /^## Put a model on a guest$[^]*?(?=^## )|^ringload run --load .*/gm;
 
 /** A program and no function, so that `$!` is the peer itself. */
 const PRELUDE = `

@@ -42,6 +42,11 @@ export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | 
       </div>
       <ul class="card rows">
         <Address
+          clients="A training job"
+          note="stays on one snapshot"
+          text={`ringload run --cluster --peer ${peers} --load ${shellWord(path)} --mount data -- python train.py`}
+        />
+        <Address
           clients="Any program, by FUSE"
           text={`ringload fuse mount ${shellWord(path)} /mnt/data --peer ${peers}`}
         />

@@ -18,6 +18,7 @@ export interface ClusterPlan extends ClusterAccess {
   readonly tokenFile: string | undefined;
   readonly paths: readonly WantedPath[];
   readonly waitMaxMs: number | undefined;
+  readonly keepsWritten: boolean;
   /** What people call the job. */
   readonly jobName: string;
   /** Slurm gives a job that is started again another step. A list of hosts keeps its name. */
@@ -42,9 +43,13 @@ const REFUSED: Readonly<Record<string, string>> = {
 /** @throws invalid_argument */
 export function checkClusterOptions(input: CommandInput): void {
   if (!input.flag('cluster')) {
-    if (input.text('maxWait') === undefined) return;
-    throw invalidArgument('--max-wait needs --cluster');
+    const [name] =
+      input.entries().find(([each]) => ['maxWait', 'keepWritten'].includes(each)) ?? [];
+    if (name === undefined) return;
+    throw invalidArgument(`${flagName(name)} needs --cluster`);
   }
+  if (input.flag('keepWritten') && input.list('writeMount').length === 0)
+    throw invalidArgument('--keep-written needs --write-mount');
   for (const [name, value] of input.entries()) {
     const reason = REFUSED[name];
     if (reason === undefined || value === undefined) continue;
@@ -102,6 +107,7 @@ export async function clusterPlanOf(
     tokenFile: absolute(input.text('tokenFile')),
     paths,
     waitMaxMs: maxWait === undefined ? maxWait : parseTimeoutMs('--max-wait', maxWait),
+    keepsWritten: input.flag('keepWritten'),
     jobName: input.text('job') ?? env['SLURM_JOB_ID'] ?? '',
     isUnique: input.text('hosts') === undefined,
   };

@@ -31,8 +31,9 @@ export class Mounts {
     const name = `the FUSE mount ${mountpoint}`;
     const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
     const pause = plan.logPauseMaxMs ? [`--max-log-pause=${plan.logPauseMaxMs}ms`] : [];
+    const keep = plan.cluster?.keepsWritten ? ['--keep-written'] : [];
     const flags = isWritten
-      ? ['--write', '--spool-dir', plan.cacheDir ?? workspace, ...pause]
+      ? ['--write', '--spool-dir', plan.cacheDir ?? workspace, ...pause, ...keep]
       : ['--needs-files', ...(snapshot === undefined ? [] : ['--snapshot', snapshot])];
     const { accessFlags, accessVariables } = this.#peers;
     const keeper = services.start([...words, ...flags, ...accessFlags, '--json'], accessVariables);

@@ -54,6 +54,10 @@ export const run: CommandSpec = {
       description: 'as in fuse mount, for each --write-mount',
     },
     {
+      flags: '--keep-written',
+      description: 'with --cluster: as in fuse mount, for each --write-mount',
+    },
+    {
       flags: '--hub',
       description: 'clients of the Hugging Face hub read through the cache (HF_ENDPOINT, HF_TOKEN)',
     },

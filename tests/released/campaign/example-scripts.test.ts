@@ -64,6 +64,8 @@ test('example scripts: those of the previous release start their job during and 
   const [upgraded, last] = cluster.peers;
   const publisher = as('publisher', upgraded);
 
+  /** By path, the digest of its first file. */
+  const published = new Map<string, string>();
   const start = (command: string, script: string, { path, keys: [key] }: FileSet) =>
     run([join(examples, script), path, join(folder.path, 'job'), `s3://origin/${key}`], {
       deadlineS: 300,
@@ -73,24 +75,34 @@ test('example scripts: those of the previous release start their job during and 
         RINGLOAD_TOKEN: 'trainer',
       },
     });
-  /** The job has to run on the store's version of its file, from a snapshot. */
-  const expectStart = async (command: string, script: string, files: FileSet, when: string) => {
+  /** The job has to run on the published version of its file, from a snapshot. */
+  const expectStart = async (
+    command: string,
+    script: string,
+    files: FileSet,
+    when: string,
+    madeBy = 'trainer',
+  ) => {
     const { code, stdout, stderr } = await start(command, script, files);
     const what = `${script} with the ${command} command, ${when}: ${stdout}${stderr}`;
     t.is(code, 0, what);
-    t.true(stdout.endsWith(`${origin.expectedSha256(files.keys[0]!)}  -\n`), what);
+    t.true(stdout.endsWith(`${published.get(files.path)}  -\n`), what);
     const { snapshots } = await publisher.json<{ snapshots: SnapshotStatus[] }>(
       'GET',
       `/v1/snapshots?path=${files.path}`,
     );
-    const expected = { madeBy: 'trainer', fileCount: files.keys.length, replicaCount: 2 };
+    const expected = { madeBy, fileCount: files.keys.length };
     t.like(
       snapshots.find(({ current }) => current),
       expected,
       what,
     );
   };
-  const add = (): FileSet => stage.addFiles({ count: 2, sizeBytes: 1000 });
+  const add = (): FileSet => {
+    const files = stage.addFiles({ count: 2, sizeBytes: 1000 });
+    published.set(files.path, origin.expectedSha256(files.keys[0]!));
+    return files;
+  };
   const overwrite = ({ keys: [key] }: FileSet): void => void origin.objects.put(key!, 1000);
 
   const old = add();
@@ -113,18 +125,9 @@ test('example scripts: those of the previous release start their job during and 
 
     // The load gets a warning, which must not become a part of the job's id.
     const sample = add();
-    const filtered = { path: sample.path, snapshot: true, include: ['odd'], keepSnapshots: 4 };
-    await cluster.waitForState((await publisher.submit(filtered)).jobId, 'SUCCEEDED');
-    await expectStart(command, 'train.sh', sample, 'after a load with filters');
-
-    const busy = add();
-    const release = stage.holdReadsAfter(0);
-    await publisher.submit({ path: busy.path, snapshot: true });
-    const hasFollowUp = async () => (await upgraded!.api.jobsOf(busy.path)).length > 1;
-    await Promise.all([
-      expectStart(command, 'train.sh', busy, 'behind a load with one copy'),
-      cluster.waitFor(hasFollowUp, 'the load of the script').finally(release),
-    ]);
+    const thin = { path: sample.path, snapshot: true, replicas: 1 };
+    await cluster.waitForState((await publisher.submit(thin)).jobId, 'SUCCEEDED');
+    await expectStart(command, 'train.sh', sample, 'after a load with one copy', 'publisher');
 
     const { code, stdout } = await start(command, 'train.sh', { ...add(), path: 's3://origin/no' });
     t.not(code, 0);

@@ -44,8 +44,9 @@ export function holdForJob(
     const { id, job } = held;
     if (isAmong(job.running, own)) return done(state, { id });
     const others = withoutHost(job.running, host);
-    const isLate = !job.arrived.includes(host) && others.length === job.running.length;
-    if (job.isRolledBack && isLate && others.length > 0) {
+    const isLate = !job.arrived.includes(host);
+    const hasRun = others.length < job.running.length;
+    if (job.isRolledBack && isLate && !hasRun && others.length > 0) {
       const asking = [...withoutHost(job.asking ?? [], host), own];
       return done(withJob(state, command.root, held, { ...job, asking }), {});
     }

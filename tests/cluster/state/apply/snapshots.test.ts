@@ -10,43 +10,10 @@ import {
 import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
-import {
-  currentOf,
-  isDeadSpace,
-  type SnapshotSet,
-} from '../../../../src/cluster/state/records/snapshot-record.ts';
+import { currentOf, isDeadSpace } from '../../../../src/cluster/state/records/snapshot-record.ts';
 import { parseJobSpec } from '../../../../src/load/job/spec/parse-spec.ts';
-import { World } from '../support.ts';
+import { ROOT, Snapshots } from './snapshot-world.ts';
 import { LOADS_FORMAT } from '../../../../src/cluster/state/records/changes.ts';
-
-const ROOT = 's3://b/ds';
-
-class Snapshots extends World {
-  get set(): SnapshotSet {
-    return this.state.snapshots.get(ROOT) as SnapshotSet;
-  }
-
-  /** The jobs of the kept snapshots. */
-  get kept(): string[] {
-    return this.set.snapshots.map((each) => each.jobId);
-  }
-
-  load(id: string, path = ROOT): CommandOf<'job.submit'> {
-    const plain = this.submit(id, path) as CommandOf<'job.submit'>;
-    return { ...plain, spec: { ...plain.spec, snapshot: true, keepSnapshots: 2 } };
-  }
-
-  succeed(id: string, digest = id): CommandOf<'job.finish'> {
-    const plain = this.finish(id, 1, 1, 'SUCCEEDED') as CommandOf<'job.finish'>;
-    return { ...plain, listed: { fileCount: 3, bytes: 30, digest } };
-  }
-
-  publish(...ids: string[]): this {
-    for (const id of ids)
-      for (const command of [this.load(id), this.succeed(id)]) this.value(command);
-    return this;
-  }
-}
 
 test('snapshot state: the newest, the current and the held ones are kept', (t) => {
   const world = new Snapshots().found('p1').publish('a');
