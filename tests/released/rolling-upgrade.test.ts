@@ -58,7 +58,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
       path: 's3://origin/new-format',
       endpoint: stage.origin.endpoint,
       credentials: { kind: 'anonymous' },
-      protectHidden: false,
+      writes: 'live',
     });
 
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
