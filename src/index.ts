@@ -4,6 +4,14 @@ export type { SubmitAnswer } from './client/responses.ts';
 export { RingloadClient, type SubmitRequest } from './client/client.ts';
 export type { ClientOptions } from './client/peer-caller.ts';
 export type { FileRecord } from './cache/file-catalog.ts';
-export type { ClusterView, FilePlacement, FileStat, MemberView } from './contract/values.ts';
+export type { FileChange } from './base/model/file-changes.ts';
+export type {
+  ClusterView,
+  FilePlacement,
+  FileStat,
+  MemberView,
+  SnapshotDiff,
+  SnapshotStatus,
+} from './contract/values.ts';
 export type { JobState, JobStatus } from './load/job/report/job-status.ts';
 export type { PathLoad } from './load/job/report/path-load.ts';

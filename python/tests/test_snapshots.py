@@ -40,7 +40,7 @@ def test_an_open_file_goes_on_while_a_snapshot_has_it(work: str, fs: RingloadFil
         ringload.remove_snapshots(work, all=True)
 
 
-def test_a_tag_keeps_a_snapshot_by_name(work: str, fs: RingloadFileSystem) -> None:
+def test_a_tag_keeps_a_snapshot_to_compare_with(work: str, fs: RingloadFileSystem) -> None:
     def publish(text: bytes) -> None:
         put(f"{work}/file", text)
         ringload.load(work, snapshot=True, keep_snapshots=1).wait(timeout=60, progress=False)
@@ -48,7 +48,12 @@ def test_a_tag_keeps_a_snapshot_by_name(work: str, fs: RingloadFileSystem) -> No
     publish(b"A")
     try:
         assert ringload.tag(work, "paper").tags == ["paper"]
+        put(f"{work}/new", b"N")
+        planned = ringload.plan(work, snapshot=True, keep_snapshots=1)["changes"]
+        assert [each["path"] for each in planned["examples"]] == [f"{work}/new"]
         publish(b"BB")
+        changes = [each[:3] for each in ringload.diff(work, "paper")]
+        assert changes == [("replaced", f"{work}/file", 2), ("added", f"{work}/new", 1)]
         with ringload.hold(work, "paper") as held:
             assert fs.cat_file(f"{held.path}/file") == b"A"
         with pytest.raises(ringload.RingloadError, match="has the tag paper already"):

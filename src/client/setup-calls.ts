@@ -1,14 +1,15 @@
 /** The client's calls about schedules, snapshots and the setup. */
 import { errorText, RingloadError } from '../base/errors.ts';
+import type { FileChange } from '../base/model/file-changes.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';
 import * as snapshots from '../contract/schemas/snapshots.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { ifNotFound } from './responses.ts';
-import { call, send, sender, type Routes } from './route-calls.ts';
+import { call, readReport, send, sender, type Routes } from './route-calls.ts';
 import type { EndedTag } from '../retention/cache-report.ts';
-import type { SetupEntry } from '../contract/values.ts';
+import type { SetupEntry, SnapshotDiff } from '../contract/values.ts';
 
 /** A check looks at every file, and each store of a setup waits for all peers. */
 const LONG = { timeoutMs: 600_000 };
@@ -59,6 +60,32 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     send(caller, call('POST /v1/snapshots/untag', snapshots.snapshotUntagged, {}, body)).catch(
       ifNoRoute('tags'),
     ),
+  /**
+   * Passes the files that differ between two snapshots to `onChanges`, page by page, and resolves with the totals.
+   * @param request `to` defaults to `current`, and `from` to the snapshot that readers were on before that one
+   */
+  diff: (
+    {
+      limit,
+      ...request
+    }: Omit<Routes['GET /v1/snapshots/diff']['input'], 'limit'> & {
+      readonly limit?: number | undefined;
+    },
+    onChanges?: (changes: readonly FileChange[]) => void | Promise<void>,
+  ): Promise<SnapshotDiff> => {
+    const input = { ...request, limit: limit?.toString() };
+    let count = 0;
+    return readReport(
+      caller,
+      call('GET /v1/snapshots/diff', snapshots.diffEvent, input),
+      async (line) => {
+        // The peer repeats its last line while it has no new one.
+        if (!('changes' in line) || line.offset !== count) return;
+        count += line.changes.length;
+        await onChanges?.(line.changes);
+      },
+    ).catch(ifNoRoute('a diff'));
+  },
   /** Takes or renews a hold. */
   hold: sender(caller, 'POST /v1/snapshots/hold', snapshots.snapshot),
   release: async (body: Routes['POST /v1/snapshots/release']['body']) => {

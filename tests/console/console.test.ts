@@ -1,6 +1,6 @@
 /** People use the console: a load by hand, a leader that dies while they watch, errors, names with markup. */
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -144,38 +144,85 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
   });
 });
 
-declare('console: a snapshot is made, shown with its holder, and rolled back to', async (t) => {
+declare(
+  'console: a snapshot is made, shown with its tag and holder, compared, and rolled back to',
+  async (t) => {
+    const { api } = stage.cluster.peers[0]!;
+    const path = 's3://origin/versions';
+    stage.origin.objects.put('versions/a', 10);
+    const page = await enter(api.url);
+    await page.goto(`${api.url}/#/loads/new?path=${encodeURIComponent(path)}`);
+    await page.getByLabel('Readers see the change').selectOption('snapshot');
+    await page.getByRole('button', { name: 'Start the load' }).click();
+    await page.getByText('done', { exact: true }).waitFor();
+    const hold = { path, id: 'current', holder: 'trainer-7' };
+    const { id } = await api.json<{ id: string }>('POST', '/v1/snapshots/hold', hold);
+    await api.json('POST', '/v1/snapshots/tag', { path, tag: 'paper' });
+    for (const name of ['b', 'c.tmp']) stage.origin.objects.put(`versions/${name}`, 10);
+    await api.json('POST', '/v1/schedules', {
+      path,
+      every: '1h',
+      snapshot: true,
+      exclude: ['*.tmp'],
+    });
+    await waitFor(
+      async () =>
+        (await api.json<{ snapshots: unknown[] }>('GET', '/v1/snapshots')).snapshots.length === 2,
+      { what: 'the second snapshot' },
+    );
+    await page.getByRole('link', { name: 'See the data' }).click();
+    const row = page.locator('.snapshot-row', { hasText: id });
+    await row.getByText('held by trainer-7 of person').waitFor();
+    await row.getByText('paper').waitFor();
+    const changes = page.getByRole('list', { name: 'Files that differ' });
+    t.regex(await changes.innerText(), /^added\s+b\s+10 B$/);
+    const [card, name] = await Promise.all([row, row.getByText(id)].map((it) => it.boundingBox()));
+    t.true(name!.x - card!.x >= 8, 'the text keeps away from the border');
+
+    // "Load it" publishes, with the filters of the current snapshot.
+    const dataUrl = page.url();
+    stage.origin.objects.put('versions/d', 10);
+    await goTo(page, 'Load it');
+    await page.getByRole('heading', { name: 'For readers' }).waitFor();
+    t.regex(await changes.innerText(), /^added\s+d\s+10 B$/);
+    await page.getByRole('button', { name: 'Start the load' }).click();
+    await page.getByText('done', { exact: true }).waitFor();
+    t.is((await api.readFile(`${path}/d`)).length, 10);
+
+    await page.goto(dataUrl);
+    await page.evaluate('window.confirm = () => true');
+    await row.getByRole('button', { name: 'Roll back to it' }).click();
+    await row.getByText('current', { exact: true }).waitFor();
+    t.is(await page.locator('.snapshot-row').count(), 3);
+    await goTo(page, 'Loads');
+    await page
+      .locator('.schedule-row', { hasText: path })
+      .getByText('paused by a rollback')
+      .waitFor();
+    await page.close();
+    await api.json('POST', '/v1/snapshots/remove', { path, all: true, force: true });
+  },
+);
+
+declare('console: the first page lists a single file only while it exists', async (t) => {
   const { api } = stage.cluster.peers[0]!;
-  const path = 's3://origin/versions';
-  stage.origin.objects.put('versions/a', 10);
+  const directory = join(folder.path, 'checkpoints');
+  await mkdir(directory);
+  await api.json('POST', '/v1/mounts', { path: `file://${directory}`, writes: 'through' });
+  const paths = ['step-1', 'step-2'].map((name) => join(directory, name));
+  for (const path of paths) {
+    await writeFile(path, 'weights');
+    await stage.cluster.waitForState(
+      await stage.cluster.submit({ path: `file://${path}` }),
+      'SUCCEEDED',
+    );
+  }
+  await api.json('DELETE', `/v1/writes?path=${encodeURIComponent(`file://${paths[0]}`)}`);
   const page = await enter(api.url);
-  await page.goto(`${api.url}/#/loads/new?path=${encodeURIComponent(path)}`);
-  await page.getByLabel('Readers see the change').selectOption('snapshot');
-  await page.getByRole('button', { name: 'Start the load' }).click();
-  await page.getByText('done', { exact: true }).waitFor();
-  const hold = { path, id: 'current', holder: 'trainer-7' };
-  const { id } = await api.json<{ id: string }>('POST', '/v1/snapshots/hold', hold);
-  stage.origin.objects.put('versions/b', 10);
-  await api.json('POST', '/v1/schedules', { path, every: '1h', snapshot: true });
-  await waitFor(
-    async () =>
-      (await api.json<{ snapshots: unknown[] }>('GET', '/v1/snapshots')).snapshots.length === 2,
-    { what: 'the second snapshot' },
-  );
-  await page.getByRole('link', { name: 'See the data' }).click();
-  const row = page.locator('.snapshot-row', { hasText: id });
-  await row.getByText('held by trainer-7').waitFor();
-  await page.evaluate('window.confirm = () => true');
-  await row.getByRole('button', { name: 'Roll back to it' }).click();
-  await row.getByText('current', { exact: true }).waitFor();
-  t.is(await page.locator('.snapshot-row').count(), 2);
-  await goTo(page, 'Loads');
-  await page
-    .locator('.schedule-row', { hasText: path })
-    .getByText('paused by a rollback')
-    .waitFor();
-  await page.close();
-  await api.json('POST', '/v1/snapshots/remove', { path, all: true, force: true });
+  const rows = page.locator('.loaded-row', { hasText: directory });
+  await rows.getByText('step-2').waitFor();
+  t.is(await rows.count(), 1);
+  await api.json('DELETE', `/v1/mounts?path=${encodeURIComponent(`file://${directory}`)}`);
 });
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {

@@ -11,6 +11,7 @@ import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
 import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
+import { usePublished } from '../state/published.ts';
 import { go, route, to } from '../state/route.ts';
 import { useDeed } from '../state/use-answer.ts';
 
@@ -24,6 +25,7 @@ interface Wish {
   readonly maxSize: string;
   readonly priority: string;
   readonly keep: string;
+  /** Empty: as a snapshot if the path has some. */
   readonly change: string;
 }
 
@@ -37,22 +39,29 @@ const NOTHING: Wish = {
   maxSize: '',
   priority: 'medium',
   keep: '',
-  change: 'files',
+  change: '',
 };
 
 export function NewLoadPage(): JSX.Element {
   const { values } = useCell(route);
   const [wish, setWish] = useState<Wish>({ ...NOTHING, path: values.get('path') ?? '' });
   const { run, isBusy, error } = useDeed();
-  const request = /^\w+:\/\/\/?[^/]/.test(wish.path) ? requestOf(wish) : undefined;
-  const plan = usePlan(request);
+  const isPath = /^\w+:\/\/\/?[^/]/.test(wish.path);
+  const { isKnown, snapshot } = usePublished(isPath ? wish.path.trim() : undefined);
+  const [repeats, setRepeats] = useState(true);
+  const change = wish.change || (snapshot ? 'snapshot' : 'files');
+  const replaced = change === 'snapshot' ? snapshot : undefined;
+  const body = {
+    ...(repeats && replaced?.madeWith),
+    ...requestOf({ ...wish, change, path: replaced?.root ?? wish.path }),
+  };
+  const plan = usePlan(isPath && isKnown ? body : undefined);
   const set = (name: keyof Wish) => (event: { readonly currentTarget: { value: string } }) => {
     setWish({ ...wish, [name]: event.currentTarget.value });
   };
   const submit = (event: Event): void => {
     event.preventDefault();
     run(async () => {
-      const body = requestOf(wish);
       const answer = await ask<SubmitAnswer>('v1/jobs', { method: 'POST', body });
       const jobId = answer.followUpJobId ?? answer.jobId;
       submitted.set({ jobId, warnings: answer.warnings ?? [] });
@@ -77,11 +86,25 @@ export function NewLoadPage(): JSX.Element {
           <Label value={wish.on} onInput={set('on')} />
           <label>
             Readers see the change
-            <select value={wish.change} onInput={set('change')}>
+            <select value={change} onInput={set('change')}>
               <option value="files">file by file</option>
               <option value="snapshot">in one step, as a snapshot</option>
             </select>
           </label>
+          {snapshot && (
+            <p class="soft">
+              Readers of <span class="path">{snapshot.root}</span> are on a snapshot.{' '}
+              {replaced
+                ? 'The load publishes a new one of that whole directory.'
+                : 'They will not see this load.'}
+            </p>
+          )}
+          {replaced?.madeWith && (
+            <label class="check">
+              <input type="checkbox" checked={repeats} onInput={() => setRepeats(!repeats)} />
+              <span>As the current snapshot was made, with {fieldsText(replaced.madeWith)}</span>
+            </label>
+          )}
           <details open={wish.include !== '' || wish.exclude !== ''}>
             <summary>Only some files</summary>
             <div class="pair">
@@ -124,12 +147,12 @@ export function NewLoadPage(): JSX.Element {
               </label>
             </div>
           </details>
-          <button type="submit" class="main" disabled={isBusy}>
+          <button type="submit" class="main" disabled={isBusy || !isKnown}>
             <Icon name="load" /> Start the load
           </button>
           {error && <Problem error={error} />}
         </form>
-        <PlanView plan={plan} isAsked={request !== undefined} />
+        <PlanView plan={plan} isAsked={isPath} />
       </div>
     </>
   );
@@ -189,6 +212,12 @@ function Copies({ value, onInput }: Choice): JSX.Element {
       <p class="soft">{copiesHint(value)}</p>
     </fieldset>
   );
+}
+
+function fieldsText(fields: object): string {
+  return Object.entries(fields)
+    .map(([name, value]) => `${name} ${String(value)}`)
+    .join('; ');
 }
 
 function requestOf(wish: Wish): object {

@@ -1,6 +1,8 @@
 /** Is my data there? What was loaded, and the state that the cluster gives it. */
 import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
+import { ask, query } from '../state/api.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { to } from '../state/route.ts';
@@ -13,18 +15,20 @@ import { groupBy } from '../../src/base/collections/group-by.ts';
 type LoadedPath = Partial<PathLoad> & { readonly path: string };
 
 const SHOWN_MAX_COUNT = 8;
+/** A job that saves checkpoints makes many loads of single files, which must not push out the data sets. */
+const FILE_MAX_COUNT = 4;
 
 export function Loaded(): JSX.Element | null {
   const plain = useCell(loads).value;
   const snapshots = useCell(cluster).value?.keptPaths?.filter(({ snapshot }) => snapshot) ?? [];
-  if (!plain) return null;
   const all: LoadedPath[] = [
     ...snapshots,
-    ...plain.flatMap((load) => load.paths.map((path) => ({ ...load, path }))),
+    ...(plain ?? []).flatMap((load) => load.paths.map((path) => ({ ...load, path }))),
   ];
-  const loaded = [...groupBy(all, ({ path }) => [path]).values()]
-    .flatMap(([newest]) => newest ?? [])
-    .slice(0, SHOWN_MAX_COUNT);
+  const newest = [...groupBy(all, ({ path }) => [path]).values()].flatMap(([it]) => it ?? []);
+  const files = useCachedAmong(newest.filter(isSingleFile).slice(0, FILE_MAX_COUNT), plain);
+  if (!plain || !files) return null;
+  const loaded = [...newest.filter((it) => !isSingleFile(it)).slice(0, SHOWN_MAX_COUNT), ...files];
   return (
     <section class="loaded" aria-labelledby="loaded-title">
       <div class="section-head">
@@ -51,6 +55,33 @@ export function Loaded(): JSX.Element | null {
       )}
     </section>
   );
+}
+
+function isSingleFile({ state, paths = [], fileCount = 0 }: LoadedPath): boolean {
+  return state === 'SUCCEEDED' && fileCount <= paths.length;
+}
+
+/**
+ * The record of a load outlasts a file that was deleted, so the caches are asked. Undefined until they have answered.
+ * @param occasion another value asks again
+ */
+function useCachedAmong(files: readonly LoadedPath[], occasion: unknown): LoadedPath[] | undefined {
+  const [cached, setCached] = useState<readonly string[] | undefined>(undefined);
+  const text = JSON.stringify(files.map(({ path }) => path));
+  useEffect(() => {
+    const gone = new AbortController();
+    const { signal } = gone;
+    const ifCached = (root: string): Promise<string[]> =>
+      ask<{ files: unknown[] }>(`v1/files/list${query({ root, limit: 1 })}`, { signal }).then(
+        ({ files }) => files.map(() => root),
+        () => [],
+      );
+    void Promise.all((JSON.parse(text) as string[]).map(ifCached)).then((found) => {
+      if (!signal.aborted && occasion) setCached(found.flat());
+    });
+    return () => gone.abort();
+  }, [text, occasion]);
+  return cached && files.filter(({ path }) => cached.includes(path));
 }
 
 function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {

@@ -1,12 +1,14 @@
 /** The plan of a load: does it fit, what comes, from where, at whose cost. */
 import type { JSX } from 'preact';
 import { formatCount, formatDurationRange, formatSize, plural } from '../../src/cli/text/format.ts';
+import { changedCountOf, changesText } from '../../src/cli/text/file-changes.ts';
 import type { LoadPlan, PlannedPeer } from '../../src/load/job/report/load-plan.ts';
 import { useCell } from '../state/cell.ts';
 import type { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { byAddress } from '../words/names.ts';
 import { Bar } from './bar.tsx';
+import { ChangeList } from './change-list.tsx';
 import { hueOf } from './hue.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
@@ -33,7 +35,7 @@ export function PlanView({
 }
 
 function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
-  const { counters, storeRequests, time, warnings, evictions, filtered } = plan;
+  const { counters, storeRequests, time, warnings, evictions, filtered, changes } = plan;
   const requests = storeRequests.list + storeRequests.head + storeRequests.get;
   const [weight, verdict] = verdictOf(plan);
   return (
@@ -75,6 +77,19 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
           </Figure>
         ))}
       </dl>
+      {changes && (
+        <section class="card planned-changes">
+          <h2>For readers</h2>
+          <p>{changesText(changes)}</p>
+          {changes.totals && (
+            <ChangeList
+              root={plan.spec.path}
+              changes={changes.examples ?? []}
+              count={changedCountOf(changes.totals)}
+            />
+          )}
+        </section>
+      )}
       <Room peers={plan.peers} />
       {evictions.length > 0 && (
         <section class="card evictions">
@@ -99,10 +114,13 @@ function verdictOf({
   fits,
   counters,
   warnings,
+  changes,
 }: LoadPlan): readonly ['good' | 'note' | 'warn' | 'bad', string] {
   if (!fits) return ['bad', 'It does not fit'];
   if (counters.loadedFiles > 0)
     return ['note', `It fits: ${formatSize(counters.loadedBytes)} will be loaded`];
+  if (changes?.differs)
+    return ['note', 'Nothing has to be fetched, but readers will get other files'];
   const isThere = counters.skippedFiles > 0 && counters.failedFiles === 0;
   return isThere
     ? [warnings.length > 0 ? 'warn' : 'good', 'Everything is there already']

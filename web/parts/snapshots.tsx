@@ -1,4 +1,4 @@
-/** The snapshots that a directory is in, newest first, with who holds them and a button to go back. */
+/** The snapshots that a directory is in, newest first, with their tags and users, and what has changed. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
@@ -7,7 +7,12 @@ import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { ago } from '../words/time.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
+import { SnapshotChanges } from './snapshot-changes.tsx';
+import { ANYONE_NAME } from '../../src/base/model/principal-limits.ts';
+import { livePathOf } from '../../src/base/model/snapshot-path.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
+
+const HOLDER_MAX_COUNT = 5;
 
 export function Snapshots({
   path,
@@ -41,34 +46,54 @@ export function Snapshots({
       <ul class="card rows">
         {all
           .toReversed()
-          .map(({ id, current, createdAtMs, fileCount, bytes, holders, path: own }) => (
-            <li key={id} class="snapshot-row">
-              <span class="path" title={own}>
-                {id}
-              </span>
-              <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
-                {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
-              </span>
-              {current ? (
-                <span class="is-good">current</span>
-              ) : (
-                <button
-                  type="button"
-                  disabled={isBusy}
-                  onClick={() => {
-                    rollBack(id);
-                  }}
-                >
-                  Roll back to it
-                </button>
-              )}
-              {holders.length > 0 && (
-                <span class="snapshot-holders soft">
-                  held by {holders.map(({ name }) => name).join(', ')}
+          .map(
+            ({
+              id,
+              current,
+              createdAtMs,
+              fileCount,
+              bytes,
+              madeBy,
+              holders,
+              tags = [],
+              pinned,
+              path: own,
+            }) => (
+              <li key={id} class="snapshot-row">
+                <span class="snapshot-name">
+                  <span class="path" title={own}>
+                    {id}
+                  </span>
+                  {tags.map(({ name, by }) => (
+                    <span key={name} class="tag strong" title={`a tag of ${by}`}>
+                      {name}
+                    </span>
+                  ))}
+                  {pinned && <span class="tag">pinned</span>}
                 </span>
-              )}
-            </li>
-          ))}
+                <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
+                  {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
+                  {madeBy !== ANYONE_NAME && `, by ${madeBy}`}
+                </span>
+                {current ? (
+                  <span class="is-good snapshot-current">current</span>
+                ) : (
+                  <button
+                    type="button"
+                    disabled={isBusy}
+                    onClick={() => {
+                      rollBack(id);
+                    }}
+                  >
+                    Roll back to it
+                  </button>
+                )}
+                {holders.length > 0 && (
+                  <span class="snapshot-holders soft">held by {holdersText(holders)}</span>
+                )}
+              </li>
+            ),
+          )}
       </ul>
       {shown?.warning && all.some(({ id, current }) => current && id === shown.id) && (
         <div class="banner warn" role="status">
@@ -77,6 +102,15 @@ export function Snapshots({
         </div>
       )}
       {error && <Problem error={error} />}
+      {all.length > 1 && <SnapshotChanges path={livePathOf(path)} all={all} />}
     </section>
   );
+}
+
+function holdersText(holders: SnapshotStatus['holders']): string {
+  const names = holders
+    .slice(0, HOLDER_MAX_COUNT)
+    .map(({ name, by }) => (by === ANYONE_NAME ? name : `${name} of ${by}`));
+  const rest = holders.length - names.length;
+  return names.join(', ') + (rest > 0 ? ` and ${rest} more` : '');
 }

@@ -6,12 +6,14 @@ CA certificates for ``https`` peers. All three can also be given as arguments.
 """
 
 from ringload.batch import batches, read_many
+from ringload.compare import Change, diff
 from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.holds import Hold, hold
-from ringload.jobs import Job, Schedule, load, schedules
+from ringload.jobs import Job, Schedule, load, plan, schedules
 from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots, tag, untag
 
 __all__ = [
+    "Change",
     "ChangedError",
     "Hold",
     "Job",
@@ -20,8 +22,10 @@ __all__ = [
     "Schedule",
     "Snapshot",
     "batches",
+    "diff",
     "hold",
     "load",
+    "plan",
     "read_many",
     "remove_snapshots",
     "rollback",

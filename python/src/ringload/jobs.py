@@ -162,15 +162,11 @@ def load(
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
-    request: dict[str, object] = {}
+    request = _request_of(path, options)
     if replicas is not None:
         request["replicas"] = replicas
     if on is not None:
         request["on"] = on if isinstance(on, str) else list(on)
-    if isinstance(path, str):
-        request["path"] = full_path(path)
-    else:
-        request["paths"] = [full_path(each) for each in path]
     if fit is not False:
         request["fit"] = fit
     if snapshot:
@@ -181,9 +177,6 @@ def load(
         request["when"] = when
     if ignore_new:
         request["ignoreNew"] = True
-    for name, value in options.items():
-        first, *others = name.split("_")
-        request[first + "".join(word.capitalize() for word in others)] = value
     if isinstance(every, timedelta):
         every = f"{every // timedelta(milliseconds=1)}ms"
     if every is not None:
@@ -194,6 +187,39 @@ def load(
         return _Start(peers, request)
     target = "/v1/jobs" if every is None else "/v1/schedules"
     return Job(peers, *_submit(peers, target, request))
+
+
+def plan(
+    path: str | Sequence[str],
+    *,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+    **options: object,
+) -> dict[str, Any]:
+    """What :func:`load` would do, as LoadPlan in docs/reference/rest.md. Nothing is loaded.
+
+    ``fits`` says whether the load can succeed. With ``snapshot=True``, ``changes`` says what the
+    readers of the current snapshot would see change. ``complete`` is false if the listing has
+    taken more than 30 s.
+
+    :param options: as for :func:`load`, but without ``every`` and ``if_missing``
+    """
+    request = _request_of(path, options)
+    found: dict[str, Any] = Peers.of(peer, token, ca_file).call("POST", "/v1/plan", body=request)
+    return found
+
+
+def _request_of(path: str | Sequence[str], options: Mapping[str, object]) -> dict[str, object]:
+    request: dict[str, object] = {}
+    if isinstance(path, str):
+        request["path"] = full_path(path)
+    else:
+        request["paths"] = [full_path(each) for each in path]
+    for name, value in options.items():
+        first, *others = name.split("_")
+        request[first + "".join(word.capitalize() for word in others)] = value
+    return request
 
 
 def _post(peers: Peers, target: str, request: dict[str, object], stacklevel: int) -> Any:

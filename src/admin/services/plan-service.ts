@@ -19,7 +19,17 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { fewerCopies, inheriting } from '../../cluster/state/inherited-copies.ts';
 import { checkSnapshotLimits } from '../../cluster/state/snapshot-limits.ts';
+import { jobId } from '../../base/ids.ts';
+import { apply } from '../../cluster/state/apply/apply.ts';
+import type { SubmitResult } from '../../cluster/state/commands.ts';
+import { claimOf } from '../../load/job/leader/coordinator.ts';
+import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
+import type { PermittedNames } from '../../read/engine/permitted-files.ts';
+import { pagesOf } from '../../stores/browse.ts';
+import type { FilePages } from '../../versions/file-comparison.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
+
+const PAGE_MAX_COUNT = 1000;
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {
@@ -34,6 +44,13 @@ export interface PlanServiceOptions
   readonly random: Random;
   readonly newId: () => string;
   readonly logger: Logger;
+}
+
+interface PlanCaller {
+  /** As the caller may list them. Absent: the plan does not say what readers would see change. */
+  readonly files?: Pick<PermittedNames, 'list' | 'children'>;
+  /** As for {@link JobService.submit}. */
+  readonly mayLoad?: ((path: string) => void) | undefined;
 }
 
 export class PlanService {
@@ -54,34 +71,42 @@ export class PlanService {
   /**
    * Tells what a submit of this load would do, and does nothing of it.
    * @param withinMs after this time the response covers the part of the listing that came so far
-   * @param mayLoad as for {@link JobService.submit}
    * @throws as a submit, and the reason of the signal once it is aborted
    */
   async plan(
     asked: JobSpec,
     withinMs: number,
     signal: AbortSignal,
-    mayLoad?: (path: string) => void,
+    { files, mayLoad }: PlanCaller = {},
   ): Promise<LoadPlan> {
-    const { keepMs: _, ...spec } = await this.#preflight.check(asked);
+    const { keepMs, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
     const { clock, state } = this.#options;
     checkSnapshotLimits(state(), spec, this.#options.limitsOf);
     const untilMs = clock.nowMs() + withinMs;
     const inherited = inheriting(state(), spec);
-    let plan = await this.#planOf(inherited.spec, withinMs, signal);
+    const planOf = async (load: JobSpec, ms: number): Promise<LoadPlan> => {
+      const snapshot = load.snapshot && state().snapshots.get(load.path)?.current;
+      const shown =
+        snapshot && files ? { snapshot, pages: shownFiles(files, load.path) } : undefined;
+      const plan = await this.#planOf(load, ms, signal, shown);
+      const refusal = this.#refusalOfLimit(load, keepMs, plan.counters.listedBytes);
+      return refusal ? { ...plan, fits: false, warnings: [refusal, ...plan.warnings] } : plan;
+    };
+    let plan = await planOf(inherited.spec, withinMs);
     for (;;) {
       const fewer = !plan.fits && fewerCopies(plan.spec, inherited.ownCopies, state());
       if (!fewer) return plan;
-      plan = await this.#planOf(
-        fewer,
-        Math.max(JOB_LIMITS.planMinMs, untilMs - clock.nowMs()),
-        signal,
-      );
+      plan = await planOf(fewer, Math.max(JOB_LIMITS.planMinMs, untilMs - clock.nowMs()));
     }
   }
 
-  async #planOf(spec: JobSpec, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
+  async #planOf(
+    spec: JobSpec,
+    withinMs: number,
+    signal: AbortSignal,
+    shown: ShownFiles | undefined,
+  ): Promise<LoadPlan> {
     const { calls, ring, state, stores, caches, limits, clock, random, logger } = this.#options;
     const leader = this.#options.leader();
     // If no leader can be asked, the plan looks for segments on more peers.
@@ -99,6 +124,7 @@ export class PlanService {
         clock,
         random,
         logger,
+        shown,
         roomCalls: calls,
         state: state(),
         placement: { ...ring.placement(isInOrder), forGuests },
@@ -108,6 +134,36 @@ export class PlanService {
     );
     const remark = this.#remarkOn(spec);
     return remark === undefined ? plan : { ...plan, warnings: [...plan.warnings, remark] };
+  }
+
+  /** Tries the submit and the claim of the load on a copy of the state. Undefined: its owner's `maxKept` has room. */
+  #refusalOfLimit(
+    spec: JobSpec,
+    keepMs: number | undefined,
+    listedBytes: number,
+  ): string | undefined {
+    const { state, limitsOf, clock, newId } = this.#options;
+    const { owner = '' } = spec;
+    const maxKept = limitsOf(owner)?.maxKept;
+    if (maxKept === undefined) return undefined;
+    const [limits, atMs] = [{ owner, maxKept }, clock.wallMs()];
+    const submitted = apply(state(), {
+      kind: 'job.submit',
+      jobId: jobId(newId()),
+      spec,
+      activeMaxCount: Infinity,
+      ...(keepMs !== undefined && { keepUntilMs: atMs + keepMs }),
+      atMs,
+      limits,
+    });
+    let { result } = submitted;
+    if (result.ok) {
+      const joined = result.value as SubmitResult;
+      const job = submitted.state.jobs.get(joined.followUpJobId ?? joined.jobId);
+      const claim = job && claimOf(submitted.state, { jobId: job.id, run: job.run }, limitsOf);
+      if (claim) ({ result } = apply(submitted.state, { ...claim(listedBytes), limits }));
+    }
+    return !result.ok && result.error.code === 'limit_exceeded' ? result.error.message : undefined;
   }
 
   /** @param id of the plan: no other one has it */
@@ -132,4 +188,16 @@ export class PlanService {
     if (job?.state !== 'STOPPED') return undefined;
     return `job ${job.id} was stopped: a new submit goes on where it ended`;
   }
+}
+
+/** What readers get at and below a snapshot directory: its current snapshot, and what was written on top of it. */
+async function* shownFiles(
+  names: Pick<PermittedNames, 'list' | 'children'>,
+  path: string,
+): FilePages {
+  const { files } = await names.list({ root: path, limit: 1 });
+  yield files.filter((file) => file.path === path);
+  const request = { path, isRecursive: true, withMarker: true, limit: PAGE_MAX_COUNT };
+  for await (const page of pagesOf((after) => names.children({ ...request, after })))
+    yield page.files;
 }

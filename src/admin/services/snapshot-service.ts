@@ -13,6 +13,9 @@ import {
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { JobHoldResult } from '../../cluster/state/apply/apply-job-hold.ts';
 import type { Command, CommandOf, StepCommand } from '../../cluster/state/commands.ts';
+import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
+import { namesOf } from '../../base/model/load-filters.ts';
+import { present } from '../../load/job/spec/fields.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -96,6 +99,22 @@ export class SnapshotService {
     const set = this.#options.state.current.snapshots.get(root);
     const found = resolveSnapshot(set, name);
     return set && found && { id: found.id, snapshot: statusOf(set, found.snapshot) };
+  }
+
+  /** The marker and the filters of its load, which the next one does not inherit. Undefined: none are known. */
+  madeWith({ root, id }: SnapshotStatus): SnapshotStatus['madeWith'] {
+    const state = this.#options.state.current;
+    const snapshot = resolveSnapshot(state.snapshots.get(root), id)?.snapshot;
+    const settings = (snapshot && snapshotSettingsOf(state, snapshot)) ?? {};
+    const fields = present({
+      when: settings.when,
+      ...namesOf(settings),
+      minSize: settings.minSizeBytes,
+      maxSize: settings.maxSizeBytes,
+      modifiedAfter: settings.modifiedAfterMs,
+      modifiedBefore: settings.modifiedBeforeMs,
+    });
+    return Object.keys(fields).length > 0 ? fields : undefined;
   }
 
   /** Says that snapshots of the path outlast the expiry. Undefined: it has none. */

@@ -11,6 +11,7 @@ import {
   printable,
   tableLines,
 } from './format.ts';
+import { changedCountOf, changeLine, changesText } from './file-changes.ts';
 import { caveatFields, failureLines, pathField, removedField } from './job-report.ts';
 
 const EVICTIONS_SHOWN_MAX = 20;
@@ -18,6 +19,7 @@ const EVICTIONS_SHOWN_MAX = 20;
 export function planReportLines(plan: LoadPlan): string[] {
   return [
     ...fieldLines(fields(plan)),
+    ...exampleLines(plan),
     ...peerTable(plan.peers),
     ...evictionTable(plan.evictions),
     ...failedLines(plan),
@@ -33,6 +35,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
     ['fits', fits ? 'yes' : 'no'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     ...caveatFields(plan),
+    plan.changes !== undefined && ['for readers', changesText(plan.changes)],
     ['files', filesText(plan)],
     removedField(counters),
     ...filtered.map(({ filter, files, bytes }): Field => {
@@ -51,6 +54,17 @@ function fields(plan: LoadPlan): (Field | false)[] {
     plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
     ['requests', requestsText(plan)],
     time !== undefined && ['time', timeText(time)],
+  ];
+}
+
+function exampleLines({ changes }: LoadPlan): string[] {
+  const { totals, examples = [] } = changes ?? {};
+  if (!totals || examples.length === 0) return [];
+  const rest = changedCountOf(totals) - examples.length;
+  return [
+    '',
+    ...examples.map(changeLine),
+    ...(rest > 0 ? [`… and ${formatCount(rest)} more`] : []),
   ];
 }
 

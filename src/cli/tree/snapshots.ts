@@ -55,6 +55,28 @@ export const snapshot: CommandSpec = {
         (await import('../commands/data/snapshot.ts')).runSnapshotUntag(context, input),
     },
     {
+      name: 'diff',
+      summary: 'name the files that differ between two snapshots: + added, - removed, ~ replaced',
+      examples: [
+        { line: 'snapshot diff s3://bucket/data', does: 'what the current snapshot has changed' },
+        {
+          line: 'snapshot diff s3://bucket/data paper',
+          does: 'from that tag to the current snapshot',
+        },
+      ],
+      arguments: [
+        { ...PATH, description: `${PATH.description}, or a path below it` },
+        {
+          name: '[from]',
+          description: `${ID.description}; default: the one that readers were on before`,
+        },
+        { name: '[to]', description: 'the same; default: the current snapshot' },
+      ],
+      options: [{ flags: '--totals', description: 'print only the totals' }],
+      run: async (context, input) =>
+        (await import('../commands/data/snapshot-diff.ts')).runSnapshotDiff(context, input),
+    },
+    {
       name: 'rollback',
       summary: 'switch a path to another of its snapshots, and pause its schedule',
       examples: [

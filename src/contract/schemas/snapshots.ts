@@ -12,6 +12,8 @@ import {
   path,
   text,
 } from '../../base/model/json-schema.ts';
+import { fileChange, totalsOfKinds } from '../../base/model/file-changes.ts';
+import { lineError } from './files.ts';
 import { endedTags } from '../../retention/cache-report.ts';
 
 export const snapshot = named('Snapshot', {
@@ -34,6 +36,19 @@ export const snapshot = named('Snapshot', {
     'its tags and their makers, if it has any',
   ),
   pinned: optional(flag, 'true if a pin at or below its versioned path keeps it'),
+  madeWith: optional(
+    object({
+      when: optional(text),
+      fileFilterRegex: optional(text),
+      include: optional(listOf(text)),
+      exclude: optional(listOf(text)),
+      minSize: optional(count),
+      maxSize: optional(count),
+      modifiedAfter: optional(count),
+      modifiedBefore: optional(count),
+    }),
+    'only with `id`, if its load had a marker or filters: these, as fields of a JobRequest',
+  ),
   missing: optional(
     object({ count, examples: listOf(path) }),
     'only with `check`: the files that the reachable peers do not have in whole',
@@ -62,3 +77,19 @@ export const snapshotUntagged = named('SnapshotUntagged', {
 });
 
 export const snapshotReleased = named('SnapshotReleased', { released: flag });
+
+export const snapshotDiff = named('SnapshotDiff', {
+  from: described(text, 'the id of the earlier snapshot'),
+  to: text,
+  ...totalsOfKinds,
+});
+
+export const diffEvent = object({
+  offset: optional(
+    count,
+    'the number of changes before these. A line may be repeated, and then has the same',
+  ),
+  changes: optional(listOf(fileChange)),
+  report: optional(snapshotDiff),
+  error: optional(lineError),
+});

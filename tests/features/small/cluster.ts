@@ -31,6 +31,7 @@ sharedByTests(
       ops: '--role admin',
       greedy: '--role load --path s3://origin/g --max-kept 4MiB --max-jobs 3 --max-schedules 2',
       calm: '--role load --path s3://origin/c',
+      partner: '--role read --path s3://origin/m/shared/open',
       modest: '--role load --path s3://origin/m --max-kept 4MiB',
     };
     for (const [name, flags] of Object.entries(principals)) {

@@ -39,5 +39,6 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   release: () => Promise.resolve(),
   tag: ({ id }) => Promise.resolve(id),
   untag: () => Promise.resolve(),
+  madeWith: () => undefined,
   pinWarning: () => undefined,
 };

@@ -19,6 +19,7 @@ import { JOB_ROUTES } from './jobs.ts';
 import { LOCK_ROUTES } from './lock-files.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
+import { DIFF_ROUTES } from './snapshot-diff.ts';
 import { SNAPSHOT_ROUTES } from './snapshots.ts';
 import { KEY_HEADER } from '../../../base/http/write-headers.ts';
 
@@ -32,6 +33,7 @@ export const API_ROUTES = [
   ...JOB_ROUTES,
   ...SETUP_ROUTES,
   ...SNAPSHOT_ROUTES,
+  ...DIFF_ROUTES,
   ...LOCK_ROUTES,
   ...FILE_ROUTES,
   ...WRITE_ROUTES,

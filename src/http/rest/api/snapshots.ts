@@ -247,7 +247,13 @@ async function list(
     const missing =
       isChecked && mayUse(caller, each.root) && (await call.services.snapshots.missing(each));
     const examples = missing && links.concern(each.root) ? { examples: [] } : {};
-    snapshots.push(missing ? { ...each, missing: { ...missing, ...examples } } : each);
+    const madeWith =
+      name !== undefined && mayUse(caller, each.root) && call.services.snapshots.madeWith(each);
+    snapshots.push({
+      ...each,
+      ...(madeWith && { madeWith }),
+      ...(missing && { missing: { ...missing, ...examples } }),
+    });
   }
   return { snapshots, ...rest };
 }
@@ -269,13 +275,21 @@ async function holdForJob(
   throw new RingloadError('pending', message);
 }
 
+/** The snapshot that readers were on when these files were published, or else the next older one. */
+export function predecessorOf(
+  all: readonly SnapshotStatus[],
+  { id, predecessor }: SnapshotStatus,
+): SnapshotStatus | undefined {
+  return (
+    all.find((each) => each.id === predecessor) ?? all[all.findIndex((each) => each.id === id) - 1]
+  );
+}
+
 async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {
   const all = await ofRoot(call, root);
   const current = named(call, all, root, 'current').snapshot;
-  const before =
-    all.find((each) => each.id === current.predecessor) ??
-    all[all.findIndex((each) => each.id === current.id) - 1];
-  const wanted = id === undefined ? before : named(call, all, root, id).snapshot;
+  const wanted =
+    id === undefined ? predecessorOf(all, current) : named(call, all, root, id).snapshot;
   if (!wanted)
     throw new RingloadError(
       'conflict',

@@ -363,7 +363,7 @@ function isFirstLoad(state: ClusterState, spec: JobSpec): boolean {
  * (`cluster/state/records/pin-record.ts`).
  * @returns undefined if the job need not claim anything; else it is given the bytes of one copy
  */
-function claimOf(
+export function claimOf(
   state: ClusterState,
   { jobId, run }: { readonly jobId: JobId; readonly run: number },
   limitsOf: LimitsOf,

@@ -28,6 +28,7 @@ import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing, FilterCount, PlannedRemoval } from './counted-listing.ts';
 import { FolderSums } from './folder-sums.ts';
+import type { PlannedChanges } from './planned-changes.ts';
 import type { PlannedOwners, PlannedOutcome, ReplacedBytes } from './planned-owners.ts';
 import type { PassOutcome } from './planned-pass.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
@@ -50,6 +51,7 @@ export interface PlanFacts {
   readonly listing: Pick<CountedListing, 'requestCount' | 'lister' | 'attempts'>;
   readonly filters: Pick<FilterCount, 'counts'>;
   readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
+  readonly changes: Pick<PlannedChanges, 'found' | 'warning'> | undefined;
 }
 
 export function describePlan(found: PlanFacts, options: PlannedCluster): LoadPlan {
@@ -80,6 +82,7 @@ export function describePlan(found: PlanFacts, options: PlannedCluster): LoadPla
   const passCount = spec.verify ? 2 : 1;
   const zones = new Set(rows.map(({ peerId }) => state.members.get(peerId)?.zone ?? ''));
   zones.delete('');
+  const changes = found.changes?.found;
   const time = expectedTime(state.jobs.values(), spec, counters);
   return {
     spec,
@@ -89,6 +92,7 @@ export function describePlan(found: PlanFacts, options: PlannedCluster): LoadPla
     warnings: [...obstacles, ...crowdedPeers(found, rows), ...remarksOf(found, options)],
     ...(caveats.length > 0 && { caveats }),
     counters,
+    ...(changes && { changes }),
     ...(found.fit && { fit: found.fit }),
     ...(zones.size > 1 && { crossZoneBytes: owners.crossZoneBytes }),
     filtered: filters.counts(),
@@ -186,7 +190,7 @@ function obstaclesOf(
 
 /** What else a user should know. */
 function remarksOf(
-  { spec, fit, outcome, peers, removal, listing }: PlanFacts,
+  { spec, fit, outcome, peers, removal, listing, changes }: PlanFacts,
   { state, placement, rules }: PlannedCluster,
 ): string[] {
   const nameOf = (id: PeerId): string => state.members.get(id)?.address ?? id;
@@ -209,6 +213,7 @@ function remarksOf(
   if (outcome.isWhole && removal.isCut) {
     remarks.push('the load may remove more files: the time was over before all were counted');
   }
+  if (changes?.warning !== undefined) remarks.push(changes.warning);
   if (removal.kept) remarks.push(...keptFileWarnings(removal.kept));
   if (outcome.missedPeers.length > 0) {
     const names = outcome.missedPeers.map(nameOf).join(', ');

@@ -19,6 +19,7 @@ import {
   type ListingOptions,
 } from './counted-listing.ts';
 import { describePlan, type PlannedCluster } from './describe-plan.ts';
+import { PlannedChanges, type ShownFiles } from './planned-changes.ts';
 import { PlannedOwners, type PlannedOutcome, type PlanTransport } from './planned-owners.ts';
 import { PlannedPass } from './planned-pass.ts';
 
@@ -27,6 +28,8 @@ export interface LoadPlannerOptions extends ListingOptions, PlannedCluster {
   readonly roomCalls: RoomCalls;
   readonly limits: RunLimits;
   readonly caches: Caches;
+  /** Only if the load would replace a snapshot. */
+  readonly shown?: ShownFiles | undefined;
 }
 
 /**
@@ -45,6 +48,7 @@ export async function planLoad(
   const filters = new FilterCount(spec);
   const owners = new PlannedOwners(options.owners, placement.zoneOf);
   const removal = new PlannedRemoval(spec, listing, options);
+  const changes = options.shown && new PlannedChanges(spec, options.shown);
   let fit: Fit | undefined;
   const pass = new PlannedPass({
     fit: () => fit,
@@ -56,13 +60,14 @@ export async function planLoad(
     random,
     list: async (after, limit) => {
       const page = await listing.lister.next(after, limit);
-      await removal.passOver(page);
+      await Promise.all([removal.passOver(page), changes?.passOver(page)]);
       return page;
     },
     ask: (to, batch) => owners.ask(to, batch),
   });
   const cut = (): void => {
     pass.cut();
+    changes?.cut();
     removal.cut();
   };
   const onAbort = (): void => {
@@ -75,10 +80,13 @@ export async function planLoad(
     signal.throwIfAborted();
     fit = await plannedFit(spec, listing, withinMs, options);
     const outcome = await pass.run();
-    if (outcome.isWhole) await removal.finish();
+    if (outcome.isWhole) await Promise.all([removal.finish(), changes?.finish()]);
     signal.throwIfAborted();
     const peers = await outcomes(options, owners);
-    return describePlan({ spec, fit, outcome, owners, peers, listing, filters, removal }, options);
+    return describePlan(
+      { spec, fit, outcome, owners, peers, listing, filters, removal, changes },
+      options,
+    );
   } catch (thrown) {
     for (const peer of owners.sums.keys()) options.owners.drop(peer);
     throw thrown;
@@ -86,6 +94,7 @@ export async function planLoad(
     timer.cancel();
     signal.removeEventListener('abort', onAbort);
     removal.cut();
+    changes?.cut();
     listing.stop(new Error('the plan has ended'));
   }
 }

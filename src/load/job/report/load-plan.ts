@@ -15,6 +15,7 @@ import {
   text,
   type ValueOf,
 } from '../../../base/model/json-schema.ts';
+import { changeTotals, fileChange } from '../../../base/model/file-changes.ts';
 import { PRIORITIES } from '../../../base/model/path-rule.ts';
 
 const plannedPeer = object({
@@ -47,6 +48,16 @@ export const loadPlan = named('LoadPlan', {
   counters: described(
     object({ ...listedCounters, ...counts('ufsBytes', 'copiedBytes'), removedFiles: newerCount }),
     'what the counters of the job will be',
+  ),
+  changes: optional(
+    object({
+      snapshot: described(text, 'the id of the current snapshot'),
+      complete: described(flag, 'false if the time was over before all files were compared'),
+      differs: flag,
+      totals: optional(changeTotals, 'absent if the store does not list in the order of paths'),
+      examples: optional(listOf(fileChange), 'with `totals`: the first ten'),
+    }),
+    'of a further snapshot of a directory: how its files differ from those that readers get',
   ),
   crossZoneBytes: optional(
     count,

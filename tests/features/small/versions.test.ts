@@ -1,7 +1,8 @@
-/** Teams tag snapshots on real peers, with the command. */
+/** Teams tag and compare snapshots on real peers, with the command. */
 import test from 'ava';
 import { KIB, MIB } from '../../../src/base/units.ts';
 import type { SnapshotStatus } from '../../../src/contract/values.ts';
+import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { somePeer } from '../../fault/commands.ts';
 import { stage, tokens } from './cluster.ts';
@@ -65,3 +66,59 @@ test.serial('tags: a team keeps a version by name, within its rights and its lim
     /ended the tag last of .*, which modest has made/,
   );
 });
+
+test.serial(
+  'diff: it names what differs without the store, and a plan what readers would see',
+  async (t) => {
+    const path = 's3://origin/m/shared';
+    t.teardown(() => as('ops', 'snapshot', 'remove', path, '--all', '--force'));
+    const { objects } = stage.origin;
+    const put = (sizeBytes: number, ...names: string[]): void => {
+      for (const name of names) objects.put(`m/shared/${name}`, sizeBytes);
+    };
+    const changesIn = (text: string): string[] =>
+      text.replaceAll(`${path}/`, '').match(/^[-+~] .*/gm) ?? [];
+    const plan = ['load', path, '--snapshot', '--plan'];
+
+    put(10, 'open/same', 'open/replaced', 'secret/removed');
+    await done('modest', 'load', path, '--snapshot');
+    t.regex((await as('modest', 'snapshot', 'diff', path)).stderr, /has no snapshot before/);
+    t.regex(await done('modest', ...plan), /^for readers +no file differs/m);
+    await done('modest', 'snapshot', 'tag', path, 'paper');
+    put(20, 'open/replaced', 'added');
+    objects.delete('m/shared/secret/removed');
+    const all = ['+ added', '~ open/replaced', '- secret/removed'];
+    t.deepEqual(changesIn(await done('modest', ...plan)), all);
+    await done('modest', 'load', path, '--snapshot');
+
+    stage.script({ action: { kind: 'status', status: 503, code: 'SlowDown' } });
+    const whole = await done('modest', 'snapshot', 'diff', path);
+    t.deepEqual(changesIn(whole), all);
+    t.regex(whole, /: 1 added \(20 B\), 1 removed \(10 B\), 1 replaced \(20 B\)\n$/);
+    t.like(JSON.parse(await done('partner', 'snapshot', 'diff', path, 'paper', '--json')), {
+      changes: { length: 1, 0: { path: `${path}/open/replaced`, earlier: { sizeBytes: 10 } } },
+      added: { files: 0 },
+      removed: { files: 0 },
+    });
+    t.not((await as('calm', 'snapshot', 'diff', path)).exitCode, 0);
+    const back = await done('ops', 'snapshot', 'diff', `${path}/secret`, 'current', 'paper');
+    t.deepEqual(changesIn(back), ['+ secret/removed']);
+    t.deepEqual(changesIn(await done('ops', 'snapshot', 'diff', path, '--totals')), []);
+    stage.calm();
+
+    await done('modest', 'snapshot', 'rollback', path);
+    const again = await done('modest', ...plan);
+    t.deepEqual(changesIn(again), all, 'although the caches have every file');
+    t.regex(again, /0 to load/);
+
+    put(3 * MIB, 'large');
+    const planned = async (...flags: string[]): Promise<LoadPlan> =>
+      JSON.parse((await as('modest', ...plan, '--json', ...flags)).stdout) as LoadPlan;
+    t.true((await planned()).fits);
+    const { fits, warnings } = await planned('--replicas', '2');
+    const { exitCode, stdout } = await as('modest', 'load', path, '--snapshot', '--replicas', '2');
+    t.deepEqual([fits, exitCode === 0], [false, false]);
+    t.regex(warnings[0] ?? '', /^modest may keep 4.00 MiB/);
+    t.true(stdout.includes(warnings[0] ?? ''), stdout);
+  },
+);
