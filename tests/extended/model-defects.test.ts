@@ -128,6 +128,22 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
       return isLost ? { keepUntilMs: undefined } : {};
     }),
   },
+  'a tag keeps nothing': {
+    breaks: /^5 a snapshot stays/,
+    needs: [near('tag'), loadHas('snapshot'), loadHas('snapshot')],
+    plant: replaced(
+      ReplicatedState.prototype,
+      'apply',
+      (original) =>
+        function (this: ReplicatedState, text, index) {
+          const command = parseCommand(text);
+          if (command.kind !== 'job.finish') return original.call(this, text, index);
+          const sets = this.current.snapshots.values();
+          for (const snapshot of sets.flatMap((set) => set.snapshots)) Reflect.deleteProperty(snapshot, 'tags');
+          return original.call(this, text, index);
+        },
+    ),
+  },
   'a snapshot hides later writes': {
     breaks: /^1 /,
     needs: [loadHas('snapshot'), near('put'), near('read')],

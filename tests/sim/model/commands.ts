@@ -117,6 +117,10 @@ function requestOf(request: Request): string {
       return `ringload fuse mount ${path} mnt --snapshot "$${request.which}"`;
     case 'release':
       return `ringload fuse unmount mnt   # of the ${request.which} snapshot of ${path}`;
+    case 'tag':
+      return `ringload snapshot tag ${path} ${request.name} "$${request.which}"`;
+    case 'untag':
+      return `ringload snapshot untag ${path} ${request.name}`;
     case 'free':
       return `ringload cache free ${path}${flag('even-pinned', request.evenPinned)}`;
     case 'rule':

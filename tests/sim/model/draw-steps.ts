@@ -45,8 +45,11 @@ const EXCLUSIVE = [
 /** A load that repeats another one often adds one of these. */
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
+/** `draw-tags.ts` adds the others. */
+export type DrawnKind = Exclude<Step['kind'], 'tag' | 'untag'>;
+
 type Draws = {
-  readonly [Kind in Step['kind']]: readonly [
+  readonly [Kind in DrawnKind]: readonly [
     weight: number,
     draw: () => Omit<StepOf<Kind>, 'kind'>,
   ];
@@ -54,7 +57,7 @@ type Draws = {
 
 export class StepDrawer {
   /** Each kind as often as the run favours it. */
-  readonly kinds: readonly Step['kind'][];
+  readonly kinds: readonly DrawnKind[];
   readonly #chance: Chance;
   readonly #hostCount: number;
   readonly #focus: string;
@@ -77,11 +80,11 @@ export class StepDrawer {
       this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
     this.kinds = Object.entries(this.#draws([])).flatMap(([kind, [weight]]) => {
       const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
-      return Array.from({ length: weight * (isFavoured ? 5 : 1) }, () => kind as Step['kind']);
+      return Array.from({ length: weight * (isFavoured ? 5 : 1) }, () => kind as DrawnKind);
     });
   }
 
-  step<Kind extends Step['kind']>(kind: Kind, earlier: readonly Step[]): StepOf<Kind> {
+  step<Kind extends DrawnKind>(kind: Kind, earlier: readonly Step[]): StepOf<Kind> {
     return { kind, ...this.#draws(earlier)[kind][1]() } as Step as StepOf<Kind>;
   }
 

@@ -8,7 +8,8 @@
  * - After an operation, people often look at its path in each way.
  */
 import { Chance } from '../raft/chance.ts';
-import { StepDrawer } from './draw-steps.ts';
+import { StepDrawer, type DrawnKind } from './draw-steps.ts';
+import { withTags } from './draw-tags.ts';
 import { BUCKET, BULK, DIRECTORIES, isWithin, slotCountOf } from './manual/steps.ts';
 import type { Request, Run, Step, StepOf } from './manual/steps.ts';
 
@@ -17,7 +18,7 @@ const ROUND_MAX_COUNT = 3;
 const BUDGET = 48;
 const FAULTS = new Set<Step['kind']>(['stall', 'restart', 'crash', 'wipe', 'die', 'join', 'drain']);
 /** What people often do next to a load that has the option. */
-const RELATED: Readonly<Record<string, readonly Step['kind'][]>> = {
+const RELATED: Readonly<Record<string, readonly DrawnKind[]>> = {
   any: ['change', 'put', 'rule'],
   keep: ['change'],
   snapshot: ['remove', 'rollback', 'rollback', 'hold'],
@@ -55,7 +56,8 @@ const ENDING: readonly Step[] = [
 export function drawRun(seed: number): Run {
   const chance = new Chance(seed, 30);
   const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
-  const steps = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
+  const drawn = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
+  const steps = withTags(drawn, new Chance(seed, 31));
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }
 
@@ -115,7 +117,7 @@ class RunDrawer {
     return [...steps, ...(crowdedAt === undefined ? [] : RELIEF), ...ENDING];
   }
 
-  #sometimes(share: number, kind: Step['kind']): void {
+  #sometimes(share: number, kind: DrawnKind): void {
     if (this.#chance.hit(share)) this.#add(kind);
   }
 
@@ -152,7 +154,7 @@ class RunDrawer {
     return last;
   }
 
-  #add(kind: Step['kind']): void {
+  #add(kind: DrawnKind): void {
     if (kind === 'load') return void this.#addLoads(0.1);
     const step = this.#drawer.step(kind, this.#steps);
     if ('by' in step && this.#chance.hit(PREPARED_SHARE)) this.#prepare(step);

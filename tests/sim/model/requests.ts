@@ -22,6 +22,7 @@ import { beforeStart } from './manual/starts.ts';
 import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from './manual/steps.ts';
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
+import { tag, untag } from './tag-requests.ts';
 
 export class Requests {
   readonly #stage: Stage;
@@ -85,6 +86,10 @@ export class Requests {
       case 'hold':
       case 'release':
         return this.#hold(request);
+      case 'tag':
+        return tag(stage, this.#model, request);
+      case 'untag':
+        return untag(stage, this.#model, request);
       case 'free':
         return this.#free(request);
       case 'rule':
@@ -287,7 +292,7 @@ export class Requests {
     if (snapshot) checkStaying(model, snapshot, shown.written);
   }
 
-  /** Only its maker or an admin may remove a snapshot, and only with force if it is held. */
+  /** Only its maker or an admin may remove a snapshot, and only with force if it is held or tagged. */
   async #removing<Result>(
     { by, path }: Request,
     meant: readonly Snapshot[],

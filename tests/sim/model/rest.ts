@@ -15,7 +15,9 @@ export interface Reply {
   readonly status: number;
   readonly isCutOff: boolean;
   /** Of a stream, the last line. */
+  /** The last of the `lines` of the body. */
   readonly value: unknown;
+  readonly lines: readonly unknown[];
 }
 
 export function exchange(
@@ -57,10 +59,12 @@ export function exchange(
     response.once('finish', () => {
       const [head = '', text = ''] = Buffer.concat(sent).toString().split('\r\n\r\n');
       const isCutOff = /^x-ringload-cut-off: true/im.test(head);
+      const lines = text.trim().split('\n').map((line) => JSON.parse(line) as unknown);
       resolve({
         status: response.statusCode,
         isCutOff,
-        value: JSON.parse(text.trim().split('\n').at(-1)!),
+        value: lines.at(-1),
+        lines,
       });
       socket.destroy();
     });

@@ -179,6 +179,19 @@ export class Stage extends SimCluster {
     }
   }
 
+  /** All lines of a stream, also of one that ends with an error. Empty if the host dies or stalls meanwhile. */
+  async lines<Name extends keyof Routes>(
+    { by, at }: Caller,
+    name: Name,
+    input: Routes[Name]['input'],
+  ): Promise<readonly Routes[Name]['response'][]> {
+    const { services, life } = (await this.hostAt(at)).running!;
+    const headers = { authorization: `Bearer ${by}` };
+    const sent = exchange(services!.respond, { ...call(name, {}, input), headers });
+    const reply = await Promise.race([sent, this.sleep(PATIENCE_MS), life.ended.catch(() => undefined)]);
+    return (reply?.lines ?? []) as never;
+  }
+
   /** A copy of an object onto itself, which only the S3 port takes. @throws Refusal */
   async changeMetadata({ by, at }: Caller, path: string): Promise<void> {
     const principal = ACCESS.ofToken(by)!;

@@ -55,12 +55,16 @@ export interface File extends Held {
   forgottenMs: number;
 }
 
+export const isKept = ({ holders, tags }: Snapshot): boolean => holders.size + tags.size > 0;
+
 export interface Snapshot {
   readonly id: string;
   readonly root: string;
   readonly pass: Pass;
   readonly files: ReadonlyMap<string, Held>;
   readonly holders: Set<string>;
+  /** The makers of its tags, by their names. */
+  readonly tags: Map<string, string>;
   /** The ids of all snapshots that surely had the same files, but those that somebody has removed. */
   readonly ids: Set<string>;
   current: boolean;
@@ -504,7 +508,7 @@ export class Model {
     this.#listed = listed;
     const made = listed.filter(({ id }) => !this.snapshots.has(id)).map((it) => this.#publish(it));
     for (const snapshot of this.snapshots.values()) {
-      const { id, root, mayGo, holders } = snapshot;
+      const { id, root, mayGo } = snapshot;
       const entry = listed.find((it) => it.id === id);
       snapshot.current = entry?.current === true;
       if (entry) {
@@ -513,7 +517,7 @@ export class Model {
       }
       const remover = this.removingAll.get(root);
       const isMeant = remover === 'admin' || (!!remover && remover === snapshot.pass.spec.owner);
-      const isAllowed = mayGo === 'now' || ((!!mayGo || isMeant) && holders.size === 0);
+      const isAllowed = mayGo === 'now' || ((!!mayGo || isMeant) && !isKept(snapshot));
       this.require(isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
       this.snapshots.delete(id);
       // Each file of a directory that is plain again is compared with the store.
@@ -533,7 +537,7 @@ export class Model {
       // A snapshot that the new one repeats is not counted.
       const isRight =
         own.length >= Math.min(wanted, countBefore) &&
-        own.filter((it) => it.holders.size === 0).length <= wanted + 1;
+        own.filter((it) => !isKept(it)).length <= wanted + 1;
       this.require(
         isRight,
         '3 a load keeps its number of snapshots',
@@ -566,6 +570,7 @@ export class Model {
       files,
       ids,
       holders: new Set<string>(),
+      tags: new Map<string, string>(),
       current: true,
       madeMs: this.nowMs(),
     };

@@ -4,7 +4,7 @@
  */
 import { isSamePaths, rootsOfSpec } from './asked.ts';
 import { isForbidden } from './effects.ts';
-import type { Model, Snapshot } from './model.ts';
+import { isKept, type Model, type Snapshot } from './model.ts';
 import type { Job } from './reports.ts';
 import { ABSENT, filesIn, isWithin, LABEL, overlaps, PEOPLE, rootsOf } from './steps.ts';
 import { SEGMENT_BYTES } from './steps.ts';
@@ -61,6 +61,10 @@ export function snapshotNamed(model: Model, path: string, which: Which): Snapsho
   return all.find(({ id }) => id === which) ?? all.at(which === 'oldest' ? 0 : -1);
 }
 
+export function taggedAs(model: Model, path: string, name: string): Snapshot | undefined {
+  return ownSnapshots(model, path).find(({ tags }) => tags.has(name));
+}
+
 type Row<Of extends Kind> = (model: Model, request: StepOf<Of>, sinceMs: number) => Causes;
 
 const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
@@ -111,7 +115,7 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
       not_found: all.length === 0,
       forbidden: meant.some((it) => !isOwnerOrAdmin(by, it.pass.spec.owner)),
       conflict: meant.some(
-        (it) => (it.holders.size > 0 && !force) || (it.current && which !== 'all'),
+        (it) => (isKept(it) && !force) || (it.current && which !== 'all'),
       ),
     };
   },
@@ -120,6 +124,18 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     limit_exceeded: mayExceedLimit(model, by, sinceMs),
   }),
   release: (model, { path }) => ({ not_found: model.snapshotsOf(path).length === 0 }),
+  tag: (model, { path, by, name, which }, sinceMs) => {
+    const [known, meant] = [taggedAs(model, path, name), snapshotNamed(model, path, which)];
+    return {
+      not_found: ownSnapshots(model, path).length === 0,
+      conflict: known && (known !== meant || known.tags.get(name) !== by),
+      limit_exceeded: mayExceedLimit(model, by, sinceMs),
+    };
+  },
+  untag: (model, { path, by, name }) => {
+    const maker = taggedAs(model, path, name)?.tags.get(name);
+    return { not_found: !maker, forbidden: maker && !isOwnerOrAdmin(by, maker) };
+  },
   free: (model, { path, by, evenPinned }, sinceMs) => {
     const below = [...model.snapshots.values()].filter(({ root }) => isWithin(path, root));
     const isOthers =

@@ -109,6 +109,8 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'rollback'; readonly which: Which | undefined }
   | { readonly kind: 'remove'; readonly which: Which; readonly force: boolean }
   | { readonly kind: 'hold' | 'release'; readonly which: Which }
+  | { readonly kind: 'tag'; readonly name: string; readonly which: Which }
+  | { readonly kind: 'untag'; readonly name: string }
   | { readonly kind: 'free'; readonly evenPinned: boolean }
   | { readonly kind: 'rule'; readonly change: RuleChange }
   /** A setup file with a rule and a schedule for the path. */
