@@ -136,6 +136,11 @@ further('run --cluster: it loads what is missing, and publishes over nothing', a
   await world.publish('three');
   const byNumber = ['--load', `${path},snapshot=${id.split('-')[0]}`, '--mount', 'mnt-a/data'];
   t.like(await world.run('a', byNumber), { code: 0, saw: `[${id}] two` });
+  await world.admin('snapshot', 'tag', path, 'paper', id);
+  await world.publish('four');
+  const byTag = ['--load', `${path},snapshot=paper`, '--mount', 'mnt-a/data'];
+  t.like(await world.run('a', byTag), { code: 0, saw: `[${id}] two` });
+  await world.publish('three');
   const unknown = await world.run('a', ['--load', `${path},snapshot=99`]);
   t.regex(unknown.logs, /has no snapshot .99.: it has/);
   t.not(unknown.code, 0);

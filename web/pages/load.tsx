@@ -101,6 +101,7 @@ function wishesOf({ spec }: JobStatus): string {
   const { include = [], exclude = [], fileFilterRegex, metadataOnly } = spec;
   const wishes = [
     formatCopies(spec).replace(/^(?:1|a) copy/, 'One copy'),
+    ...(spec.snapshot ? ['as a snapshot'] : []),
     ...(metadataOnly ? ['metadata only'] : []),
     ...(include.length > 0 ? [`only ${include.join(', ')}`] : []),
     ...(exclude.length > 0 ? [`without ${exclude.join(', ')}`] : []),

@@ -102,7 +102,7 @@ export function NewLoadPage(): JSX.Element {
           {replaced?.madeWith && (
             <label class="check">
               <input type="checkbox" checked={repeats} onInput={() => setRepeats(!repeats)} />
-              <span>As the current snapshot was made, with {fieldsText(replaced.madeWith)}</span>
+              <span>Repeat the marker and filters of the current snapshot ({fieldsText(replaced.madeWith)})</span>
             </label>
           )}
           <details open={wish.include !== '' || wish.exclude !== ''}>
@@ -216,7 +216,7 @@ function Copies({ value, onInput }: Choice): JSX.Element {
 
 function fieldsText(fields: object): string {
   return Object.entries(fields)
-    .map(([name, value]) => `${name} ${String(value)}`)
+    .map(([name, value]) => `${name}: ${String(value)}`)
     .join('; ');
 }
 

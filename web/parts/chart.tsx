@@ -102,7 +102,7 @@ function optionsOf(
     width: element.clientWidth,
     height: HEIGHT,
     legend: { show: false },
-    padding: [8, 0, 0, 0],
+    padding: [8, 16, 0, 0],
     cursor: {
       sync: { key: 'time' },
       drag: { x: false, y: false },

@@ -57,7 +57,7 @@ export function Loaded(): JSX.Element | null {
   );
 }
 
-function isSingleFile({ state, paths = [], fileCount = 0 }: LoadedPath): boolean {
+export function isSingleFile({ state, paths = [], fileCount = 0 }: Partial<PathLoad>): boolean {
   return state === 'SUCCEEDED' && fileCount <= paths.length;
 }
 

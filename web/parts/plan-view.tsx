@@ -71,7 +71,7 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
             deleted in the store
           </Figure>
         )}
-        {filtered.map(({ filter, files, bytes }) => (
+        {filtered.filter(({ files }) => files > 0).map(({ filter, files, bytes }) => (
           <Figure key={filter} name={`left out by ${filter}`} value={formatSize(bytes)}>
             {plural(files, 'file')}
           </Figure>

@@ -16,15 +16,16 @@ import { useCell } from '../state/cell.ts';
 
 type Door = Pick<MemberView, 'address' | 'restEndpoint' | 's3Endpoint' | 's3Anonymous'>;
 
-/** Clients learn the other members from any of these. */
+/** Clients learn the other members from any of these. */import { isSingleFile } from './loaded.tsx';
+
 const PEERS_MAX_COUNT = 3;
 
 export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | null {
   const { mountPaths } = useCell(book);
   const hasHub = mountPaths.some(isOfHub);
   const path =
-    useCell(loads).value?.find(({ state }) => state === 'SUCCEEDED')?.paths[0] ??
-    view.keptPaths?.[0]?.path ??
+    useCell(loads).value?.find((it) => it.state === 'SUCCEEDED' && !isSingleFile(it))?.paths[0] ??
+    view.keptPaths?.find(({ snapshot }) => snapshot)?.path ??
     mountPaths.find((it) => it !== WHOLE_HUB) ??
     'PATH';
   // Programs on the host of a guest read from its copy.

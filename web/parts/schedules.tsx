@@ -1,6 +1,7 @@
 /** The loads that the cluster repeats, each with its last success and a button that ends it. */
 import type { JSX } from 'preact';
 import { resumeAdviceOf } from '../../src/findings/schedule-checks.ts';
+import { isPrincipal } from '../../src/cluster/state/shares.ts';
 import { plural } from '../../src/cli/text/format.ts';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
@@ -45,7 +46,7 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
       </a>
       <span class="soft">
         every {lasting(everyMs)}
-        {spec.owner !== undefined && `, for ${spec.owner}`}
+        {isPrincipal(spec.owner) && `, for ${spec.owner}`}
       </span>
       {paused && <strong title={resumeAdviceOf(schedule)}>paused by a rollback</strong>}
       {frozen && (

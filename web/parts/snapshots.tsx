@@ -8,7 +8,7 @@ import { ago } from '../words/time.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
 import { SnapshotChanges } from './snapshot-changes.tsx';
-import { ANYONE_NAME } from '../../src/base/model/principal-limits.ts';
+import { isPrincipal } from '../../src/cluster/state/shares.ts';
 import { livePathOf } from '../../src/base/model/snapshot-path.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
 
@@ -73,7 +73,7 @@ export function Snapshots({
                 </span>
                 <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
                   {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
-                  {madeBy !== ANYONE_NAME && `, by ${madeBy}`}
+                  {isPrincipal(madeBy) && `, by ${madeBy}`}
                 </span>
                 {current ? (
                   <span class="is-good snapshot-current">current</span>
@@ -110,7 +110,7 @@ export function Snapshots({
 function holdersText(holders: SnapshotStatus['holders']): string {
   const names = holders
     .slice(0, HOLDER_MAX_COUNT)
-    .map(({ name, by }) => (by === ANYONE_NAME ? name : `${name} of ${by}`));
+    .map(({ name, by }) => (isPrincipal(by) ? `${name} of ${by}` : name));
   const rest = holders.length - names.length;
   return names.join(', ') + (rest > 0 ? ` and ${rest} more` : '');
 }
