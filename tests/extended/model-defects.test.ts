@@ -139,7 +139,8 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
           const command = parseCommand(text);
           if (command.kind !== 'job.finish') return original.call(this, text, index);
           const sets = this.current.snapshots.values();
-          for (const snapshot of sets.flatMap((set) => set.snapshots)) Reflect.deleteProperty(snapshot, 'tags');
+          for (const snapshot of sets.flatMap((set) => set.snapshots))
+            Reflect.deleteProperty(snapshot, 'tags');
           return original.call(this, text, index);
         },
     ),

@@ -102,7 +102,10 @@ export function NewLoadPage(): JSX.Element {
           {replaced?.madeWith && (
             <label class="check">
               <input type="checkbox" checked={repeats} onInput={() => setRepeats(!repeats)} />
-              <span>Repeat the marker and filters of the current snapshot ({fieldsText(replaced.madeWith)})</span>
+              <span>
+                Repeat the marker and filters of the current snapshot (
+                {fieldsText(replaced.madeWith)})
+              </span>
             </label>
           )}
           <details open={wish.include !== '' || wish.exclude !== ''}>

@@ -71,11 +71,13 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
             deleted in the store
           </Figure>
         )}
-        {filtered.filter(({ files }) => files > 0).map(({ filter, files, bytes }) => (
-          <Figure key={filter} name={`left out by ${filter}`} value={formatSize(bytes)}>
-            {plural(files, 'file')}
-          </Figure>
-        ))}
+        {filtered
+          .filter(({ files }) => files > 0)
+          .map(({ filter, files, bytes }) => (
+            <Figure key={filter} name={`left out by ${filter}`} value={formatSize(bytes)}>
+              {plural(files, 'file')}
+            </Figure>
+          ))}
       </dl>
       {changes && (
         <section class="card planned-changes">

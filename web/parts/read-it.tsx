@@ -16,7 +16,7 @@ import { useCell } from '../state/cell.ts';
 
 type Door = Pick<MemberView, 'address' | 'restEndpoint' | 's3Endpoint' | 's3Anonymous'>;
 
-/** Clients learn the other members from any of these. */import { isSingleFile } from './loaded.tsx';
+/** Clients learn the other members from any of these. */ import { isSingleFile } from './loaded.tsx';
 
 const PEERS_MAX_COUNT = 3;
 

@@ -25,11 +25,8 @@ import type { SubmitResult } from '../../cluster/state/commands.ts';
 import { claimOf } from '../../load/job/leader/coordinator.ts';
 import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
 import type { PermittedNames } from '../../read/engine/permitted-files.ts';
-import { pagesOf } from '../../stores/browse.ts';
-import type { FilePages } from '../../versions/file-comparison.ts';
+import { shownFiles } from '../../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
-
-const PAGE_MAX_COUNT = 1000;
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {
@@ -48,7 +45,7 @@ export interface PlanServiceOptions
 
 interface PlanCaller {
   /** As the caller may list them. Absent: the plan does not say what readers would see change. */
-  readonly files?: Pick<PermittedNames, 'list' | 'children'>;
+  readonly files?: PermittedNames;
   /** As for {@link JobService.submit}. */
   readonly mayLoad?: ((path: string) => void) | undefined;
 }
@@ -86,9 +83,10 @@ export class PlanService {
     const untilMs = clock.nowMs() + withinMs;
     const inherited = inheriting(state(), spec);
     const planOf = async (load: JobSpec, ms: number): Promise<LoadPlan> => {
-      const snapshot = load.snapshot && state().snapshots.get(load.path)?.current;
-      const shown =
-        snapshot && files ? { snapshot, pages: shownFiles(files, load.path) } : undefined;
+      const set = load.snapshot ? state().snapshots.get(load.path) : undefined;
+      const isLive = this.#options.rules.live.has(load.path);
+      const shown = set &&
+        files && { snapshot: set.current, pages: shownFiles(files, set, isLive) };
       const plan = await this.#planOf(load, ms, signal, shown);
       const refusal = this.#refusalOfLimit(load, keepMs, plan.counters.listedBytes);
       return refusal ? { ...plan, fits: false, warnings: [refusal, ...plan.warnings] } : plan;
@@ -188,16 +186,4 @@ export class PlanService {
     if (job?.state !== 'STOPPED') return undefined;
     return `job ${job.id} was stopped: a new submit goes on where it ended`;
   }
-}
-
-/** What readers get at and below a snapshot directory: its current snapshot, and what was written on top of it. */
-async function* shownFiles(
-  names: Pick<PermittedNames, 'list' | 'children'>,
-  path: string,
-): FilePages {
-  const { files } = await names.list({ root: path, limit: 1 });
-  yield files.filter((file) => file.path === path);
-  const request = { path, isRecursive: true, withMarker: true, limit: PAGE_MAX_COUNT };
-  for await (const page of pagesOf((after) => names.children({ ...request, after })))
-    yield page.files;
 }

@@ -3,7 +3,7 @@ import { CHANGE_KINDS, type ChangeTotals, type FileChange } from '../../base/mod
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import { formatCount, formatSize, printable } from './format.ts';
 
-export const CHANGE_SIGNS = { added: '+', removed: '-', replaced: '~' } as const;
+const CHANGE_SIGNS = { added: '+', removed: '-', replaced: '~' } as const;
 
 export function changeLine({ kind, path }: FileChange): string {
   return `${CHANGE_SIGNS[kind]} ${printable(path)}`;

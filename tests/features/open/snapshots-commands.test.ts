@@ -24,6 +24,19 @@ inCampaign('snapshots: a load without a file fails, and changes nothing', async 
   t.deepEqual(await world.snapshots(VACANT), []);
 });
 
+test.serial('snapshots: a plan counts no file that readers get already', async (t) => {
+  const root = world.pathOf('planned');
+  await world.put(['planned/a', 'planned/b', 'planned/c'], 'one');
+  await world.publish(root);
+  const [peer] = world.peers;
+  for (const key of ['planned/a', 'planned/new']) await world.write(peer, key, 'written');
+  await world.write(peer, 'planned/b');
+  await world.put(['planned/c'], 'direct');
+  const { stdout } = await world.run(['load', root, '--snapshot', '--plan']);
+  t.deepEqual(stdout.match(/^[-+~] .*/gm), [`~ ${root}/c`]);
+  await world.run(['snapshot', 'remove', root, '--all']);
+});
+
 inCampaign('snapshots: none is made without files whose deletion is not proved', async (t) => {
   const root = world.pathOf('gap');
   const [kept, away] = ['gap/a.bin', 'gap/volume/b.bin'];

@@ -49,10 +49,7 @@ const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'prio
 export type DrawnKind = Exclude<Step['kind'], 'tag' | 'untag'>;
 
 type Draws = {
-  readonly [Kind in DrawnKind]: readonly [
-    weight: number,
-    draw: () => Omit<StepOf<Kind>, 'kind'>,
-  ];
+  readonly [Kind in DrawnKind]: readonly [weight: number, draw: () => Omit<StepOf<Kind>, 'kind'>];
 };
 
 export class StepDrawer {

@@ -11,19 +11,30 @@ const FIRST_CONTENT = 5000;
 
 export function withTags(steps: readonly Step[], chance: Chance): Step[] {
   const places = steps.flatMap((step, at) =>
-    step.kind === 'load' && step.load['snapshot'] && !step.isDetached && DIRECTORIES.includes(step.path)
+    step.kind === 'load' &&
+    step.load['snapshot'] &&
+    !step.isDetached &&
+    DIRECTORIES.includes(step.path)
       ? [[at + 1, step] as const]
       : [],
   );
   const [place, load] = chance.pick(places) ?? [];
   if (!load || !chance.hit(TAGGED_SHARE)) return [...steps];
   const { path, by } = load;
-  const somebody = (): Person => chance.pick([by, by, 'admin', ...(Object.keys(PEOPLE) as Person[])])!;
+  const somebody = (): Person =>
+    chance.pick([by, by, 'admin', ...(Object.keys(PEOPLE) as Person[])])!;
   const named = () => ({ path, name: 'paper', by: somebody(), at: chance.whole(0, 4) });
-  const tag = (): Step => ({ ...named(), kind: 'tag', which: chance.pick(['oldest', 'newest', 'newest'])! });
+  const tag = (): Step => ({
+    ...named(),
+    kind: 'tag',
+    which: chance.pick(['oldest', 'newest', 'newest'])!,
+  });
   const untag = (): Step => ({ ...named(), kind: 'untag' });
   const versions = Array.from({ length: chance.pick([0, 1, 2, 2])! }, (_, at): Step[] => [
-    { kind: 'change', contents: { [`${path}/${chance.pick(NAMES.slice(0, 5))!}`]: FIRST_CONTENT + at } },
+    {
+      kind: 'change',
+      contents: { [`${path}/${chance.pick(NAMES.slice(0, 5))!}`]: FIRST_CONTENT + at },
+    },
     load,
   ]).flat();
   const added = [tag(), ...versions, ...(chance.hit(0.5) ? [tag()] : [])];

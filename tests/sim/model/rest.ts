@@ -59,7 +59,10 @@ export function exchange(
     response.once('finish', () => {
       const [head = '', text = ''] = Buffer.concat(sent).toString().split('\r\n\r\n');
       const isCutOff = /^x-ringload-cut-off: true/im.test(head);
-      const lines = text.trim().split('\n').map((line) => JSON.parse(line) as unknown);
+      const lines = text
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line) as unknown);
       resolve({
         status: response.statusCode,
         isCutOff,

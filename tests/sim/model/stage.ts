@@ -188,7 +188,11 @@ export class Stage extends SimCluster {
     const { services, life } = (await this.hostAt(at)).running!;
     const headers = { authorization: `Bearer ${by}` };
     const sent = exchange(services!.respond, { ...call(name, {}, input), headers });
-    const reply = await Promise.race([sent, this.sleep(PATIENCE_MS), life.ended.catch(() => undefined)]);
+    const reply = await Promise.race([
+      sent,
+      this.sleep(PATIENCE_MS),
+      life.ended.catch(() => undefined),
+    ]);
     return (reply?.lines ?? []) as never;
   }
 

@@ -28,7 +28,12 @@ export async function untag(stage: Stage, model: Model, request: StepOf<'untag'>
 }
 
 /** A diff may fail while names are lost. One that ends names exactly the files that differ. */
-async function checkDiff(stage: Stage, model: Model, tagged: Snapshot, name: string): Promise<void> {
+async function checkDiff(
+  stage: Stage,
+  model: Model,
+  tagged: Snapshot,
+  name: string,
+): Promise<void> {
   const { root } = tagged;
   const lines = await stage.lines(ADMIN, 'GET /v1/snapshots/diff', { path: root, from: name });
   const report = lines.find((line) => 'report' in line)?.report;

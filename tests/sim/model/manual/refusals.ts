@@ -114,9 +114,7 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     return {
       not_found: all.length === 0,
       forbidden: meant.some((it) => !isOwnerOrAdmin(by, it.pass.spec.owner)),
-      conflict: meant.some(
-        (it) => (isKept(it) && !force) || (it.current && which !== 'all'),
-      ),
+      conflict: meant.some((it) => (isKept(it) && !force) || (it.current && which !== 'all')),
     };
   },
   hold: (model, { path, by }, sinceMs) => ({
