@@ -130,8 +130,7 @@ export class MountHealth {
     responded.abort();
     for (const mount of mounts) {
       const store = this.#storeOf(mount);
-      const lack = store && this.#probes.has(store) ? store.lackOfCredentials?.() : undefined;
-      if (lack) this.note(mount, lack);
+      if (store && this.#probes.has(store)) this.#noteLack(mount, store);
     }
   }
 
@@ -177,9 +176,10 @@ export class MountHealth {
       await probeStore(store, mount, signal);
     })
       .catch((thrown: unknown) => {
+        if (store !== this.#storeOf(mount)) return;
         const error = toRingloadError(thrown);
-        const lack = error.code === 'deadline_exceeded' ? store.lackOfCredentials?.() : undefined;
-        if (store === this.#storeOf(mount)) this.#noteProbe(mount, lack ?? error);
+        this.#noteProbe(mount, error);
+        if (error.code === 'deadline_exceeded') this.#noteLack(mount, store);
       })
       .finally(() => this.#probes.delete(store));
     this.#probes.set(store, probe);
@@ -188,6 +188,13 @@ export class MountHealth {
 
   #storeOf(mount: string): UnderStore | undefined {
     return this.#stores?.mounts.includes(mount) ? this.#stores.storeOf(mount) : undefined;
+  }
+
+  /** The store has got no request, so this is no answer of it. */
+  #noteLack(mount: string, store: UnderStore): void {
+    const reason = store.lackOfCredentials?.()?.message;
+    if (reason !== undefined)
+      this.#heard.set(mount, { isReachable: false, reason, atMs: this.#clock.nowMs() });
   }
 
   #noteProbe(mount: string, error: RingloadError): void {

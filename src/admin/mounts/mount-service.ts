@@ -91,8 +91,10 @@ export class MountService {
 
   /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
   async remove(text: string, attempt = NO_CLIENT): Promise<RemovedMount> {
-    const { proposer, calls, clock } = this.#options;
-    const path = pathOf(text);
+    const { proposer, calls, clock, state } = this.#options;
+    // An earlier release may have added the store under a spelling that stands for another path.
+    const typed = text.replace(/\/$/, '');
+    const path = state().mounts.has(typed) ? typed : pathOf(text);
     const request = { asksStores: false };
     const reported = await calls.facts.askAll(
       this.#members(),

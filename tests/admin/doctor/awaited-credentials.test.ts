@@ -75,6 +75,13 @@ for (const [name, [path, variablesOf, said]] of Object.entries(SOURCES)) {
     t.is(check?.level, 'wrong');
     t.regex(`${check?.text} ${check?.remedy}`, said);
     t.regex(health.stateOf(path)?.reason ?? '', /waits for credentials/);
+    clock.advance(10_000);
+    await new Promise((resolve) => setImmediate(resolve));
+    t.regex(
+      health.stateOf(path)?.reason ?? '',
+      /waits for credentials/,
+      'after the probe has ended',
+    );
     t.is(requestCount, 0);
     health.close();
   });

@@ -45,7 +45,7 @@ export async function runMountChange(
 }
 
 export async function runMountRemove(context: CliContext, input: CommandInput): Promise<number> {
-  const path = withoutSlash(respelled(input.argument(0)));
+  const path = withoutSlash(input.argument(0));
   const client = await context.connect();
   const response = await client.mounts.remove(path);
   await context.print(response, () => [
@@ -55,7 +55,8 @@ export async function runMountRemove(context: CliContext, input: CommandInput): 
   ]);
   const nameOf = peerNames(await client.cluster());
   tellLate(context, response.waitingFor, nameOf);
-  const left = (await client.mounts.list()).mounts.find((mount) => mount.path === path);
+  const canonical = withoutSlash(respelled(path));
+  const left = (await client.mounts.list()).mounts.find((mount) => mount.path === canonical);
   if (left) {
     const peers = left.peers.map(({ id }) => nameOf(id)).join(', ');
     context.terminal.message(
