@@ -77,6 +77,11 @@ const OTHER_PROGRAMS = {
     programs: ['minio', 'fuse'],
     files: ['fuse-minio', 'load-minio', 'under-store-minio'],
   },
+  'the test of a real bucket': {
+    seconds: 150,
+    programs: ['minio', 'azurite'],
+    files: ['real-bucket'],
+  },
   'the emulator of Google Cloud Storage': {
     seconds: 90,
     programs: ['fake-gcs'],

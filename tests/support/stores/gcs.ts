@@ -300,6 +300,19 @@ export class FakeGcs implements StoreServer {
       throw new Refusal(411, '', 'MissingContentLength');
     }
     const id = query.get('uploadId') ?? `${randomUUID()}+/=`;
+    if (query.has('uploads') && method === 'GET') {
+      const listed = [...this.uploads]
+        .filter(([, upload]) => upload.key.startsWith(query.get('prefix') ?? ''))
+        .map(
+          ([each, upload]) =>
+            `<Upload><Key>${upload.key}</Key><UploadId>${each}</UploadId></Upload>`,
+        );
+      return [
+        200,
+        {},
+        `<ListMultipartUploadsResult>${listed.join('')}</ListMultipartUploadsResult>`,
+      ];
+    }
     if (query.has('uploads')) {
       const metadata = Object.entries(headers)
         .filter(([name]) => name.startsWith('x-goog-meta-'))
