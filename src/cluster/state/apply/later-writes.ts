@@ -19,30 +19,41 @@ export const LATER_MAX_CHARS = 8 * MIB;
 export type LaterWrites = Pick<ChangeLog, 'laterFiles' | 'laterTrees'>;
 
 type Added = Omit<Change, 'kind'>;
+type Lacker = readonly [root: string, oldest: SnapshotTime];
+
+/** For which roots a list of files was kept. While they stay as they are, a step elsewhere need not go through it. */
+const lackers = new WeakMap<ChangeLog['laterFiles'], readonly Lacker[]>();
 
 /** Those of the state and the added ones, without what every snapshot has. */
 export function laterWritesOf(state: ClusterState, added: readonly Added[] = []): LaterWrites {
   const loads = snapshotJobs(state);
   const oldest = new Map<string, SnapshotTime>();
-  const isLackedAt = (root: string, write: LaterWrite): boolean => {
+  const oldestAt = (root: string): SnapshotTime => {
     if (!oldest.has(root)) oldest.set(root, oldestOf(state.snapshots.get(root), loads, root));
-    return isLaterThan(oldest.get(root) as SnapshotTime, writeOf(write));
+    return oldest.get(root) as SnapshotTime;
   };
+  const isLackedAt = (root: string, write: LaterWrite): boolean =>
+    isLaterThan(oldestAt(root), writeOf(write));
+  const rootsAround = (path: string): string[] =>
+    [
+      ...setsAround(state, path).map(({ root }) => root),
+      ...loads.map(({ spec }) => spec.path),
+    ].filter((root) => isAtOrBelow(root, path) || isAtOrBelow(path, root));
   const { laterFiles, laterTrees } = state.changes;
   const writes = knowsDataSets(state) ? added : added.map(withoutNumber);
   const ofFiles = writes.filter(({ isDeep }) => !isDeep);
-  const byRoot = groupBy(newest(laterFiles, ofFiles), (write) =>
-    pathsUpwards(write[0]).filter((above) => isLackedAt(above, write)),
-  );
   const ofTrees = writes.filter(({ isDeep }) => isDeep);
   const trees = newest(laterTrees, ofTrees).filter((tree) =>
-    [
-      ...setsAround(state, tree[0]).map(({ root }) => root),
-      ...loads.map(({ spec }) => spec.path),
-    ].some(
-      (root) =>
-        (isAtOrBelow(root, tree[0]) || isAtOrBelow(tree[0], root)) && isLackedAt(root, tree),
-    ),
+    rootsAround(tree[0]).some((root) => isLackedAt(root, tree)),
+  );
+  const isAsBefore = ([root, { number, afterChange }]: Lacker): boolean =>
+    oldestAt(root).number === number &&
+    oldestAt(root).afterChange === afterChange &&
+    rootsAround(root).every((other) => other === root);
+  if (ofFiles.length === 0 && lackers.get(laterFiles)?.every(isAsBefore))
+    return { laterFiles, laterTrees: mergedTrees(trees) };
+  const byRoot = groupBy(newest(laterFiles, ofFiles), (write) =>
+    pathsUpwards(write[0]).filter((above) => isLackedAt(above, write)),
   );
   const kept: LaterWrite[][] = [];
   let chars = 0;
@@ -51,11 +62,18 @@ export function laterWritesOf(state: ClusterState, added: readonly Added[] = [])
     if (chars <= LATER_MAX_CHARS) kept.push(files);
     else trees.push(treeOf(files));
   }
+  const files = kept.flat().sort(byPath);
+  const roots = [...byRoot.keys()];
+  lackers.set(
+    files,
+    roots.map((root) => [root, oldestAt(root)]),
+  );
+  return { laterFiles: files, laterTrees: mergedTrees(trees) };
+}
+
+function mergedTrees(trees: readonly LaterWrite[]): LaterWrite[] {
   const byTree = [...groupBy(trees, ([path]) => [path])];
-  return {
-    laterFiles: kept.flat().sort(byPath),
-    laterTrees: byTree.map(([path, all]) => standingFor(path, all)).sort(byPath),
-  };
+  return byTree.map(([path, all]) => standingFor(path, all)).sort(byPath);
 }
 
 function withoutNumber(write: Added): Added {

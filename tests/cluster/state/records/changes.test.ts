@@ -193,6 +193,18 @@ test('changes: a fold keeps exactly the files that were written below a snapshot
   t.deepEqual(changes.log.laterFiles, []);
 });
 
+test('changes: the end of a snapshot without written files leaves the list of the others as it is', (t) => {
+  const { world, changes } = open();
+  for (const root of ['s3://b/d', 's3://b/e', 's3://b/f']) withSnapshot(world, root);
+  world.value(group(1, { changes: written(A, 's3://b/e/a') }));
+  flood(world, (n) => `s3://b/other/${n}`, RECENT_MAX_COUNT);
+  const { laterFiles } = changes.log;
+  world.value({ kind: 'snapshot.remove', root: 's3://b/f', force: false, atMs: 1 });
+  t.is(changes.log.laterFiles, laterFiles);
+  world.value({ kind: 'snapshot.remove', root: 's3://b/e', force: false, atMs: 1 });
+  t.deepEqual(changes.log.laterFiles, laterFiles.slice(0, 1));
+});
+
 test('changes: a folded write keeps its place before or after the listing of a snapshot, and its delete', (t) => {
   const { world, changes } = open();
   world.state = { ...world.state, format: DATA_SETS_FORMAT };
