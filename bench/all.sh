@@ -18,6 +18,7 @@ runs=(
   'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
   'epochs --rounds 3 --ways s3'
   'day --counts 1280000 --names flat --steps 2'
+  'day --aged --counts 12800 --names nested'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
   'fuse --pairs 3 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
   'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'

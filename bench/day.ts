@@ -8,6 +8,15 @@ import type { Peer } from '../tests/support/peer-process.ts';
 import { IMAGES_ROOT as path, startImages } from './support/many-images.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, peakBytes, untilAtRest } from './support/usage.ts';
+import {
+  ask,
+  deleteOthers,
+  fewAtOnce,
+  fillLists,
+  fillLog,
+  loadOthers,
+  startOthers,
+} from './support/old-age.ts';
 
 export const question = 'Does the work of a day follow its changes, or the size of the cache?';
 
@@ -15,10 +24,13 @@ const DEADLINE_MS = 6 * 3_600_000;
 /** As a FUSE mount waits. */
 const READ_TIMEOUT_MS = 30_000;
 const FILES_OF_DIRECTORY: Readonly<Record<string, number>> = { nested: 1280, flat: Infinity };
+const AGES = ['new', 'aged'] as const;
+const WRITTEN_COUNT = 100;
 const COLUMNS = [
   ['s', 1],
   ['CPU s', 1],
   ['of the first load', 2],
+  ['of the new cluster', 2],
   ['peak MB', 0],
   ['elections', 0],
   ['failed reads', 0],
@@ -31,6 +43,8 @@ interface Day {
   readonly sizeBytes: number;
   readonly replicas: number;
   readonly stepCount: number;
+  /** Present if an aged cluster is compared with a new one. */
+  readonly age?: 'new' | 'aged';
 }
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -42,6 +56,7 @@ export async function run(args: readonly string[]): Promise<void> {
       bytes: { type: 'string', default: '1024' },
       replicas: { type: 'string', default: '2' },
       steps: { type: 'string', default: 'Infinity' },
+      aged: { type: 'boolean', default: false },
       rounds: { type: 'string', default: '1' },
       against: { type: 'string', multiple: true, default: [] },
     },
@@ -59,8 +74,12 @@ export async function run(args: readonly string[]): Promise<void> {
       for (let round = 0; round < Number(values.rounds); round++) {
         for (const build of ['dist', ...values.against]) {
           const program = join(resolve(build), 'cli/main.js');
-          for (const [step, cost] of await costsOf({ ...shape, program, count, directoryCount }))
-            samples.set(`${step}, ${build}`, [...(samples.get(`${step}, ${build}`) ?? []), cost]);
+          const day = { ...shape, program, count, directoryCount };
+          const days = values.aged ? AGES.map((age) => ({ ...day, age })) : [day];
+          for await (const [step, cost] of inTurns(days)) {
+            const name = `${step}, ${build}`;
+            samples.set(name, [...(samples.get(name) ?? []), cost]);
+          }
         }
       }
       printCosts(`${count} files, ${names}`, samples);
@@ -85,40 +104,74 @@ function printCosts(title: string, samples: ReadonlyMap<string, readonly number[
   ]);
 }
 
-/** By step, the figures of {@link COLUMNS}. */
-async function costsOf({ program, count, replicas, ...day }: Day): Promise<Map<string, number[]>> {
+interface Cost {
+  readonly step: string;
+  readonly seconds: number;
+  readonly cpu: number;
+  /** The last three of {@link COLUMNS}. */
+  readonly rest: readonly number[];
+}
+
+/** The clusters take each step one after the other. Yields the figures of {@link COLUMNS}. */
+async function* inTurns(days: readonly Day[]): AsyncGenerator<[step: string, figures: number[]]> {
+  const runs = days.map(costsOf);
+  const firstCpus: number[] = [];
+  try {
+    for (let number = 1; number <= days[0]!.stepCount; number++) {
+      let newCpu: number | undefined;
+      for (const [at, { age }] of days.entries()) {
+        const next = await runs[at]!.next();
+        if (next.done) return;
+        const { step, seconds, cpu, rest } = next.value;
+        const ratios = [cpu / (firstCpus[at] ??= cpu), cpu / (newCpu ??= cpu)];
+        const figures = [seconds, cpu, ...ratios, ...rest];
+        const name = `${number} ${step}${age ? `, ${age}` : ''}`;
+        console.error(
+          name,
+          ...COLUMNS.map(
+            ([column, digits], place) => `| ${column} ${figures[place]?.toFixed(digits)}`,
+          ),
+        );
+        yield [name, figures];
+      }
+    }
+  } finally {
+    for (const each of runs) await each.return();
+  }
+}
+
+async function* costsOf({
+  program,
+  count,
+  replicas,
+  age,
+  ...day
+}: Day): AsyncGenerator<Cost, void> {
+  await using others = await startOthers();
   await using store = await startImages(count, day.sizeBytes, day.directoryCount);
   await using cluster = await Cluster.start({
     program,
     timers: 'default',
     peers: 3,
-    mounts: [store.mount],
+    mounts: [`${store.mount},writes=through`, others.mount],
     cacheCapacity: `${Math.ceil(1 + (count * replicas * (day.sizeBytes + 4096)) / 2 ** 31)}GiB`,
   });
   const [{ api }, , last] = cluster.peers as [Peer, Peer, Peer];
   const pids = (): number[] => cluster.peers.map(({ pid }) => pid);
-  const costs = new Map<string, number[]>();
-  let firstCpu: number | undefined;
+  let isLoaded = false;
   const termOf = async (): Promise<number> => (await api.cluster()).term;
-  const measure = async (step: string, work: () => Promise<unknown>): Promise<void> => {
-    if (costs.size >= day.stepCount) return;
+  const measure = async (step: string, work: () => Promise<unknown>): Promise<Cost> => {
     const [before, beganMs] = [await cpuSeconds(pids()), performance.now()];
     const term = await termOf();
-    const endReads = readMeanwhile(api.url, () =>
-      store.pathOf(costs.size > 0 ? randomInt(count) : 0),
-    );
+    const endReads = readMeanwhile(api.url, () => store.pathOf(isLoaded ? randomInt(count) : 0));
     await work();
     const seconds = (performance.now() - beganMs) / 1000;
     await untilAtRest(pids());
     const faults = [(await termOf()) - term, await endReads()];
     const cpu = (await cpuSeconds(pids())) - before;
     const peak = Math.max(...(await Promise.all(pids().map((pid) => peakBytes([pid])))));
-    const cost = [seconds, cpu, cpu / (firstCpu ??= cpu), peak / 1e6, ...faults];
-    costs.set(`${costs.size + 1} ${step}`, cost);
-    console.error(
-      step,
-      ...COLUMNS.map(([name, digits], at) => `| ${name} ${cost[at]?.toFixed(digits)}`),
-    );
+    isLoaded = true;
+    return { step, seconds, cpu, rest: [peak / 1e6, ...faults] };
   };
   const load = async (snapshot = false): Promise<void> => {
     const job = await cluster.submit({ path, replicas, snapshot });
@@ -127,36 +180,64 @@ async function costsOf({ program, count, replicas, ...day }: Day): Promise<Map<s
       await sleep(1000);
     await cluster.waitForState(job, 'SUCCEEDED', DEADLINE_MS);
   };
-  const ask = async (target: string, expected: string, init?: RequestInit): Promise<void> => {
-    const text = await (await fetch(api.url + target, init)).text();
+  const expect = async (target: string, expected: string, init?: RequestInit): Promise<void> => {
+    const text = await ask(api.url + target, init);
     if (!text.includes(expected)) throw new Error(`${target}: ${text.slice(-500)}`);
   };
+  const restart = async (peer: Peer): Promise<void> => {
+    await peer.stop(DEADLINE_MS);
+    await peer.start();
+    await peer.waitReady(DEADLINE_MS);
+  };
+  const writeAndFillLog = async (): Promise<void> => {
+    if (age !== 'aged') return;
+    await fewAtOnce(WRITTEN_COUNT, 8, (at) => {
+      const file = store.pathOf(Math.floor(((at + 0.5) * count) / WRITTEN_COUNT));
+      const body = Buffer.alloc(day.sizeBytes);
+      return ask(`${api.url}/v1/writes?path=${file}`, { method: 'PUT', body });
+    });
+    await fillLog(api);
+  };
 
+  if (age === 'aged') await fillLists(api);
+  await writeAndFillLog();
+  // Otherwise only the aged peers would have compiled their code.
+  if (age) for (const peer of cluster.peers) await restart(peer);
   await untilAtRest(pids());
-  await measure('first load', load);
+  yield measure('first load', load);
   store.changeTen();
-  await measure('load again, 10 files changed', load);
-  await measure('one page while the store hangs', async () => {
+  yield measure('load again, 10 files changed', load);
+  yield measure('one page while the store hangs', async () => {
     const resume = store.hang();
-    await ask(`/v1/files/children?path=${path}`, '"isCached":true').finally(resume);
+    await expect(`/v1/files/children?path=${path}`, '"isCached":true').finally(resume);
   });
-  await measure('a clean restart', async () => {
-    await last.stop(DEADLINE_MS);
-    await last.start();
-    await last.waitReady(DEADLINE_MS);
-  });
-  await measure('a fourth peer', () => cluster.addPeer());
-  await measure('first snapshot', () => load(true));
+  yield measure('a clean restart', () => restart(last));
+  yield measure('a fourth peer', () => cluster.addPeer());
+  yield measure('first snapshot', () => load(true));
   store.changeTen();
-  await measure('the next, 10 files changed', () => load(true));
-  await measure('free', () =>
-    ask('/v1/cache/free', '"complete":true', {
+  yield measure('the next, 10 files changed', () => load(true));
+  await writeAndFillLog();
+  await untilAtRest(pids());
+  yield measure('a rollback', () => api.json('POST', '/v1/snapshots/rollback', { path }));
+  yield measure('3,000 reads, half of absent files', () =>
+    fewAtOnce(1500, 8, async () => {
+      const url = `${api.url}/v1/files/content?path=${store.pathOf(randomInt(count))}`;
+      await ask(url);
+      await ask(`${url}.json`, {}, 404);
+    }),
+  );
+  yield measure('2,000 deletes elsewhere', () => deleteOthers(api, 2000));
+  yield measure('100 loads of one file', async () => {
+    await loadOthers(api, 'whole', 50, {});
+    await loadOthers(api, 'partial', 50, { metadataOnly: true });
+  });
+  yield measure('free', () =>
+    expect('/v1/cache/free', '"complete":true', {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ path, evenPinned: true }),
     }),
   );
-  return costs;
 }
 
 /** Reads a file every two seconds. The result ends that, and counts the reads that have failed. */

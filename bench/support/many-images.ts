@@ -1,4 +1,4 @@
-/** A sample store with any number of objects, which are computed and never stored. */
+/** A sample store with any number of objects, which are computed and never stored. A PUT makes the next version. */
 import { EPOCH_MS, type VirtualObject } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
@@ -28,16 +28,24 @@ export async function startImages(
     const directory = String(Math.floor(index / directoryCount)).padStart(8, '0');
     return imageKey(index).replace('/', directoryCount === Infinity ? '/' : `/n${directory}/`);
   };
+  const writeCounts = new Map<string, number>();
   const objectOf = (index: number): VirtualObject => ({
     key: keyOf(index),
     sizeBytes,
-    version: index % Math.ceil(count / 10) === 0 ? version : 1,
+    version:
+      (index % Math.ceil(count / 10) === 0 ? version : 1) + (writeCounts.get(keyOf(index)) ?? 0),
     mtimeMs: EPOCH_MS,
   });
   const store = await startSampleStore({
     bucket: 'bench',
     port: 0,
-    intercept: (_request, proceed) => resumed.then(() => proceed()),
+    async intercept(request, proceed) {
+      await resumed;
+      if (request.method !== 'PUT') return proceed();
+      writeCounts.set(request.key, (writeCounts.get(request.key) ?? 0) + 1);
+      const head = proceed({ ...request, method: 'HEAD', operation: 'head', headers: {} });
+      return { status: 200, headers: { etag: head.headers['etag'] ?? '' }, body: [] };
+    },
     objects: {
       find(key) {
         const index = Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
