@@ -48,15 +48,16 @@ function watch<T>(
     const old = before ? of(before) : new Map<string, T>();
     const now = of(after);
     if (old === now) return [];
-    const gone = [...old].flatMap(([id, value]): ClusterEvent[] => {
-      if (now.has(id)) return [];
+    const events: ClusterEvent[] = [];
+    old.forEach((value, id) => {
+      if (now.has(id)) return;
       const { paths } = tell(value);
-      return [{ number, kind, id, ...(paths && { paths }) }];
+      events.push({ number, kind, id, ...(paths && { paths }) });
     });
-    const changed = [...now].flatMap(([id, value]): ClusterEvent[] =>
-      old.get(id) === value ? [] : [{ number, kind, id, ...tell(value) }],
-    );
-    return [...gone, ...changed];
+    now.forEach((value, id) => {
+      if (old.get(id) !== value) events.push({ number, kind, id, ...tell(value) });
+    });
+    return events;
   };
 }
 

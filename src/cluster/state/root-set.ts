@@ -21,6 +21,8 @@ export class RootSet {
 
   /** @param roots must not change: the set is kept as long as the array. */
   static of(roots: readonly string[]): RootSet {
+    // Most lists of one root are made for one question, and would flood the table.
+    if (roots.length === 1) return new RootSet(roots);
     let set = known.get(roots);
     if (!set) {
       set = new RootSet(roots);

@@ -21,11 +21,9 @@ export class NamedPaths {
     const [oldSets, oldOthers] = [this.#sets, this.#others];
     const [sets, others] = [state.snapshots, othersIn(state, ofPrincipals)];
     [this.#sets, this.#others] = [sets, others];
-    const touched = new Set([
-      ...sets.changesSince(oldSets).map(({ root }) => root),
-      ...[...others].filter((path) => !oldOthers.has(path)),
-      ...[...oldOthers].filter((path) => !others.has(path)),
-    ]);
+    const touched = new Set(sets.changesSince(oldSets).map(({ root }) => root));
+    for (const path of others) if (!oldOthers.has(path)) touched.add(path);
+    for (const path of oldOthers) if (!others.has(path)) touched.add(path);
     const was = (path: string): boolean => oldOthers.has(path) || oldSets.has(path);
     const is = (path: string): boolean => others.has(path) || sets.has(path);
     return {
@@ -37,17 +35,19 @@ export class NamedPaths {
 
 /** If there are too many, those of the oldest loads are left out. */
 function othersIn(state: ClusterState, ofPrincipals: readonly string[]): Set<string> {
-  const loads = [...state.schedules.values(), ...[...state.jobs.values()].reverse()]
-    .map(({ spec }) => (spec.index === undefined ? rootsOf(spec) : []))
-    .concat(
-      (state.loadedPaths ?? [])
-        .filter(isProved)
-        .map(({ paths }) => paths)
-        .reverse(),
-    )
-    .filter((roots) => roots.length <= LISTED_MAX_COUNT);
-  const all = new Set([...state.rules.keys(), ...ofPrincipals, ...loads.flat()]);
-  return all.size > NAMED_MAX_COUNT ? new Set([...all].slice(0, NAMED_MAX_COUNT)) : all;
+  const all = new Set<string>();
+  const add = (paths: Iterable<string>): void => {
+    for (const path of paths) if (all.size < NAMED_MAX_COUNT) all.add(path);
+  };
+  const addLoad = (roots: readonly string[]): void => {
+    if (roots.length <= LISTED_MAX_COUNT) add(roots);
+  };
+  add(state.rules.keys());
+  add(ofPrincipals);
+  for (const { spec } of [...state.schedules.values(), ...[...state.jobs.values()].reverse()])
+    if (spec.index === undefined) addLoad(rootsOf(spec));
+  for (const load of state.loadedPaths?.toReversed() ?? []) if (isProved(load)) addLoad(load.paths);
+  return all;
 }
 
 /** Most changes of the state are checkpoints of known jobs, and renewals of holds. */

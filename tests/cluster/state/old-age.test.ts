@@ -6,6 +6,7 @@ import { DATA_SETS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import { isBeingLoaded, lastChangeAt } from '../../../src/cluster/state/records/holdings.ts';
 import {
+  selectionsOf,
   activeJobsAround,
   isTouchedByLoad,
   provedLoadOf,
@@ -20,6 +21,7 @@ import { isInUse } from '../../../src/versions/record-sweep.ts';
 import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
 import { countWork } from '../../support/counted-work.ts';
 import { announcement, World } from './support.ts';
+import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
 
 const ROOT = 's3://b/data';
 const FILE = `${ROOT}/file`;
@@ -69,6 +71,8 @@ const LOOKS: Readonly<Record<string, (scene: Scene) => unknown>> = {
   'a job loads a directory': ({ state }) => isBeingLoaded(state, [ROOT]),
   'a job uses a file': ({ state }) => isInUse(state, FILE),
   'the jobs of snapshots': ({ state }) => snapshotJobs(state),
+  'the selections of guests': ({ state }) => selectionsOf(state),
+  'the queue of jobs': ({ state }) => queueOf(state, 20),
   'the number of a pass': ({ state }) => passNumberOf(state, [...state.jobs.keys()][0]!),
 };
 

@@ -13,7 +13,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Epoch } from '../../../base/ids.ts';
 import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
-import { isActiveState, type JobRecord } from '../../state/records/job-record.ts';
+import { activeJobsIn, type JobRecord } from '../../state/records/job-record.ts';
 import type { Member } from '../../state/records/member.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
 import { hasEndedLoads } from '../../state/records/loaded-paths.ts';
@@ -130,7 +130,7 @@ function placeOf({ members, epoch }: ClusterState): string {
 }
 
 function needsFormerOwners({ jobs, epoch }: ClusterState): boolean {
-  return [...jobs.values()].some((job) => mayNeedFormerOwners(job, epoch));
+  return activeJobsIn(jobs).some((job) => mayNeedFormerOwners(job, epoch));
 }
 
 function isAwaited({ state }: Member): boolean {
@@ -141,7 +141,6 @@ function isAwaited({ state }: Member): boolean {
  * Whether the job may still need segments that lie on former owners. Repair leaves the files of active
  * jobs alone. Only a job that began under the current ring needs no former owner.
  */
-function mayNeedFormerOwners({ state, run, checkpoint }: JobRecord, epoch: Epoch): boolean {
-  if (!isActiveState(state)) return false;
+function mayNeedFormerOwners({ run, checkpoint }: JobRecord, epoch: Epoch): boolean {
   return !(run === 1 && checkpoint?.pass === 1 && checkpoint.epoch === epoch);
 }

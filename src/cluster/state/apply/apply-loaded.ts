@@ -12,7 +12,7 @@ import { knowsDataSets } from '../cluster-format.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
 import type { FreeRecord } from '../records/frees.ts';
-import { isActiveState } from '../records/job-record.ts';
+import { activeJobsIn, isActiveState } from '../records/job-record.ts';
 import {
   fewPathsAbove,
   freedShareOf,
@@ -45,8 +45,8 @@ export function withLoadedPaths(before: ClusterState, state: ClusterState): Clus
   if (holds && state.members !== before.members) records = afterMembers(records, before, state);
   if (holds && state.changes !== before.changes)
     records = afterLostVersions(records, before, state);
-  for (const old of state.jobs === before.jobs ? [] : before.jobs.values()) {
-    const job = isActiveState(old.state) && state.jobs.get(old.id);
+  for (const old of state.jobs === before.jobs ? [] : activeJobsIn(before.jobs)) {
+    const job = state.jobs.get(old.id);
     if (!job || isActiveState(job.state)) continue;
     records = withEndedRun(records, job, state, holds);
     if (holds) records = afterRun(records, job, before, state);

@@ -120,8 +120,23 @@ export function overlap(one: readonly string[], other: readonly string[]): boole
   return one[0] === '' || other[0] === '' || RootSet.of(one).overlaps(RootSet.of(other));
 }
 
+/** The leader asks for all loads whenever one ends, which adds nothing to the log. */
+const lastChanges = new WeakMap<
+  ChangeLog['recent'],
+  { readonly marks: ChangeLog['marks']; readonly byPaths: WeakMap<readonly string[], number> }
+>();
+
 /** Number of the newest change that may have been of a file at the paths; 0 if there is none. */
 export function lastChangeAt(log: ChangeLog, paths: readonly string[]): number {
+  let known = lastChanges.get(log.recent);
+  if (known?.marks !== log.marks)
+    lastChanges.set(log.recent, (known = { marks: log.marks, byPaths: new WeakMap() }));
+  const last = known.byPaths.get(paths) ?? searchLastChange(log, paths);
+  known.byPaths.set(paths, last);
+  return last;
+}
+
+function searchLastChange(log: ChangeLog, paths: readonly string[]): number {
   let last = lastChangeWithin(log, paths, isOfFiles)?.number ?? 0;
   for (const path of paths)
     for (const mark of marksAround(log, [path]))

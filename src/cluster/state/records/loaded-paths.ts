@@ -117,6 +117,7 @@ const derived = new WeakMap<
 >();
 
 const indexes = new WeakMap<readonly PathRecord[], PathIndex>();
+const recordedSelections = new WeakMap<readonly PathRecord[], readonly Selection[]>();
 const commonRoots = new WeakMap<readonly string[], readonly string[]>();
 
 /** In the order in which their runs ended. Before `LOADS_FORMAT` the listed jobs stand in for them. */
@@ -216,9 +217,13 @@ export function hasEndedLoads({
  * order of their submits, and the records have those that the list has dropped or never had.
  */
 export function selectionsOf(state: LoadedState & { readonly guests?: GuestState }): Selection[] {
-  const recorded = (state.loadedPaths ?? []).flatMap(({ paths, on, filters, metadataOnly }) =>
-    on && !metadataOnly ? selectionAt(paths, on, filters) : [],
-  );
+  const { loadedPaths = [] } = state;
+  const recorded =
+    recordedSelections.get(loadedPaths) ??
+    loadedPaths.flatMap(({ paths, on, filters, metadataOnly }) =>
+      on && !metadataOnly ? selectionAt(paths, on, filters) : [],
+    );
+  recordedSelections.set(loadedPaths, recorded);
   return distinctSelections([...recorded, ...(state.guests?.selections ?? [])]);
 }
 

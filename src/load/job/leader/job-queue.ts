@@ -1,11 +1,7 @@
 /** Which active jobs have a place to run, and in which order the others wait. */
 import type { JobId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import {
-  isActiveState,
-  type JobRecord,
-  lineOf,
-} from '../../../cluster/state/records/job-record.ts';
+import { activeJobsIn, type JobRecord, lineOf } from '../../../cluster/state/records/job-record.ts';
 import { isPrincipal } from '../../../cluster/state/shares.ts';
 import { JOB_PRIORITIES } from '../spec/spec.ts';
 import { roomTakerOf } from './room-turns.ts';
@@ -32,10 +28,11 @@ export function queueOf(
   isStalled: (job: JobRecord) => boolean = () => false,
 ): JobQueue {
   const servedMs = new Map<string | undefined, number>();
-  for (const { spec, endedAtMs = 0 } of state.jobs.values()) {
+  const active = activeJobsIn(state.jobs);
+  // Only among several jobs does it matter whose turn it is.
+  for (const { spec, endedAtMs = 0 } of active.length > 1 ? state.jobs.values() : []) {
     servedMs.set(spec.owner, Math.max(endedAtMs, servedMs.get(spec.owner) ?? 0));
   }
-  const active = [...state.jobs.values()].filter((job) => isActiveState(job.state));
   const held = active.filter((job) => {
     const taker = roomTakerOf(state, job);
     return jobBefore(state, job) ?? (taker && !isDriven(job.id) && !isStalled(taker));

@@ -11,6 +11,7 @@ import type { JobId } from '../../../../base/ids.ts';
 import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../../cluster/state/commands.ts';
 import {
+  activeJobsIn,
   isActiveState,
   runElapsedOf,
   type JobRecord,
@@ -36,11 +37,12 @@ export class RunTimes {
   follow({ jobs }: ClusterState): void {
     if (jobs === this.#jobs) return;
     this.#jobs = jobs;
-    for (const id of this.#marks.keys()) if (!jobs.has(id)) this.#marks.delete(id);
-    for (const job of jobs.values()) {
-      if (!isActiveState(job.state)) this.#marks.delete(job.id);
-      else if (this.#marks.get(job.id)?.record !== job) this.#mark(job);
+    for (const id of this.#marks.keys()) {
+      const job = jobs.get(id);
+      if (!job || !isActiveState(job.state)) this.#marks.delete(id);
     }
+    for (const job of activeJobsIn(jobs))
+      if (this.#marks.get(job.id)?.record !== job) this.#mark(job);
   }
 
   /** Time of all runs of the job, in whole milliseconds. */
