@@ -123,13 +123,13 @@ async function* inTurns(days: readonly Day[]): AsyncGenerator<[step: string, fig
         const next = await runs[at]!.next();
         if (next.done) return;
         const { step, seconds, cpu, rest } = next.value;
-        const ratios = [cpu / (firstCpus[at] ??= cpu), cpu / (newCpu ??= cpu)];
+        const ratios = [cpu / (firstCpus[at] ??= cpu), age ? cpu / (newCpu ??= cpu) : NaN];
         const figures = [seconds, cpu, ...ratios, ...rest];
         const name = `${number} ${step}${age ? `, ${age}` : ''}`;
         console.error(
           name,
           ...COLUMNS.map(
-            ([column, digits], place) => `| ${column} ${figures[place]?.toFixed(digits)}`,
+            ([column, digits], place) => `| ${column} ${spread([figures[place] ?? NaN], digits)}`,
           ),
         );
         yield [name, figures];
@@ -201,7 +201,7 @@ async function* costsOf({
 
   if (age === 'aged') await fillLists(api);
   await writeAndFillLog();
-  // Otherwise only the aged peers would have compiled their code.
+  // Otherwise only the aged peers would have compiled the code of loads.
   if (age) for (const peer of cluster.peers) await restart(peer);
   await untilAtRest(pids());
   yield measure('first load', load);

@@ -1,6 +1,11 @@
 /**
  * What a file of 4 KiB costs the main thread of a peer: to load it, and to read it once at the S3 port. Each way has
  * a new peer, which first does the same with the files of another bucket, so that its code is warm.
+ *
+ * In a profile of the main thread, a miss spends about a quarter of its time on writing and syncing the segment's
+ * record, a fifth on messages to other threads, and 5 % on reading the catalogue. In the row `fit`, the main
+ * thread looks up no file. What remains there is mostly the receiving and counting of what the other threads
+ * report.
  */
 import { once } from 'node:events';
 import { Agent, get, type IncomingMessage } from 'node:http';
