@@ -64,20 +64,21 @@ test('job examples: each works twice, and fails with its program', async (t) => 
   await using site = await openSite();
   await using hub = await TestHub.start();
   const { store, at } = site;
-  await using cluster = await Cluster.start({ peers: 2, mounts: [store.mount] });
-  const { api, restUrl } = cluster.peers[0]!;
   for (const folder of ['bin', 'out']) await mkdir(at(folder));
+  const mounts = [store.mount, `file://${at('out')},writes=through`];
+  await using cluster = await Cluster.start({ peers: 2, mounts });
+  const { api, restUrl } = cluster.peers[0]!;
   for (const [name, text] of Object.entries(PROGRAMS))
     await writeFile(at(`bin/${name}`), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
   const asHere = (lines: string): string =>
     lines
-      .replace(/^(?:kill|export \$\(cat) .*\n/gm, '')
+      .replace(/^(?:kill|export \$\(cat|ringload mount add) .*\n/gm, '')
       .replace(/\/(tmp|local)\//g, '$1/')
       .replace(/\S*\bexamples\//, `${resolve('deploy/examples')}/`)
       .replaceAll(/gpu(\d)/g, '127.0.0.$1')
       .replace('--peer node1', `--peer ${restUrl}`)
-      .replaceAll(/(--write|mount add) s3:\/\/\S+/g, `$1 file://${at('out')}`)
+      .replaceAll(/--write s3:\/\/\S+/g, `--write file://${at('out')}`)
       .replaceAll(/s3:\/\/[\w/-]+(?:,endpoint=\S+)?/g, store.root)
       .replace(/hf:\/\/\S+/, `$&,endpoint=${hub.url}`)
       .replace(

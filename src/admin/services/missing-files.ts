@@ -10,6 +10,7 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { filtersOf } from '../../cluster/state/records/guests.ts';
+import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
@@ -36,16 +37,25 @@ export interface Comparison {
   readonly missingCount: number;
 }
 
+/** The looks that one request needs. They run in turn, and their results end together. */
+interface Survey {
+  readonly looks: Map<string, Promise<{ readonly result: unknown }>>;
+  last: Promise<unknown>;
+  untilMs: number;
+  /** A request has been told to ask again. */
+  isAwaited: boolean;
+}
+
 /** Of a request. */
 const PATIENCE_MS = 3000;
-/** The result of a longer look waits so long for the next request. */
+/** The results of a longer survey wait so long for the next request. */
 const RESULT_MS = 10_000;
 /** Of the missing files, and of the directories with endangered ones. */
 const NOTED_MAX_COUNT = 50_000;
 
 export class MissingFiles {
   readonly #options: MissingFilesOptions;
-  readonly #looks = new Map<string, { readonly result: Promise<unknown>; untilMs: number }>();
+  readonly #surveys = new Map<string, Survey>();
 
   constructor(options: MissingFilesOptions) {
     this.#options = options;
@@ -123,32 +133,42 @@ export class MissingFiles {
     look: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     const { clock, state } = this.#options;
-    const nowMs = clock.nowMs();
-    for (const [key, { untilMs }] of this.#looks) if (untilMs <= nowMs) this.#looks.delete(key);
+    const survey = this.#surveyFor(asked);
     const loads = recordsAround(state(), path).map((it) => [it.jobId, it.held?.changedAt]);
-    const { metadataOnly, linksWithin } = asked;
-    const key = JSON.stringify([kind, path, filtersOf(asked), metadataOnly, linksWithin, loads]);
-    let shared = this.#looks.get(key);
-    if (!shared) {
+    const key = JSON.stringify([kind, path, loads]);
+    let looked = survey.looks.get(key);
+    if (!looked) {
       const stop = new AbortController();
-      const begun = { result: look(stop.signal), untilMs: Infinity };
-      const end = (): void => {
+      looked = survey.last.then(async () => ({ result: await look(stop.signal) }));
+      const last = Promise.allSettled([looked]).then(() => {
         stop.abort();
-        begun.untilMs = clock.nowMs() - nowMs < PATIENCE_MS ? 0 : clock.nowMs() + RESULT_MS;
-      };
-      begun.result.then(end, end);
-      this.#looks.set(key, (shared = begun));
+        if (survey.last === last) survey.untilMs = survey.isAwaited ? clock.nowMs() + RESULT_MS : 0;
+      });
+      survey.looks.set(key, looked);
+      Object.assign(survey, { last, untilMs: Infinity });
     }
-    const ended = await within(
-      clock,
-      PATIENCE_MS,
-      shared.result.then((result) => ({ result })),
-    );
+    const ended = await within(clock, PATIENCE_MS, looked);
     if (ended) return ended.result as Result;
+    survey.isAwaited = true;
     throw new RingloadError(
       'pending',
       `the cluster is finding out which files of ${path} it lacks`,
     );
+  }
+
+  #surveyFor(asked: JobSpec): Survey {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [key, { untilMs }] of this.#surveys) if (untilMs <= nowMs) this.#surveys.delete(key);
+    const { metadataOnly, linksWithin } = asked;
+    const key = JSON.stringify([rootsOf(asked), filtersOf(asked), metadataOnly, linksWithin]);
+    const survey = this.#surveys.get(key) ?? {
+      looks: new Map(),
+      last: Promise.resolve(),
+      untilMs: 0,
+      isAwaited: false,
+    };
+    this.#surveys.set(key, survey);
+    return survey;
   }
 }
 
