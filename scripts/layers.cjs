@@ -146,7 +146,7 @@ const WIRING = [
   'cli/commands/server.ts',
   'cli/commands/fuse.ts',
   'cli/run/cache.ts',
-  'cli/run/services.ts',
+  'cli/run/own-peer.ts',
   'cli/run/workspace.ts',
 ];
 

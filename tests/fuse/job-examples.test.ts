@@ -40,8 +40,10 @@ function examples(): { readonly name: string; readonly lines: string }[] {
     [...readFileSync(page, 'utf8').matchAll(/^```sh\n([^]*?)^```$/gm)]
       .map(([, block = '']) => block)
       .filter((block) => STARTS_JOB.test(block))
-      // Each line of the reference is an example of its own.
-      .flatMap((block) => (page.endsWith('commands.md') ? block.trim().split('\n') : block))
+      // These pages list commands that do not belong together.
+      .flatMap((block) =>
+        /(?:commands|reproduce)\.md$/.test(page) ? block.trim().split('\n') : block,
+      )
       .filter((lines) => STARTS_JOB.test(lines))
       .map((lines, at) => ({ name: `${page} ${at + 1}`, lines })),
   );
@@ -103,6 +105,7 @@ test('job examples: each works twice, and fails with its program', async (t) => 
       RINGLOAD_PEER: restUrl,
       SLURM_JOB_ID: String(count),
       WATCHED: lines.includes('hf://') ? 'hf://org/model/version' : `${store.root}/version`,
+      XDG_STATE_HOME: at('state'),
       SEEN: at('seen'),
       CODE: String(code),
     });
@@ -113,11 +116,14 @@ test('job examples: each works twice, and fails with its program', async (t) => 
 
   t.true(chosen.length > 0);
   for (const { name, lines } of chosen) {
+    const [, tag] = /,snapshot=(\w+)/.exec(lines) ?? [];
+    const tagged = tag && (await publish());
+    if (tag) await runInside(['snapshot', 'tag', store.root, tag, '--peer', restUrl]);
     for (const code of [0, 0, 3]) {
       const version = code === 0 ? await publish() : `version ${count}\n`;
       const ended = await start(lines, code);
       const what = `${name}, whose program exits with ${code}: ${ended.logs}`;
-      t.deepEqual(ended.seen, [version], what);
+      t.deepEqual(ended.seen, [tagged ?? version], what);
       // A reader of "Get started" types these commands one by one, and sees the program fail.
       const isByHand = name.includes('get-started') && lines.includes('fuse unmount');
       const expected = code !== 0 && lines.includes('xargs') ? 123 : code;

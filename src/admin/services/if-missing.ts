@@ -5,13 +5,12 @@
  * A plain load replaces the versions that others read. So where the store has changed a fully cached file, the load
  * names only what is missing.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { isTooOld } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
 import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';

@@ -1,9 +1,8 @@
 /** The share of this host in the hold that gives all hosts of a job one snapshot. `apply-job-hold.ts` has the rule. */
 import { createHash, randomBytes } from 'node:crypto';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { pause } from '../../client/peer-caller.ts';
-import { isTooOld } from '../../cluster/state/cluster-format.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { whilePending } from '../commands/loads/load-missing.ts';
 import { printWarnings } from '../text/warn.ts';

@@ -2,8 +2,7 @@
 import { invalidArgument } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { RingloadClient } from '../../client/client.ts';
-import { followAccess } from '../../fuse/access.ts';
-import { releaseHold, Renewal, takeHold } from '../../fuse/hold.ts';
+import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { untilPresent } from '../commands/loads/load-missing.ts';
@@ -17,19 +16,31 @@ import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './ser
 const COPY_COUNT = 2;
 const LEAVE_MAX_MS = 5000;
 
+type Access = Pick<ClientOptions, 'token' | 'ca'>;
+
 export class StandingCluster implements Peers {
   readonly accessVariables: Readonly<Record<string, string>>;
   readonly accessFlags: readonly string[];
   readonly #options: ServiceOptions;
   readonly #cluster: ClusterPlan;
-  readonly #access: ReturnType<typeof followAccess>;
+  readonly #access: Access;
   /** Its calls end with the job. */
   readonly #client: RingloadClient;
   readonly #context: WaitContext;
   readonly #jobHold: JobHold;
   readonly #releases: (() => Promise<void>)[] = [];
 
-  constructor(options: ServiceOptions, cluster: ClusterPlan) {
+  /** Like a mount, it takes up a new token in `--token-file`. */
+  static async open(options: ServiceOptions, cluster: ClusterPlan): Promise<StandingCluster> {
+    const { followAccess } = await import('../../fuse/access.ts');
+    return new StandingCluster(
+      options,
+      cluster,
+      followAccess(cluster, () => undefined),
+    );
+  }
+
+  private constructor(options: ServiceOptions, cluster: ClusterPlan, access: Access) {
     const { peers, token, tokenFile, caFile, timeoutMs } = cluster;
     this.#options = options;
     this.#cluster = cluster;
@@ -42,7 +53,7 @@ export class StandingCluster implements Peers {
       ...(tokenFile === undefined ? [] : ['--token-file', tokenFile]),
       ...(timeoutMs === undefined ? [] : [`--timeout=${timeoutMs}ms`]),
     ];
-    this.#access = followAccess(cluster, () => undefined);
+    this.#access = access;
     this.#client = this.connect(options.signal);
     this.#context = {
       terminal: options.terminal,
@@ -118,6 +129,7 @@ export class StandingCluster implements Peers {
 
   /** For a job without mounts, which would hold the snapshot. */
   async #hold(path: string, id: string): Promise<string> {
+    const { releaseHold, Renewal, takeHold } = await import('../../fuse/hold.ts');
     const client = this.#client;
     const { hold } = await takeHold(client, { path, mountpoint: 'ringload run' }, id);
     const onLost = (): void =>

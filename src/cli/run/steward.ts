@@ -146,7 +146,7 @@ class Steward {
 
   async #useCluster(services: Services, wanted: ClusterPlan): Promise<Record<string, string>> {
     const { plan, workspace } = services.options;
-    const cluster = new StandingCluster(services.options, wanted);
+    const cluster = await StandingCluster.open(services.options, wanted);
     [this.#cluster, this.#mounts] = [cluster, new Mounts(services, cluster)];
     // Before the load: a job that may not write shall say so at once.
     for (const folder of plan.folders) if (folder.isWritten) await this.#mount(workspace, folder);

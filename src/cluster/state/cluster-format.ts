@@ -199,17 +199,6 @@ function formatOfMount(path: string, { path: _path, ...settings }: MountChanges)
   return FORMAT_2_PATH.test(path) && Object.entries(settings).every(isKnown) ? 2 : 3;
 }
 
-const TOO_OLD = 'this needs a newer version of Ringload on';
-
-/** The refusal of a command whose format these peers do not read. */
-export function tooOld(peers: string, format: number): RingloadError {
-  return new RingloadError('conflict', `${TOO_OLD} ${peers}`, { details: { format } });
-}
-
-export function isTooOld({ code, message }: RingloadError): boolean {
-  return code === 'conflict' && message.startsWith(TOO_OLD);
-}
-
 /** The error of a peer that meets a format which it does not read. */
 export function newerFormat(format: number): RingloadError {
   const message = `read the cluster state: the cluster uses format ${String(format)}, this version of Ringload reads up to ${String(CLUSTER_FORMAT)}; install the version that the other peers run`;

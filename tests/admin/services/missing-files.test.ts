@@ -68,7 +68,7 @@ test('missing files: slow looks go on between requests, and each path is listed 
     const answer = all.then(() => 'known', errorText);
     await setImmediate();
     clock.advance(4000);
-    return answer;
+    return await answer;
   };
   t.regex(await ask(), /^pending: the cluster is finding out/);
   let count = 0;

@@ -7,7 +7,7 @@
  * A command on the account of a principal gets the limits that this peer knows, or else those of the leader.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
-import { fromWireError, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { fromWireError, RingloadError, tooOld, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 import { areZonesDue } from '../../state/apply/apply-member.ts';
@@ -18,7 +18,6 @@ import {
   membersHolding,
   PREVIOUS_RELEASE,
   startsOf,
-  tooOld,
 } from '../../state/cluster-format.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Command, CommandOf, CommandResult } from '../../state/commands.ts';
