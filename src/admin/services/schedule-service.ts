@@ -128,12 +128,9 @@ export class ScheduleService {
 
   #statusOf(schedule: ScheduleRecord): ScheduleStatus {
     const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = schedule;
-    const [warning] = hiddenWarnings(
-      spec as JobSpec,
-      this.#options.state(),
-      this.#options.rules.live,
-    );
-    const isInSnapshot = (path: string): boolean => !!snapshotSetAt(this.#options.state(), path);
+    const { state, rules } = this.#options;
+    const [warning] = spec.snapshot ? [] : hiddenWarnings(spec as JobSpec, state(), rules.live);
+    const isInSnapshot = (path: string): boolean => !!snapshotSetAt(state(), path);
     return {
       id,
       spec: spec as JobSpec,
