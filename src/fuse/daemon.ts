@@ -151,7 +151,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const followers = new Followers({ ...shared, peers, grants });
   const changes = new Changes({ ...shared, tree, local, grants, followers });
   const onReplaced = (path: string): void => changes.report(path);
-  const versions = new OpenVersions({ ...shared, peers: local, onReplaced });
+  const versions = new OpenVersions({ ...shared, peers: local, tree, onReplaced });
   const reader = new Reader({
     ...shared,
     peers: versions,

@@ -147,6 +147,14 @@ export class Tree {
     return freshness !== undefined && freshness !== 'immutable' && !snapshotPlaceOf(path);
   }
 
+  /** Whether peers ask the store at each lookup of the file, as in a live store. */
+  isAlwaysChecked(path: string): boolean {
+    const { freshness } = this.rules.effective(path);
+    return (
+      typeof freshness === 'object' && freshness.revalidateAfterMs === 0 && this.isBounded(path)
+    );
+  }
+
   /** How much longer the kernel may use an entry. */
   entryValidMs({ node, isLoaded }: Entry, stamp: AskedAt): number {
     const validMs = this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);

@@ -10,10 +10,14 @@ import type { RingloadClient } from '../../client/client.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
 import { retried } from '../../client/retried.ts';
+import type { Tree } from '../nodes/tree.ts';
+import type { FuseSettings } from '../settings.ts';
 
 export interface OpenVersionsOptions {
   readonly peers: Pick<LocalPeers, 'read' | 'readFiles'>;
   readonly client: Pick<RingloadClient, 'snapshots'>;
+  readonly tree: Pick<Tree, 'isAlwaysChecked'>;
+  readonly settings: Pick<FuseSettings, 'timeoutMs'>;
   readonly logger: Logger;
   /** The path shows another version than the one that is being read. */
   readonly onReplaced: (path: string) => void;
@@ -56,8 +60,17 @@ export class OpenVersions implements Pick<LocalPeers, 'read' | 'readFiles'> {
     }
   }
 
+  /** A batch names no versions, so a live store would be asked once more for each of its files. */
   readFiles(files: Parameters<LocalPeers['readFiles']>[0]): void {
-    this.#options.peers.readFiles(files);
+    const { peers, tree, settings } = this.#options;
+    const single = new Set(files.filter(({ node }) => tree.isAlwaysChecked(node.path)));
+    peers.readFiles(files.filter((file) => !single.has(file)));
+    const deadlineMs = performance.now() + settings.timeoutMs;
+    for (const file of single)
+      peers.read({ ...file.node, isOpen: true }, 0, file.bytes, deadlineMs).then(
+        () => file.done(true),
+        () => file.done(false),
+      );
   }
 
   /** The newest first, because it stays longest. */
