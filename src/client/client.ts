@@ -312,6 +312,12 @@ export class RingloadClient implements AsyncDisposable {
     return (await this.#value(call('GET /v1/cache/rules', files.ruleList, { path }))).rules;
   }
 
+  /** Whether the path is in a store with `writes=live`. */
+  async isLive(path: string): Promise<boolean> {
+    const { isLive } = await this.#value(call('GET /v1/cache/rules', files.ruleList, { path }));
+    return isLive === true;
+  }
+
   async setRule(request: RuleRequest): Promise<RuleAnswer | null> {
     return (await this.changeRule(request)).rule;
   }

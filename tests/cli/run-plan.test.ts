@@ -58,6 +58,11 @@ test('run: the settings of a bucket hold for all its paths', async (t) => {
     ...[`s3://b/x,${one}`, `s3://b,${one}`, `s3://b/y,${one}`, 's3://c'],
     `s3://b/w,writes=through,${one}`,
   ]);
+  const live = { ...write, write: ['s3://b/w,writes=live'] };
+  t.is(
+    (await storesOf({ load: [`s3://b/x,${one}`], ...live })).at(-1),
+    `s3://b/w,writes=live,${one}`,
+  );
   const apart = [`s3://b/x,${one},credentials=env:A:B`, `s3://b/y,${two}`];
   t.deepEqual(await storesOf({ load: apart }), apart);
   t.deepEqual(await storesOf({ load: ['file:///d/x'] }), ['file:///d/x']);
@@ -152,7 +157,10 @@ test('run: only --cluster makes it use RINGLOAD_PEER', async (t) => {
   t.like(await planOf(input({ load: ['s3://b/d'] }), env), { cluster: undefined });
   const load = ['s3://b/d,snapshot=7', 's3://b/e,snapshot=current'];
   const plan = await planOf(input({ cluster: true, load }), env);
-  t.deepEqual(plan.cluster?.paths, [{ path: 's3://b/d', snapshot: '7' }, { path: 's3://b/e' }]);
+  t.deepEqual(plan.cluster?.paths, [
+    { path: 's3://b/d', snapshot: '7' },
+    { path: 's3://b/e', snapshot: 'current' },
+  ]);
   t.deepEqual([plan.stores, plan.cluster?.peers], [[], ['http://127.0.0.1:1']]);
   t.notRegex(termsOf(plan, 'tasks'), /secret/);
 });

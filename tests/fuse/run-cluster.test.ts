@@ -32,7 +32,7 @@ async function open() {
   const certificates = await CertificateFiles.write(at(''));
   const cluster = await Cluster.start({
     peers: 1,
-    mounts: [store.mount, `file://${at('out')},writes=through`],
+    mounts: [store.mount, `file://${at('out')},writes=live`],
     token: 'admin',
     env: { ...certificates.env, RINGLOAD_ACCESS_FILE: at('access.yaml') },
   });
@@ -173,6 +173,28 @@ further('run --cluster: it loads what is missing, and publishes over nothing', a
   process.kill(job.pid, 'SIGKILL');
   await world.untilClean();
 });
+
+further(
+  'run --cluster: in a live store the job reads the store, or the snapshot that it names',
+  async (t) => {
+    t.timeout(300_000);
+    await using world = await open();
+    const [file, path] = [world.site.at('out/version'), `file://${world.site.at('out')}`];
+    const see = async (load: string) =>
+      (
+        await world.run('a', ['--load', load, '--mount', 'mnt-a/data'], SEE, {
+          RINGLOAD_TOKEN: 'writer',
+        })
+      ).saw;
+    await writeFile(file, 'one');
+    t.is(await see(path), '[] one');
+    t.deepEqual(await world.snapshots(), []);
+    await world.admin('load', path, '--snapshot');
+    await writeFile(file, 'newer');
+    t.is(await see(path), '[] newer');
+    t.is(await see(`${path},snapshot=current`), `[${(await world.snapshots())[0]?.id}] one`);
+  },
+);
 
 further('run --cluster: a late host stays with its job, also after a rollback', async (t) => {
   t.timeout(300_000);

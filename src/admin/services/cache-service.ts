@@ -167,6 +167,10 @@ export class CacheService {
     return listed(request, events);
   }
 
+  isLive(path: string): boolean {
+    return this.#options.rules.live.has(path);
+  }
+
   /** All rules that this peer knows, including the rules of the mounts. */
   rules(): readonly PathRule[] {
     return this.#options.rules.book.rules;

@@ -10,7 +10,7 @@ import { type CommandInput, flagName } from '../input.ts';
 /** One `--load`. */
 export interface WantedPath {
   readonly path: string;
-  /** As `fuse mount --snapshot` takes it. Absent: the current one, which is made if the cluster lacks the path. */
+  /** As `fuse mount --snapshot` takes it. Absent: `current`, but none in a live store. */
   readonly snapshot?: string;
 }
 
@@ -75,7 +75,7 @@ export function wantedPathOf(text: string): WantedPath {
   if (snapshot === '') {
     throw invalidArgument(`--load ${quoted(text)}: name a snapshot, or leave out snapshot=`);
   }
-  return { path, ...(snapshot !== undefined && snapshot !== 'current' && { snapshot }) };
+  return { path, ...(snapshot !== undefined && { snapshot }) };
 }
 
 /** @throws invalid_argument */

@@ -97,8 +97,10 @@ export class StandingCluster implements Peers {
 
   /** The one place that decides which snapshot the job reads. @returns its id; undefined: the path stays plain */
   async #choose({ path, snapshot }: WantedPath): Promise<string | undefined> {
-    if (snapshot !== undefined) return this.#idOf(path, snapshot);
-    const current = await this.#loadIfMissing(path);
+    if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
+    const isLive = await this.#client.isLive(path);
+    if (isLive && snapshot === undefined) return this.#prefetch(path);
+    const current = await (isLive ? this.#idOf(path, 'current') : this.#loadIfMissing(path, true));
     if (current === undefined || this.#options.plan.place.hostCount === 1) return current;
     return this.#jobHold.join(path, current);
   }
@@ -109,12 +111,18 @@ export class StandingCluster implements Peers {
     return found?.id ?? name;
   }
 
-  async #loadIfMissing(path: string): Promise<string | undefined> {
+  /** The job reads the store's files, so it does not matter what a snapshot of a live store lacks. */
+  async #prefetch(path: string): Promise<undefined> {
+    const { snapshots } = await this.#client.snapshots.list(path);
+    if (snapshots.length === 0) await this.#loadIfMissing(path, false);
+  }
+
+  async #loadIfMissing(path: string, snapshot: boolean): Promise<string | undefined> {
     const { path: _, paths: _paths, ...options } = this.#options.plan.load;
     const replicas = options.replicas ?? (await this.#copyCount());
     const { answer, failed } = await untilPresent(this.#context, this.#client, {
       path,
-      submit: { ...options, path, replicas, snapshot: true, ifMissing: true },
+      submit: { ...options, path, replicas, ...(snapshot && { snapshot }), ifMissing: true },
       wait: true,
       waitMaxMs: this.#cluster.waitMaxMs,
     });

@@ -229,4 +229,7 @@ export const ruleAnswer = named('RuleAnswer', {
     'a duration has no unit, or the path has snapshots, which this change does not end',
   ),
 });
-export const ruleList = named('RuleList', { rules: listOf(rule) });
+export const ruleList = named('RuleList', {
+  rules: listOf(rule),
+  isLive: optional(flag, '`path` is in a store with `writes=live`'),
+});

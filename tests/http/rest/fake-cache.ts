@@ -74,6 +74,10 @@ export class FakeCache {
     yield { report: { path: request.path, ...sums, ...shares, ...this.report } };
   }
 
+  isLive(): boolean {
+    return false;
+  }
+
   rules(): readonly PathRule[] {
     return [...this.#state.rules.values()];
   }

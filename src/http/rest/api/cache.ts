@@ -79,7 +79,8 @@ export const CACHE_ROUTES = [
       // Rules of directories above the caller's paths apply to these too.
       const isShown = (rule: PathRule): boolean =>
         path === undefined ? mayUse(caller, rule.path) : isAtOrBelow(rule.path, path);
-      return { rules: services.cache.rules().filter(isShown).map(ruleView) };
+      const rules = services.cache.rules().filter(isShown).map(ruleView);
+      return { rules, ...(path !== undefined && services.cache.isLive(path) && { isLive: true }) };
     },
   }),
 
@@ -111,8 +112,10 @@ export const CACHE_ROUTES = [
         keep ? 'keep' : expiryOf(changes),
         path,
       );
+      const isIdle = freshness && freshness !== 'skip' && call.services.cache.isLive(path);
+      const ofLive = isIdle ? 'the store has writes=live, so this freshness has no effect' : [];
       const warning = ofUnits
-        .concat(ofExpiry ?? [], call.services.snapshots.pinWarning(path) ?? [])
+        .concat(ofExpiry ?? [], ofLive, call.services.snapshots.pinWarning(path) ?? [])
         .join('; ');
       return { rule: rule && ruleView(rule), ...(warning !== '' && { warning }) };
     },
