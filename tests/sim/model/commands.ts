@@ -155,6 +155,8 @@ function requestOf(request: Request): string {
       return `ringload cluster placement ${request.placement}`;
     case 'mount':
       return `ringload mount set ${BUCKET} freshness=${request.freshness ?? ''}`;
+    case 'switch':
+      return `ringload mount set ${BUCKET} writes=${request.writes}${flag('force', request.force)}`;
     case 'remount':
       return `ringload mount remove ${BUCKET} && ringload mount add ${BUCKET} writes=through`;
   }

@@ -77,9 +77,8 @@ const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
 const DRY = { excuse: 'it changes nothing' };
 const BY_PATH = { excuse: 'the model finds a job by its first path' };
 const SIMULATED = { excuse: 'no client reaches the simulated store' };
-const NOT_LIVE = { excuse: 'no store of the model is live' };
+const BY_PATCH = { excuse: 'only a PATCH switches the store' };
 const REACH = {
-  force: NOT_LIVE,
   bucket: SIMULATED,
   credentials: SIMULATED,
   endpoint: SIMULATED,
@@ -105,7 +104,7 @@ export const FIELDS: {
     rules: SENT,
     schedules: SENT,
     prune: SENT,
-    force: NOT_LIVE,
+    force: BY_PATCH,
     dryRun: DRY,
   },
   'POST /v1/snapshots/rollback': { id: SENT },
@@ -130,11 +129,17 @@ export const FIELDS: {
   'POST /v1/cluster/transfer': { to: SENT },
   'DELETE /v1/cluster/members/:id': { id: SENT, force: SENT },
   'POST /v1/cluster/placement': { placement: SENT, dryRun: DRY },
-  'POST /v1/mounts': { ...REACH, writes: SENT, freshness: { excuse: 'a PATCH sets it' } },
+  'POST /v1/mounts': {
+    ...REACH,
+    force: BY_PATCH,
+    writes: SENT,
+    freshness: { excuse: 'a PATCH sets it' },
+  },
   'PATCH /v1/mounts': {
     ...REACH,
     freshness: SENT,
-    writes: { excuse: 'the bucket always takes writes' },
+    writes: SENT,
+    force: SENT,
   },
 };
 

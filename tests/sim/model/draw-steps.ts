@@ -46,7 +46,7 @@ const EXCLUSIVE = [
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
 /** `draw-tags.ts` adds the others. */
-export type DrawnKind = Exclude<Step['kind'], 'tag' | 'untag'>;
+export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag'>;
 
 type Draws = {
   readonly [Kind in DrawnKind]: readonly [weight: number, draw: () => Omit<StepOf<Kind>, 'kind'>];

@@ -43,6 +43,8 @@ const OBSERVED: Partial<Record<Step['kind'], number>> = {
 const OTHER_OBSERVED_SHARE = 0.1;
 const PREPARED_SHARE = 0.85;
 const CROWDED_SHARE = 0.15;
+/** Of so many seeds, one has a live store. */
+const LIVE_STEP = 5;
 
 const RELIEF: readonly Step[] = [
   { kind: 'rest', followsRemedies: false },
@@ -57,8 +59,24 @@ export function drawRun(seed: number): Run {
   const chance = new Chance(seed, 30);
   const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
   const drawn = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
-  const steps = withTags(drawn, new Chance(seed, 31));
+  const tagged = withTags(drawn, new Chance(seed, 31));
+  const steps = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
+}
+
+/** The store is live from the start or from some step on, and may be switched back. Reads follow each switch. */
+function withSwitches(given: readonly Step[], chance: Chance): Step[] {
+  const steps = [...given];
+  const lastAt = steps.length - ENDING.length;
+  const fromAt = chance.hit(0.5) ? 0 : chance.whole(0, lastAt);
+  const ofAdmin = () => ({ path: BUCKET, by: 'admin', at: chance.whole(0, 4) }) as const;
+  const insert = (at: number, writes: StepOf<'switch'>['writes']): void => {
+    const change: Step = { ...ofAdmin(), kind: 'switch', writes, force: chance.hit(0.8) };
+    steps.splice(at, 0, change, { ...ofAdmin(), kind: 'read' });
+  };
+  if (chance.hit(0.5)) insert(chance.whole(fromAt, lastAt), 'through');
+  insert(fromAt, 'live');
+  return steps;
 }
 
 /** A guess: it does not know which requests fail. */

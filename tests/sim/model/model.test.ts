@@ -71,6 +71,7 @@ test.serial('model: each operation is called by its step, and a seed is one run'
       load: { paths: [other, `${BUCKET}/d2`], every: '10s' },
       isDetached: false,
     },
+    { ...admin, kind: 'switch', path: BUCKET, writes: 'live', force: true },
     { ...admin, kind: 'transfer' },
     { ...admin, kind: 'placement', placement: 'ring' },
     { kind: 'die', at: 2, count: 1 },

@@ -99,7 +99,7 @@ export class Requests {
           mounts: [
             {
               path: BUCKET,
-              writes: 'through',
+              writes: rules.writes,
               ...(rules.mountFreshness && { freshness: rules.mountFreshness }),
             },
           ],
@@ -128,6 +128,8 @@ export class Requests {
         return stage
           .ask(request, 'PATCH /v1/mounts', {}, { path, freshness: request.freshness })
           .then(() => (rules.mountFreshness = request.freshness));
+      case 'switch':
+        return this.#switch(request);
       case 'remount':
         return this.#remount();
     }
@@ -289,7 +291,14 @@ export class Requests {
     const isShown = model.snapshots.get(id ?? shown.id)?.current ?? (await showsSameFiles());
     model.require(isShown && !goesOn, '3 a rollback stays', path, `to ${shown.id}`);
     const snapshot = model.snapshots.get(shown.id);
-    if (snapshot) checkStaying(model, snapshot, shown.written);
+    const saysLive = shown.warning?.includes('changes only which snapshot is current') === true;
+    model.require(
+      saysLive === model.rules.isLive,
+      '3 a rollback says what it changes',
+      path,
+      shown.id,
+    );
+    if (snapshot && !saysLive) checkStaying(model, snapshot, shown.written);
   }
 
   /** Only its maker or an admin may remove a snapshot, and only with force if it is held or tagged. */
@@ -407,12 +416,28 @@ export class Requests {
     }
   }
 
+  async #switch(request: StepOf<'switch'>): Promise<void> {
+    const [stage, model, { path, writes, force }] = [this.#stage, this.#model, request];
+    const { rules, snapshots } = model;
+    const [isSwitch, ids] = [writes !== rules.writes, [...snapshots.keys()]];
+    const { warning } = await stage.ask(
+      request,
+      'PATCH /v1/mounts',
+      { force: String(force) },
+      { path, writes },
+    );
+    rules.writes = writes;
+    const needsForce = isSwitch && ids.some((id) => snapshots.has(id));
+    model.require(force || !needsForce, '3 a switch spares snapshots without force', path, writes);
+    model.require(!!warning === isSwitch, '3 a switch says what readers see', path, writes);
+  }
+
   async #remount(): Promise<void> {
     const [stage, model] = [this.#stage, this.#model];
     await stage.ask(ADMIN, 'DELETE /v1/mounts', { path: BUCKET });
     await stage.sleep(100);
     model.free(BUCKET, true, true);
     model.rules.mountFreshness = null;
-    await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: 'through' });
+    await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: model.rules.writes });
   }
 }

@@ -313,7 +313,8 @@ function checkProtection(model: Model, seen: AtRest): void {
 
 function isFrozen(model: Model, { spec }: Schedule): boolean {
   const paths = spec.paths ?? [spec.path];
-  return !spec.snapshot && !spec.index && paths.every((it) => model.snapshotsOf(it).length > 0);
+  if (spec.snapshot || spec.index || model.rules.isLive) return false;
+  return paths.every((it) => model.snapshotsOf(it).length > 0);
 }
 
 function checkFindings(model: Model, seen: AtRest): void {

@@ -247,6 +247,7 @@ export class Model {
   shownOf(path: string): { readonly held?: Held; readonly mayBePlain: boolean } {
     const { writtenMs, touchedMs } = this.files.get(path)!;
     const current = this.snapshotsOf(path).find((it) => it.current);
+    if (this.rules.isLive) return { mayBePlain: true };
     if (!current || writtenMs > this.#publishedMs.get(current.root)!) return { mayBePlain: true };
     return { held: current.files.get(path)!, mayBePlain: touchedMs >= current.pass.sinceMs };
   }
@@ -254,6 +255,7 @@ export class Model {
   /** What a read of the file may get that has begun at that time. */
   mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
     const { held, mayBePlain } = this.shownOf(path);
+    if (this.rules.isLive) return new Set(this.#plain(path, sinceMs, isUnsure));
     if (sinceMs > this.hosts.unsettledUntilMs) this.unordered.clear();
     return new Set([
       ...(this.unordered.get(path) ?? []),

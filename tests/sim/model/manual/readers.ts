@@ -94,6 +94,7 @@ export function beginListing(
     const isCalm = model.isCalm(sinceMs - 15_000) && model.hosts.faultCount === 0;
     if (typeof got === 'string') {
       const needsStore =
+        model.rules.isLive ||
         model.snapshotsOf(root).length === 0 ||
         filesIn(root).some((path) => !isListedWithoutStore(model, path, sinceMs));
       const code = codeOf(got);
@@ -108,7 +109,7 @@ export function beginListing(
     for (const [path, earlier] of before) {
       const allowed = [...earlier, ...model.mayGet(path, sinceMs, got.isUnsure)];
       const { versions } = model.files.get(path)!;
-      if (model.shownOf(path).mayBePlain) {
+      if (model.shownOf(path).mayBePlain && !model.rules.isLive) {
         // With the store, a listing has its names. Without it, a listing has what the last load has seen.
         const seen = model.bucket
           .since(path, isCalm ? sinceMs - 1200 : -Infinity)

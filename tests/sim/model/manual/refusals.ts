@@ -159,6 +159,9 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
   forget: () => ({}),
   placement: () => ({}),
   mount: () => ({}),
+  switch: ({ rules, snapshots }, { writes, force }) => ({
+    conflict: writes !== rules.writes && snapshots.size > 0 && !force,
+  }),
   remount: (model) => ({ conflict: model.snapshots.size > 0 || model.passes.size > 0 }),
 };
 

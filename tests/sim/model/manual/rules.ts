@@ -22,6 +22,8 @@ export class Rules {
   pins: readonly Pin[] = [];
   /** Of the store. A rule comes before it. */
   mountFreshness: string | null = null;
+  /** Of the store. */
+  writes: 'live' | 'through' = 'through';
   /** A quota evicts nothing at first, so its path may have what it had then, and the quota on top. */
   readonly quotas = new Map<string, { readonly mostBytes: number; readonly sinceMs: number }>();
   readonly #rules = new Map<string, RuleChange>();
@@ -52,12 +54,17 @@ export class Rules {
     this.change(path, 'admin', rule);
   }
 
-  /** The longest path wins. */
+  get isLive(): boolean {
+    return this.writes === 'live';
+  }
+
+  /** The longest path wins. In a live store, the freshness is `always` unless it is `skip`. */
   of(path: string, field: Field): string | undefined {
     const above = [...this.#rules].filter(([root, rule]) => isWithin(root, path) && rule[field]);
     const [, rule] = above.sort(([a], [b]) => b.length - a.length)[0] ?? [];
     const ofStore = field === 'freshness' && isWithin(BUCKET, path) ? this.mountFreshness : null;
-    return rule?.[field] ?? ofStore ?? undefined;
+    const value = rule?.[field] ?? ofStore ?? undefined;
+    return field === 'freshness' && this.isLive && value !== 'skip' ? 'always' : value;
   }
 
   expires(path: string): boolean {

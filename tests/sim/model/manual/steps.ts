@@ -128,6 +128,8 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'transfer' | 'drain' | 'forget' | 'remount' }
   | { readonly kind: 'placement'; readonly placement: 'zones' | 'ring' }
   | { readonly kind: 'mount'; readonly freshness: string | null }
+  /** Gives the store another value of `writes`. */
+  | { readonly kind: 'switch'; readonly writes: 'live' | 'through'; readonly force: boolean }
 >;
 
 export type Happening = ByKind<
