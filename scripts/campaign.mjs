@@ -51,6 +51,11 @@ const OTHER_PROGRAMS = {
     programs: ['frameworks', 'seaweedfs', 'fuse', 'nftables'],
     files: ['fuse-frameworks'],
   },
+  'libraries of tables and arrays, on a live store': {
+    seconds: 180,
+    programs: ['table-libraries', 'minio', 'fuse'],
+    files: ['live-tables'],
+  },
   'Azurite and web servers as stores': {
     seconds: 150,
     programs: ['azurite', 'nginx'],

@@ -12,7 +12,7 @@ const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true };
 
 const FAULTS = [
   { name: 'faults of peers and stores', suite: suite('fault', 'fault/!(leader)') },
-  { name: 'faults of mounts', programs: ['fuse'], suite: suite('fuse', 'fuse/*') },
+  { name: 'faults of mounts', programs: ['fuse', 'seaweedfs'], suite: suite('fuse', 'fuse/*') },
   {
     name: 'a partition',
     programs: ['nftables'],

@@ -1,10 +1,17 @@
 /** A live store inside one with `writes=through`: what readers see, and what that costs. */
-import { Folder, ringload, run } from '../../fuse/folder.ts';
+import { readFile } from 'node:fs/promises';
+import { forEachAtOnce } from '../../../src/base/limits/work-limit.ts';
+import { untilReadInThreads } from '../../fault/first-reads.ts';
+import { Folder, load, ringload, run } from '../../fuse/folder.ts';
 import { directWeed } from '../../support/direct-store.ts';
 import { cluster, demoSettings, outage, peer, requested, weed, withFuse } from './cluster.ts';
 import type { SnapshotStatus } from '../../../src/contract/values.ts';
 
 const MIB = 1024 * 1024;
+const PYTHON = '.cache/python-package/bin/python';
+const PYTHON_READS = `import sys, fsspec
+with fsspec.filesystem("ringload", peer=sys.argv[1]).open(sys.argv[2], cache_type="none") as file:
+    print(sum(len(file.read(1)) for _ in range(20)))`;
 
 const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
 const atS3 = (key: string, index = 0, init?: RequestInit): Promise<Response> =>
@@ -44,7 +51,8 @@ withFuse('live: ordinary paths show the store, and versioned paths their snapsho
   await direct.put(`${root}/changed`, 'newer');
   await direct.put(`${root}/added`, 'newer');
   await direct.delete(`${root}/deleted`);
-  await command('cache', 'rule', `s3://demo/${root}`, '--freshness', 'immutable');
+  const rule = await command('cache', 'rule', `s3://demo/${root}`, '--freshness', 'immutable');
+  t.regex(rule.stderr, /this freshness has no effect/);
   const own = `${root}/.snapshot/${first.id}`;
   const stored = ['added', 'changed', 'kept'].map((name) => `${root}/${name}`);
   for (const index of [0, 1]) {
@@ -71,6 +79,19 @@ withFuse('live: ordinary paths show the store, and versioned paths their snapsho
   t.regex((await command('explain', `s3://demo/${root}/kept`)).stdout, /has writes=live/);
 });
 
+withFuse('live: serving threads answer the first read of a versioned path', async (t) => {
+  const [direct, root, count] = [directWeed(weed), 'live/first', 200];
+  const names = Array.from({ length: count }, (_, at) => String(at));
+  await forEachAtOnce(names, 16, async (name) => {
+    await direct.put(`${root}/${name}`, name);
+  });
+  const { id } = await publish(root);
+  await untilReadInThreads(root, cluster.peers, async () => {
+    const name = names.pop() ?? t.fail('each first read has needed the main thread');
+    t.is(await textAt(`${root}/.snapshot/${id}/${name}`), name);
+  });
+});
+
 withFuse('live: an open file asks the store once, and outlasts an outage', async (t) => {
   const [direct, root] = [directWeed(weed), 'live/opened'];
   await direct.put(`${root}/large`, 'a'.repeat(6 * MIB));
@@ -80,6 +101,14 @@ withFuse('live: an open file asks the store once, and outlasts an outage', async
   const read = 'dd if="$M/large" iflag=direct bs=128k status=none | wc -c';
   t.deepEqual(await costOf(`${root}/large`, () => folder.sh(read)), ['HEAD']);
   t.deepEqual(await costOf(root, () => fixed.sh(read)), []);
+  const python = () =>
+    run([PYTHON, '-c', PYTHON_READS, peer(), `demo/${root}/large`], {
+      env: { PYTHONPATH: 'python/src' },
+    });
+  const ofPython = await costOf(`${root}/large`, async () =>
+    t.like(await python(), { stdout: '20\n' }),
+  );
+  t.deepEqual(ofPython, ['HEAD', 'HEAD'], 'the open, and the choice of a peer for the directory');
   await fixed.sh('stat "$M/large"');
   const { lookups } = (await fixed.status()).counters;
   await fixed.sh('for _ in 1 2 3; do head -c 1 "$M/large"; done');
@@ -104,6 +133,31 @@ withFuse('live: an open file asks the store once, and outlasts an outage', async
   await direct.put(`${root}/large`, 'newer');
   t.is(await folder.sh('cat "$M/large"'), 'newer');
 });
+
+withFuse(
+  'live: the guide adds a nested store, in which a resume asks once for each file',
+  async (t) => {
+    const page = await readFile('docs/guide/tables.md', 'utf8');
+    const commands = /^```sh\n([^]*?)^```$/m
+      .exec(page)![1]!
+      .replaceAll('s3://bucket', 's3://demo/guide')
+      .replaceAll(
+        'endpoint=https://store:9000 credentials=env:STORE_ID:STORE_SECRET',
+        demoSettings.replace(',', ' '),
+      );
+    for (const line of commands.replaceAll('\\\n', '').trim().split('\n'))
+      t.is((await command(...line.split(/ +/).slice(1))).code, 0, line);
+    const [root, count] = ['guide/runs/step', 40];
+    t.is((await atS3('guide/other', 0, { method: 'PUT', body: 'x' })).status, 405);
+    for (let at = 0; at < count; at++) await atS3(`${root}/${at}`, 0, { method: 'PUT', body: 'x' });
+    await load(cluster, `s3://demo/${root}`);
+    await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write']);
+    const resume = 'for (const name of fs.readdirSync(M)) fs.readFileSync(`${M}/${name}`)';
+    const cost = await costOf(`/demo/${root}/`, () => folder.js(resume));
+    t.deepEqual(cost, Array<string>(count).fill('HEAD'));
+    t.true((await folder.status()).counters.aheadFilesBytes > 0);
+  },
+);
 
 withFuse('live: a switch says what readers see, and needs --force for snapshots', async (t) => {
   const [direct, key] = [directWeed(weed), 'switched/d'];
