@@ -50,10 +50,10 @@ def test_a_tag_keeps_a_snapshot_to_compare_with(work: str, fs: RingloadFileSyste
         assert ringload.tag(work, "paper").tags == ["paper"]
         put(f"{work}/new", b"N")
         planned = ringload.plan(work, snapshot=True, keep_snapshots=1)["changes"]
-        assert [each["path"] for each in planned["examples"]] == [f"{work}/new"]
+        assert [each["path"] for each in planned["examples"]] == [f"s3://{work}/new"]
         publish(b"BB")
         changes = [each[:3] for each in ringload.diff(work, "paper")]
-        assert changes == [("replaced", f"{work}/file", 2), ("added", f"{work}/new", 1)]
+        assert changes == [("replaced", f"s3://{work}/file", 2), ("added", f"s3://{work}/new", 1)]
         with ringload.hold(work, "paper") as held:
             assert fs.cat_file(f"{held.path}/file") == b"A"
         with pytest.raises(ringload.RingloadError, match="has the tag paper already"):

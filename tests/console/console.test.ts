@@ -28,8 +28,10 @@ sharedByTests(
     const file = join(folder.path, 'access.yaml');
     const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
     await writeFile(file, principal, { mode: 0o600 });
+    await mkdir(join(folder.path, 'checkpoints'));
     stage = await Stage.open({
       token: TOKEN,
+      mountsAt: () => [`file://${join(folder.path, 'checkpoints')},writes=through`],
       env: {
         RINGLOAD_ACCESS_FILE: file,
         RINGLOAD_PEER_ZONE: 'west',
@@ -207,8 +209,6 @@ declare(
 declare('console: the first page lists a single file only while it exists', async (t) => {
   const { api } = stage.cluster.peers[0]!;
   const directory = join(folder.path, 'checkpoints');
-  await mkdir(directory);
-  await api.json('POST', '/v1/mounts', { path: `file://${directory}`, writes: 'through' });
   const paths = ['step-1', 'step-2'].map((name) => join(directory, name));
   for (const path of paths) {
     await writeFile(path, 'weights');
@@ -222,7 +222,9 @@ declare('console: the first page lists a single file only while it exists', asyn
   const rows = page.locator('.loaded-row', { hasText: directory });
   await rows.getByText('step-2').waitFor();
   t.is(await rows.count(), 1);
-  await api.json('DELETE', `/v1/mounts?path=${encodeURIComponent(`file://${directory}`)}`);
+  await runInside(['cache', 'free', `file://${directory}`], {
+    env: { RINGLOAD_PEER: api.url, RINGLOAD_TOKEN: TOKEN },
+  });
 });
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {
