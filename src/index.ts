@@ -4,13 +4,12 @@ export type { SubmitAnswer } from './client/responses.ts';
 export { RingloadClient, type SubmitRequest } from './client/client.ts';
 export type { ClientOptions } from './client/peer-caller.ts';
 export type { FileRecord } from './cache/file-catalog.ts';
-export type { FileChange } from './base/model/file-changes.ts';
+export type { FileChange, SnapshotDiff } from './base/model/file-changes.ts';
 export type {
   ClusterView,
   FilePlacement,
   FileStat,
   MemberView,
-  SnapshotDiff,
   SnapshotStatus,
 } from './contract/values.ts';
 export type { JobState, JobStatus } from './load/job/report/job-status.ts';

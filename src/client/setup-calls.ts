@@ -1,6 +1,6 @@
 /** The client's calls about schedules, snapshots and the setup. */
 import { errorText, RingloadError } from '../base/errors.ts';
-import type { FileChange } from '../base/model/file-changes.ts';
+import type { FileChange, SnapshotDiff } from '../base/model/file-changes.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';
@@ -9,7 +9,7 @@ import type { PeerCaller } from './peer-caller.ts';
 import { ifNotFound } from './responses.ts';
 import { call, readReport, send, sender, type Routes } from './route-calls.ts';
 import type { EndedTag } from '../retention/cache-report.ts';
-import type { SetupEntry, SnapshotDiff } from '../contract/values.ts';
+import type { SetupEntry } from '../contract/values.ts';
 
 /** A check looks at every file, and each store of a setup waits for all peers. */
 const LONG = { timeoutMs: 600_000 };

@@ -1,5 +1,4 @@
 /** The types of the values that the services take and return, and that clients get. */
-import type { FileChange } from '../base/model/file-changes.ts';
 import type { Append } from '../base/net/append.ts';
 import type { LogIndex, PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -14,7 +13,7 @@ import type * as schemas from './schemas/cluster.ts';
 import type { written } from './schemas/files.ts';
 import type { ValueOf } from '../base/model/json-schema.ts';
 import type { schedule, setup, setupApplied } from './schemas/setup.ts';
-import type { snapshot, snapshotDiff, snapshotList } from './schemas/snapshots.ts';
+import type { snapshot, snapshotList } from './schemas/snapshots.ts';
 import type { RunFailure, ScheduleSettings } from '../cluster/state/records/schedule-record.ts';
 
 export type { JobRef, MountRecord };
@@ -170,8 +169,4 @@ export type SetupEntry = Readonly<Record<string, unknown>>;
 export type SetupChange = ValueOf<typeof setupApplied>['changes'][number];
 
 export type SnapshotStatus = ValueOf<typeof snapshot>;
-export type SnapshotDiff = ValueOf<typeof snapshotDiff>;
-export type DiffEvent =
-  | { readonly offset: number; readonly changes: readonly FileChange[] }
-  | { readonly report: SnapshotDiff };
 export type SnapshotList = ValueOf<typeof snapshotList>;

@@ -42,7 +42,9 @@ for (const leads of ['this version', 'the release']) {
         message: /needs a newer version of Ringload/,
       });
       const path = snapshotPathOf(root, snapshotIdOf(root, 1, 'job'));
-      await world.settle(proposer.commit({ kind: 'rule.set', path, changes: { pinned: true } }, 10_000));
+      await world.settle(
+        proposer.commit({ kind: 'rule.set', path, changes: { pinned: true } }, 10_000),
+      );
       await world.until('the pin', () => world.peers.every(({ state }) => state.rules.has(path)));
       t.true(world.peers.every(({ state }) => state.format < TAGS_FORMAT));
       for (const peer of world.peers) await peer.stop();

@@ -1,9 +1,9 @@
 /** What has changed between two snapshots of a directory, which the viewer chooses. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { FileChange } from '../../src/base/model/file-changes.ts';
+import type { DiffEvent, FileChange, SnapshotDiff } from '../../src/base/model/file-changes.ts';
 import { changedCountOf, totalsText } from '../../src/cli/text/file-changes.ts';
-import type { DiffEvent, SnapshotDiff, SnapshotStatus } from '../../src/contract/values.ts';
+import type { SnapshotStatus } from '../../src/contract/values.ts';
 import { askLines, query, Refusal } from '../state/api.ts';
 import type { Answer } from '../state/polled.ts';
 import { ChangeList } from './change-list.tsx';

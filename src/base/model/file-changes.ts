@@ -24,12 +24,22 @@ export const fileChange = named('FileChange', {
 
 const sum = object(counts('files', 'bytes'));
 
-export const totalsOfKinds = {
+const totalsOfKinds = {
   added: sum,
   removed: sum,
   replaced: described(sum, 'with their sizes in the later version'),
 };
 export const changeTotals = object(totalsOfKinds);
 
+export const snapshotDiff = named('SnapshotDiff', {
+  from: described(text, 'the id of the earlier snapshot'),
+  to: text,
+  ...totalsOfKinds,
+});
+
+export type SnapshotDiff = ValueOf<typeof snapshotDiff>;
+export type DiffEvent =
+  | { readonly offset: number; readonly changes: readonly FileChange[] }
+  | { readonly report: SnapshotDiff };
 export type FileChange = ValueOf<typeof fileChange>;
 export type ChangeTotals = ValueOf<typeof changeTotals>;

@@ -12,7 +12,7 @@ import {
   path,
   text,
 } from '../../base/model/json-schema.ts';
-import { fileChange, totalsOfKinds } from '../../base/model/file-changes.ts';
+import { fileChange, snapshotDiff } from '../../base/model/file-changes.ts';
 import { lineError } from './files.ts';
 import { endedTags } from '../../retention/cache-report.ts';
 
@@ -77,12 +77,6 @@ export const snapshotUntagged = named('SnapshotUntagged', {
 });
 
 export const snapshotReleased = named('SnapshotReleased', { released: flag });
-
-export const snapshotDiff = named('SnapshotDiff', {
-  from: described(text, 'the id of the earlier snapshot'),
-  to: text,
-  ...totalsOfKinds,
-});
 
 export const diffEvent = object({
   offset: optional(

@@ -1,12 +1,11 @@
-/** The route that compares two snapshots. It reads only the catalogues, and holds a page of each snapshot. */
+/** The route that compares two snapshots. */
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
 import * as schemas from '../../../contract/schemas/snapshots.ts';
-import type { DiffEvent, SnapshotStatus } from '../../../contract/values.ts';
+import type { SnapshotStatus } from '../../../contract/values.ts';
 import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { pathText } from '../../../load/job/spec/fields.ts';
-import { snapshotFiles } from '../../../read/snapshots/snapshot-files.ts';
-import { FileComparison } from '../../../versions/file-comparison.ts';
+import { snapshotDiff } from '../../../read/snapshots/snapshot-diff.ts';
 import { lines, route, whole, type Call, type Route } from '../route.ts';
 import { predecessorOf, snapshotAt } from './snapshots.ts';
 
@@ -39,7 +38,8 @@ export const DIFF_ROUTES = [
     run: async ({ path, from, to, limit = Infinity }, call) => {
       const later = await snapshotAt(call, path, to);
       const earlier = from === undefined ? before(call, later) : await snapshotAt(call, path, from);
-      return (gone: AbortSignal) => diff(call, { path, earlier, later, limit }, gone);
+      return (gone: AbortSignal) =>
+        snapshotDiff(call.services.files, { path, earlier, later, limit }, gone);
     },
   }),
 ] satisfies readonly Route[];
@@ -49,31 +49,4 @@ function before({ services }: Call, later: SnapshotStatus): SnapshotStatus {
   if (earlier) return earlier;
   const message = `${later.root} has no snapshot before ${later.id}: name the one to compare it with`;
   throw new RingloadError('not_found', message);
-}
-
-interface Compared {
-  readonly path: string;
-  readonly earlier: SnapshotStatus;
-  readonly later: SnapshotStatus;
-  readonly limit: number;
-}
-
-async function* diff(
-  { services: { files } }: Call,
-  { path, earlier, later, limit }: Compared,
-  gone: AbortSignal,
-): AsyncGenerator<DiffEvent> {
-  const comparison = new FileComparison(snapshotFiles(files, earlier, path));
-  const pages = async function* () {
-    for await (const page of snapshotFiles(files, later, path)) yield* comparison.passOver(page);
-    yield* comparison.finish();
-  };
-  let namedCount = 0;
-  for await (const page of pages()) {
-    gone.throwIfAborted();
-    const changes = page.slice(0, limit - namedCount);
-    if (changes.length > 0) yield { offset: namedCount, changes };
-    namedCount += changes.length;
-  }
-  yield { report: { from: earlier.id, to: later.id, ...comparison.totals } };
 }
