@@ -80,7 +80,7 @@ const OTHER_PROGRAMS = {
   MinIO: {
     seconds: 90,
     programs: ['minio', 'fuse'],
-    files: ['fuse-minio', 'load-minio', 'under-store-minio'],
+    files: ['fuse-minio', 'load-minio', 'rebuild-minio', 'under-store-minio'],
   },
   'the test of a real bucket': {
     seconds: 150,

@@ -3,7 +3,8 @@ import { RingloadError, type ErrorCode } from '../base/errors.ts';
 import { discard, linesOf } from './exchange.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
-import { call } from './route-calls.ts';
+import { call, send } from './route-calls.ts';
+import { lockReceived } from '../contract/schemas/snapshots.ts';
 
 /** The last line of a lock file. */
 export interface ExportedLock {
@@ -19,6 +20,8 @@ type LastLine = Partial<ExportedLock> & {
 };
 
 const PIECE_MIN_LENGTH = 64 * 1024;
+/** Time for a large file on a slow link. */
+const SEND_MS = 60_000;
 
 export const lockCalls = (caller: PeerCaller) => ({
   /**
@@ -55,6 +58,19 @@ export const lockCalls = (caller: PeerCaller) => ({
       throw new RingloadError('peer_unreachable', `${addressOf(origin)} has cut the lock file`);
     await write(piece + last);
     return totals as ExportedLock;
+  },
+
+  /**
+   * Sends a lock file, with or without gzip.
+   * @returns the `from` for a load @throws invalid_argument with the line that is wrong; payload_too_large
+   */
+  send: async (bytes: Uint8Array): Promise<string> => {
+    const request = {
+      ...call('POST /v1/snapshots/locks', lockReceived, {}),
+      body: undefined,
+      bytes,
+    };
+    return (await send(caller, request, { waitMs: SEND_MS }).catch(ifTooOld)).from;
   },
 });
 

@@ -100,7 +100,10 @@ export async function lackOf(
 
 /** Of snapshots and index files, whose failure no record of a path shows. A schedule has a finding of its own. */
 export function failedLoadsOf({ jobs }: ClusterState): { path: string; text: string }[] {
-  const byStart = [...jobs.values()].sort((a, b) => a.runStartedAtMs - b.runStartedAtMs);
+  // A failed import concerns only the one who has waited for it.
+  const byStart = [...jobs.values()]
+    .filter(({ spec }) => !spec.from)
+    .sort((a, b) => a.runStartedAtMs - b.runStartedAtMs);
   const lastJobs = new Map(byStart.map((job) => [job.spec.path, job]));
   return [...lastJobs].flatMap(([path, { spec, state, scheduleId, checkpoint, failure }]) => {
     const kind = spec.snapshot ? 'a snapshot of' : spec.index !== undefined && 'the index file';

@@ -61,6 +61,7 @@ import type { EarlierParts, Translations } from './earlier-releases.ts';
 import type { Reloads } from './reloads.ts';
 import type { Identity } from '../cluster/membership/membership.ts';
 import type { LinkRules } from '../cluster/membership/link-rules.ts';
+import type { LockShelf } from '../load/job/locks/sent-locks.ts';
 
 export interface Platform {
   readonly version: string;
@@ -138,6 +139,7 @@ export interface Disks {
   openEarlierData(parts: EarlierParts): Translations | undefined;
   openStateFile(logger: Logger): StateFile;
   openRevision(logger: Logger): ProvenRevision;
+  openLockShelf(): LockShelf;
   openFailures(job: JobId, logger: Logger): FailureSink;
   /** Where {@link openFailures} writes. */
   failureListOf(job: JobId): string;

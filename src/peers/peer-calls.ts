@@ -65,6 +65,7 @@ import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
 import type { LoadCondition } from '../base/model/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/kept/path-mender.ts';
 import type { PathReport } from '../retention/kept/path-watch.ts';
+import type { LockPiece } from '../load/job/locks/sent-locks.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -89,6 +90,9 @@ export const PEER_CALLS = {
   taskLacking: call<task.LackingRequest, task.LackingReply>('task.lacking', 10_000),
   /** A peer that has just started reads its index first. */
   taskCompare: call<Comparison, readonly RangeReply[]>('task.compare', 30_000),
+  lockPut: call<LockPiece>('lock.put', 10_000),
+  /** A piece of a lock file by its name, in base64. */
+  lockGet: call<string, string | undefined>('lock.get', 4000),
   taskCancel: message<task.PassRef>('task.cancel'),
   taskRecall: message<task.TaskRecall>('task.recall'),
   /** The attributes that the under store sent to the owner that fetched the segment. */

@@ -153,6 +153,12 @@ export const PROTECT_HIDDEN = {
   isFlag: true,
 } as const satisfies Setting;
 
+export const OLD_VERSIONS = {
+  description:
+    'the role that a load from a lock file needs to fetch versions that the store has replaced or deleted: admin (the default), or load',
+  values: ['admin', 'load'],
+} as const satisfies Setting;
+
 export const RESPONSE_CHECKSUMS = {
   description:
     "which of the store's checksums are compared with the bytes: verify (the default), thorough (also those that cost further requests), or ignore",

@@ -9,6 +9,7 @@ import type { Endpoint } from '../base/net/endpoint.ts';
 import type { ResponseHead } from '../base/net/http-head.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { ObjectSum } from './object-sums.ts';
+import type { MountSettings } from './mounts.ts';
 
 export interface RangeRequest {
   readonly path: string;
@@ -17,6 +18,8 @@ export interface RangeRequest {
   readonly mayBeReplaced?: boolean;
   /** With `mayBeReplaced`: the caller knows that this version is loaded, although no metadata owner may. */
   readonly isLoaded?: boolean;
+  /** A lock file names the version, so it is wanted even if it was deleted, if the store gives it to this role. */
+  readonly importer?: 'load' | 'admin' | undefined;
   /** The id under which the bucket keeps that version. Only the store sets it: see `kit/version-ids.ts`. */
   readonly versionId?: string;
   /** Size of the whole object as listed. A response with another size is refused. */
@@ -37,6 +40,11 @@ export interface RangeRequest {
   readonly lend?: LendMemory;
   /** A further store thread fails with the detail `needsSpool` in place of spooling the file. */
   readonly refusesSpool?: boolean;
+}
+
+/** Whether an import may have only the version that the store has now. People delete objects on purpose. */
+export function lacksOldVersions({ importer }: RangeRequest, mount: MountSettings): boolean {
+  return importer === 'load' && mount['oldVersions'] !== 'load';
 }
 
 /** Lets `fill` fill buffers of at most `maxBytes` together, and resolves with them. One call at a time. */

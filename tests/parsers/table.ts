@@ -2,6 +2,7 @@
 import { BATCH_FOR_FOLDER, BATCH_FOR_PEER } from './batches.ts';
 import { CLIENT_XML, INDEX_PAGE, S3_LISTING } from './documents.ts';
 import { AWS_CHUNKS, REQUEST_HEAD, RESPONSE } from './http.ts';
+import { LOCK_FILE } from './lock-file.ts';
 import {
   LINK_FRAME,
   OPENED_VERSION,
@@ -27,6 +28,7 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
   'a commit of the hub': stores.HUB_COMMIT,
   "a response of the hub's API": stores.HUB_API,
   'the index of a web server': INDEX_PAGE,
+  'a lock file': LOCK_FILE,
   'a batch for a folder': BATCH_FOR_FOLDER,
   'a batch for a peer': BATCH_FOR_PEER,
   'a request for segments': SEGMENT_TARGET,

@@ -10,6 +10,7 @@ from ringload.compare import Change, diff
 from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.holds import Hold, hold
 from ringload.jobs import Job, Schedule, load, plan, schedules
+from ringload.lock_files import export
 from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots, tag, untag
 
 __all__ = [
@@ -23,6 +24,7 @@ __all__ = [
     "Snapshot",
     "batches",
     "diff",
+    "export",
     "hold",
     "load",
     "plan",

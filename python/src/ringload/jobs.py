@@ -10,6 +10,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from ringload.errors import LoadError, RingloadError
+from ringload.lock_files import source_of
 from ringload.paths import full_path
 from ringload.peers import Peers
 from ringload.progress import Progress
@@ -25,7 +26,7 @@ _Submit = tuple[str, dict[str, object]]
 class Job:
     """A load that the cluster has accepted. It goes on without this process."""
 
-    #: With ``if_missing``, after :meth:`wait`: the id of the path's snapshot. None: it has none.
+    #: With ``if_missing`` or ``lock_file``, after :meth:`wait`: the id of the snapshot, if any.
     snapshot: str | None = None
 
     def __init__(self, peers: Peers, job_id: str, rest: _Submit | None = None) -> None:
@@ -92,7 +93,8 @@ class _Start(Job):
                 raise
             self._standing = {"state": "WAITING", "warning": str(error)}
             return
-        self.id, self.snapshot = accepted["jobId"], accepted.get("snapshot")
+        self.id = accepted.get("followUpJobId", accepted["jobId"])
+        self.snapshot = accepted.get("snapshot")
         is_present = accepted["outcome"] == "present"
         self._standing = {"id": self.id, "state": "SUCCEEDED"} if is_present else None
 
@@ -121,6 +123,19 @@ class _Start(Job):
         return self._standing is None and super().stop()
 
 
+class _Import(_Start):
+    """A load from a lock file. It has no job if the caller has imported these files already."""
+
+    def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
+        if self._standing:
+            return self._standing
+        status = Job.wait(self, timeout, progress)
+        self.snapshot = status.get("snapshotId")
+        if self.snapshot is None:
+            raise RingloadError(f"the snapshot of job {self.id} was removed already", "not_found")
+        return status
+
+
 def load(
     path: str | Sequence[str],
     *,
@@ -133,6 +148,7 @@ def load(
     when: str | None = None,
     if_missing: bool = False,
     ignore_new: bool = False,
+    lock_file: str | os.PathLike[str] | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -159,6 +175,8 @@ def load(
         other readers. A status without a job has no counters. See :attr:`Job.snapshot`
     :param ignore_new: with ``snapshot``: it may lack files that appear after the start, so a
         directory that keeps gaining files gets one
+    :param lock_file: what :func:`export` has written, local or as a URL in a store: exactly its
+        files become a snapshot that other readers do not get. See :attr:`Job.snapshot`
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
@@ -183,6 +201,10 @@ def load(
         request["every"] = every
     if if_missing:
         request["ifMissing"] = True
+    if lock_file is not None:
+        request["from"] = source_of(peers, lock_file)
+    if lock_file is not None and every is None:
+        return _Import(peers, request)
     if if_missing and every is None:
         return _Start(peers, request)
     target = "/v1/jobs" if every is None else "/v1/schedules"
@@ -203,7 +225,7 @@ def plan(
     readers of the current snapshot would see change. ``complete`` is false if the listing has
     taken more than 30 s.
 
-    :param options: as for :func:`load`, but without ``every`` and ``if_missing``
+    :param options: as for :func:`load`, but without ``every``, ``if_missing`` and ``lock_file``
     """
     request = _request_of(path, options)
     found: dict[str, Any] = Peers.of(peer, token, ca_file).call("POST", "/v1/plan", body=request)

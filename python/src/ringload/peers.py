@@ -151,12 +151,12 @@ class Peers:
         :raises RingloadError: what the peer refused, or ``peer_unreachable``
         """
         url = f"{target}?{urlencode(query)}" if query else target
-        data = None if body is None else json.dumps(body).encode()
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
         sent = {**self._headers, **(headers or {})}
         if method not in ("GET", "HEAD"):
             sent.setdefault("Idempotency-Key", str(uuid.uuid4()))
         if data is not None:
-            sent["Content-Type"] = "application/json"
+            sent.setdefault("Content-Type", "application/json")
         failure: RingloadError | None = None
         patience, failed_count = Patience(), 0
         while True:

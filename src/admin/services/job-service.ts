@@ -38,6 +38,8 @@ import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
 import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
 import { lackOf } from '../../findings/path-cause.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
+import { presentImport, withLockFile, type ImportsOptions } from './imports.ts';
+import type { LockFiles } from '../../load/job/locks/lock-files.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -46,8 +48,10 @@ export interface JobServiceOptions
   extends
     PreflightOptions,
     Pick<IfMissingOptions, 'cache'>,
+    Pick<ImportsOptions, 'risks' | 'defaultSegmentBytes'>,
     Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
   readonly coordinator: Coordinator;
+  readonly lockFiles: Pick<LockFiles, 'pin' | 'receive'>;
   readonly verifier: Pick<VerifyService, 'verify'>;
   readonly state: () => ClusterState;
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
@@ -95,11 +99,23 @@ export class JobService {
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded; as {@link IfMissing}
    */
   submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
+    if (spec.from) return this.#import(spec, attempt);
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
     return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
       mayLoad?.(missing.path);
       return this.#start(missing, { mayLoad, attempt, ifMissing });
     });
+  }
+
+  /** See `LockFiles.receive`. */
+  receiveLock(bytes: Uint8Array): Promise<string> {
+    return this.#options.lockFiles.receive(bytes);
+  }
+
+  async #import(asked: JobSpec, attempt: Attempt): Promise<Submitted> {
+    const spec = await withLockFile(this.#options, asked);
+    const present = attempt.isDecided ? undefined : await presentImport(this.#options, spec);
+    return present ?? this.#start(spec, { mayLoad: undefined, attempt });
   }
 
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {
@@ -222,6 +238,10 @@ export class JobService {
     // Why a stale response is enough: a certificate never changes after its commit.
     const status = await this.status(ref);
     if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
+    if (status.spec.from) {
+      const message = `job ${status.id} is an import, which is not compared with the store: 'ringload load --from FILE --verify' checks its copies`;
+      throw new RingloadError('conflict', message);
+    }
     return this.#options.verifier.verify(status, options, signal);
   }
 

@@ -13,6 +13,8 @@ import {
 } from '../../load/job/report/snapshot-warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
+import { importWarnings } from './imports.ts';
+import { importOf } from '../../cluster/state/records/snapshot-record.ts';
 
 export type Answer = SubmitResult & Pick<Submitted, 'shortfall' | 'warnings'>;
 
@@ -48,6 +50,7 @@ export async function answerOf(
     ...(lost ? [`the load has joined job ${servingId}, which has other options: ${lost}`] : []),
     ...(job ? departureWarningsOfJob(state, job) : departureWarnings(state, asked)),
     ...keepWarnings(state, asked),
+    ...importWarnings(state, asked, job && importOf(state.snapshots.get(asked.path), job.spec)?.id),
   ];
   return { ...result, ...(shortfall && { shortfall }), ...(warnings.length > 0 && { warnings }) };
 }

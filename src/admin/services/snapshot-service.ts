@@ -294,6 +294,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
     madeBy,
     owner: ownerOf(set),
     ...(predecessor !== undefined && { predecessor }),
+    ...(snapshot.imported !== undefined && { imported: true }),
     holders: holders.map(({ job: _, ...holder }) => holder),
     ...(tags.length > 0 && { tags }),
     ...(snapshot.tags?.some(({ isPin }) => isPin) && { pinned: true }),

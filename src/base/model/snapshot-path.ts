@@ -88,6 +88,14 @@ export function isTagName(name: string): boolean {
 /** Ends the space of a snapshot that shares the plain records (`cache/sharing`). */
 export const SHARED_END = '.s';
 
+/** Ends the space of an import. */
+export const IMPORT_END = '.i';
+
+/** The tasks of such a pass write only into its space, and leave the plain records alone. */
+export function isImportSpace(space: string | undefined): boolean {
+  return space?.endsWith(IMPORT_END) === true;
+}
+
 /** Whether the holder of a lease, or a name in a catalogue, belongs to a snapshot. */
 export function isSpace(holder: string): boolean {
   return holder.startsWith('@');

@@ -14,7 +14,7 @@ import { isUuid, type PeerId, peerId } from '../../base/ids.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
 import { isPrivate } from './meeting.ts';
-import { CACHE_MIN_BYTES, hasWrites, type Plan } from './plan.ts';
+import { CACHE_MIN_BYTES, hasWrites, makesSnapshot, type Plan } from './plan.ts';
 import { memoryLimit } from '../../base/limits/process-limits.ts';
 
 export interface Cache {
@@ -54,7 +54,7 @@ export async function adviceOnSize({ path, capacityBytes }: Cache, plan: Plan): 
     plan.cacheBytes === undefined || isDiskFull
       ? `name a directory on a disk with more free space than ${plan.cacheDir ?? `TMPDIR (${tmpdir()})`} with --cache-dir`
       : 'raise --cache-size';
-  const less = plan.load.snapshot ? '' : ', or load the part that fits with --fit';
+  const less = makesSnapshot(plan) ? '' : ', or load the part that fits with --fit';
   return `the cache of this host has ${formatSize(capacityBytes)}: ${more}${less}`;
 }
 

@@ -6,12 +6,15 @@ import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
 import { authoritiesIn, type ClusterAccess, clusterAccessOf, parseTimeoutMs } from '../context.ts';
 import { type CommandInput, flagName } from '../input.ts';
+import { splitLock } from './locks.ts';
 
 /** One `--load`. */
 export interface WantedPath {
   readonly path: string;
   /** As `fuse mount --snapshot` takes it. Absent: `current`, but none in a live store. */
   readonly snapshot?: string;
+  /** A lock file, in place of `snapshot`. */
+  readonly from?: string;
 }
 
 export interface ClusterPlan extends ClusterAccess {
@@ -65,7 +68,10 @@ export function idleOptionWarnings(input: CommandInput): string[] {
 
 /** @throws invalid_argument */
 export function wantedPathOf(text: string): WantedPath {
-  const [, rest = text, snapshot] = /^(.*),snapshot=([^,]*)$/s.exec(text) ?? [];
+  const { rest: unlocked, from } = splitLock(text);
+  const [, rest = unlocked, snapshot] = /^(.*),snapshot=([^,]*)$/s.exec(unlocked) ?? [];
+  if (from !== undefined && snapshot !== undefined)
+    throw invalidArgument(`--load ${quoted(text)}: from= and snapshot= exclude each other`);
   const path = pathWithoutSettings('--load', rest);
   const place = snapshotPlaceOf(path);
   if (place) {
@@ -75,6 +81,7 @@ export function wantedPathOf(text: string): WantedPath {
   if (snapshot === '') {
     throw invalidArgument(`--load ${quoted(text)}: name a snapshot, or leave out snapshot=`);
   }
+  if (from !== undefined) return { path, from };
   return { path, ...(snapshot !== undefined && { snapshot }) };
 }
 

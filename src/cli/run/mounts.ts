@@ -31,10 +31,12 @@ export class Mounts {
     const name = `the FUSE mount ${mountpoint}`;
     const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
     const pause = plan.logPauseMaxMs ? [`--max-log-pause=${plan.logPauseMaxMs}ms`] : [];
+    // The store may have deleted all files of a lock file.
+    const needs = plan.locks.some((lock) => lock.path === path) ? [] : ['--needs-files'];
     const keep = plan.cluster?.keepsWritten ? ['--keep-written'] : [];
     const flags = isWritten
       ? ['--write', '--spool-dir', plan.cacheDir ?? workspace, ...pause, ...keep]
-      : ['--needs-files', ...(snapshot === undefined ? [] : ['--snapshot', snapshot])];
+      : [...needs, ...(snapshot === undefined ? [] : ['--snapshot', snapshot])];
     const { accessFlags, accessVariables } = this.#peers;
     const keeper = services.start([...words, ...flags, ...accessFlags, '--json'], accessVariables);
     await services.until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);

@@ -17,6 +17,8 @@ import { listenHostOf } from './place.ts';
 import { poll } from './poll.ts';
 import { CALL_MAX_MS, errorOf, loadFailure, type Peers, type Services } from './services.ts';
 import { whyTooFull } from './workspace.ts';
+import { withSentLock } from '../commands/loads/lock-source.ts';
+import { makesSnapshot } from './plan.ts';
 
 const REGION_MAX_BYTES = 256 * MIB;
 /**
@@ -85,17 +87,20 @@ export class OwnPeer implements Peers {
       const { members } = await client.cluster();
       return members.filter(({ share }) => share > 0).length >= plan.place.hostCount;
     });
-    const { paths, ...options } = plan.load;
+    const { path: only = '', paths: all = [only], ...options } = plan.load;
+    for (const lock of plan.locks)
+      await this.#load(client, await withSentLock(client, { ...options, ...lock, snapshot: true }));
+    const paths = all.filter((path) => !plan.locks.some((lock) => lock.path === path));
     // A snapshot is of one path.
-    const requests =
-      options.snapshot && paths ? paths.map((path) => ({ ...options, path })) : [plan.load];
-    for (const request of requests) await this.#load(client, request);
+    if (options.snapshot) for (const path of paths) await this.#load(client, { ...options, path });
+    else if (paths.length > 0) await this.#load(client, { ...options, paths });
   }
 
   async #load(client: RingloadClient, request: SubmitRequest): Promise<void> {
     const { plan, signal, check, terminal } = this.#services.options;
     const { jobId, followUpJobId, warnings } = await client.submit(request);
-    printWarnings(terminal, warnings);
+    // An import warns that it publishes, but this cluster has no other readers.
+    if (request.from === undefined) printWarnings(terminal, warnings);
     const failed = new AbortController();
     const waiting = AbortSignal.any([signal, failed.signal]);
     poll(() => check(), waiting).catch((thrown: unknown) => failed.abort(thrown));
@@ -141,7 +146,7 @@ export class OwnPeer implements Peers {
         advertiseHost: host,
         restPort: 0,
         join: founder === undefined ? [] : [founder],
-        stopTimeoutMs: plan.load.snapshot && plan.place.hostCount > 1 ? 2 * HAND_OVER_MAX_MS : 0,
+        stopTimeoutMs: makesSnapshot(plan) && plan.place.hostCount > 1 ? 2 * HAND_OVER_MAX_MS : 0,
       },
       cluster: { secretFile },
       access: { file: accessFile, metrics: 'token' },

@@ -19,7 +19,9 @@ import {
 } from './cluster-plan.ts';
 import { ownCpus } from './cpus.ts';
 import { type PlaceInJob, placeOf, reachablePlaceOf } from './place.ts';
-import { isWritten, type NamedPath, namedPathOf, storesOf } from './stores.ts';
+import { isWritten, type NamedPath, loadedPathOf, namedPathOf, storesOf } from './stores.ts';
+import { isLocalLock } from '../commands/loads/lock-source.ts';
+import { checkLocks } from './locks.ts';
 
 export interface Folder {
   readonly path: string;
@@ -34,6 +36,8 @@ export interface Plan {
   /** As `serve --mount` takes them. */
   readonly stores: readonly string[];
   readonly load: SubmitRequest;
+  /** Without `--cluster`: the paths of `load` that come from lock files. */
+  readonly locks: readonly { readonly path: string; readonly from: string }[];
   readonly folders: readonly Folder[];
   /** The command's clients of the hub read through the peer. */
   readonly hasHub: boolean;
@@ -56,9 +60,10 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const isCluster = input.flag('cluster');
   checkClusterOptions(input);
   const wanted = isCluster ? input.list('load').map(wantedPathOf) : undefined;
-  const own = (flag: '--load' | '--write'): NamedPath[] =>
-    isCluster ? [] : input.list(flag.slice(2)).map((text) => namedPathOf(flag, text));
-  const [ownLoads, ownWrites] = [own('--load'), own('--write')];
+  const ownLoads = isCluster ? [] : input.list('load').map(loadedPathOf);
+  const ownWrites = isCluster ? [] : input.list('write').map((it) => namedPathOf('--write', it));
+  const locks = ownLoads.flatMap(({ path, from }) => (from === undefined ? [] : { path, from }));
+  const storedLocks = locks.filter(({ from }) => !isLocalLock(from));
   const loads = wanted ?? ownLoads;
   const writes = isCluster ? input.list('write').map(writtenPathOf) : ownWrites;
   const paths = loads.map(({ path }) => path);
@@ -70,7 +75,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
       ...(!isCluster && { segmented: true }),
     }),
   );
-  if (submit.snapshot) checkSnapshots(ownLoads, ownWrites);
+  checkSnapshots(ownLoads, ownWrites, submit.snapshot === true);
   const cacheBytes = input.bytes('cacheSize');
   if (cacheBytes !== undefined && cacheBytes < CACHE_MIN_BYTES) {
     throw invalidArgument(
@@ -87,8 +92,12 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const plan = {
     place: isCluster ? placeOf(input, env) : await reachablePlaceOf(input, env),
     ...(wanted && { cluster: await clusterPlanOf(input, env, wanted) }),
-    stores: storesOf([...ownLoads, ...ownWrites], input.flag('hub')),
+    stores: storesOf(
+      [...ownLoads, ...ownWrites, ...storedLocks.map(({ from }) => namedPathOf('--load', from))],
+      input.flag('hub'),
+    ),
     load: submit,
+    locks,
     folders: foldersOf(input, loads, writes),
     hasHub: input.flag('hub'),
     cpus: ownCpus(),
@@ -100,6 +109,8 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     isQuiet: input.flag('quiet'),
   };
   checkFolders(plan, paths);
+  // Only the first host of a job with peers of its own reads the files.
+  if (isCluster || plan.place.hostIndex === 0) await checkLocks(loads);
   return plan;
 }
 
@@ -151,8 +162,14 @@ function withoutLinks(path: string): string {
 
 /** What all hosts of a job must have in common, in words. The tasks of one host share more. */
 export function termsOf(plan: Plan, among: 'hosts' | 'tasks'): string {
-  const { load, stores, folders, hasHub, cluster } = plan;
-  const common = { ...load, written: writtenIn(folders), hasHub, cluster: cluster?.paths };
+  const { load, locks, stores, folders, hasHub, cluster } = plan;
+  const common = {
+    ...load,
+    written: writtenIn(folders),
+    hasHub,
+    cluster: cluster?.paths,
+    ...(locks.length > 0 && { locks }),
+  };
   const mountpoints = folders.map(({ mountpoint }) => mountpoint);
   return JSON.stringify(among === 'hosts' ? common : { ...common, stores, mountpoints });
 }
@@ -171,12 +188,16 @@ export function requireSameTerms(terms: readonly string[], among: 'hosts' | 'tas
 }
 
 /** A snapshot's root shows what is written there, and may ask the store whether something was. */
-function checkSnapshots(loads: readonly NamedPath[], writes: readonly NamedPath[]): void {
+function checkSnapshots(
+  loads: readonly NamedPath[],
+  writes: readonly NamedPath[],
+  areAll: boolean,
+): void {
   for (const { path } of [...loads, ...writes].filter(isWritten)) {
-    const root = loads.find((each) => isAtOrBelow(each.path, path));
+    const root = loads.find((each) => (areAll || each.from) && isAtOrBelow(each.path, path));
     if (!root) continue;
     throw invalidArgument(
-      `--snapshot keeps ${root.path} as it was loaded, so ${path} cannot take writes: write to a path outside it`,
+      `${root.from ? 'from=' : '--snapshot'} keeps ${root.path} as it was loaded, so ${path} cannot take writes: write to a path outside it`,
     );
   }
 }
@@ -203,6 +224,11 @@ function foldersOf(input: CommandInput, loads: Paths, writes: Paths): Folder[] {
 /** The option that has named the folder. */
 export function flagOf({ isWritten }: Pick<Folder, 'isWritten'>): string {
   return isWritten ? '--write-mount' : '--mount';
+}
+
+/** Whether the job's own peers make a snapshot. */
+export function makesSnapshot({ load, locks }: Plan): boolean {
+  return load.snapshot === true || locks.length > 0;
 }
 
 export function hasWrites({ folders }: Plan): boolean {

@@ -14,6 +14,7 @@ import { printable } from '../text/format.ts';
 import type { Plan } from './plan.ts';
 import { poll } from './poll.ts';
 import { TETHER } from './signals.ts';
+import { failureLines } from '../text/job-report.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;
@@ -83,7 +84,14 @@ export class Services {
 }
 
 export function loadFailure(status: JobStatus, advice?: string): RingloadError {
-  const lines = [`the load has failed: ${failureLine(status)}`, ...(advice ? [advice] : [])];
+  // The leader's list of the files may go with the job.
+  const { spec, failedFiles, counters } = status;
+  const files = spec.from ? failureLines(failedFiles, counters.failedFiles, Infinity) : [];
+  const lines = [
+    `the load has failed: ${failureLine(status)}`,
+    ...files,
+    ...(advice ? [advice] : []),
+  ];
   return new RingloadError(commonCause(status) ?? 'partially_failed', lines.join('\n'));
 }
 

@@ -1,7 +1,7 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
 import { invalidArgument } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { RingloadClient } from '../../client/client.ts';
+import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
@@ -11,6 +11,7 @@ import { printWarnings } from '../text/warn.ts';
 import type { ClusterPlan, WantedPath } from './cluster-plan.ts';
 import { JobHold } from './job-hold.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
+import { untilImported } from '../commands/loads/load-from.ts';
 
 /** Of a load that the job starts, if the cluster has so many members. */
 const COPY_COUNT = 2;
@@ -96,7 +97,8 @@ export class StandingCluster implements Peers {
   }
 
   /** The one place that decides which snapshot the job reads. @returns its id; undefined: the path stays plain */
-  async #choose({ path, snapshot }: WantedPath): Promise<string | undefined> {
+  async #choose({ path, snapshot, from }: WantedPath): Promise<string | undefined> {
+    if (from !== undefined) return this.#load(path, { from }, untilImported);
     if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#prefetch(path);
@@ -117,12 +119,20 @@ export class StandingCluster implements Peers {
     if (snapshots.length === 0) await this.#loadIfMissing(path, false);
   }
 
-  async #loadIfMissing(path: string, snapshot: boolean): Promise<string | undefined> {
-    const { path: _, paths: _paths, ...options } = this.#options.plan.load;
+  #loadIfMissing(path: string, snapshot: boolean): Promise<string | undefined> {
+    return this.#load(path, { ...(snapshot && { snapshot }), ifMissing: true }, untilPresent);
+  }
+
+  async #load(
+    path: string,
+    fields: SubmitRequest,
+    until: typeof untilImported,
+  ): Promise<string | undefined> {
+    const { path: _, paths: _paths, snapshot: _snapshot, ...options } = this.#options.plan.load;
     const replicas = options.replicas ?? (await this.#copyCount());
-    const { answer, failed } = await untilPresent(this.#context, this.#client, {
+    const { answer, failed } = await until(this.#context, this.#client, {
       path,
-      submit: { ...options, path, replicas, ...(snapshot && { snapshot }), ifMissing: true },
+      submit: { ...options, path, replicas, ...fields },
       wait: true,
       waitMaxMs: this.#cluster.waitMaxMs,
     });

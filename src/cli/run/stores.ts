@@ -13,6 +13,7 @@ import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
 import { parsePath } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import { isOfHub, WHOLE_HUB } from '../text/reader-addresses.ts';
+import { splitLock } from './locks.ts';
 
 export interface NamedPath {
   readonly path: string;
@@ -20,10 +21,13 @@ export interface NamedPath {
   readonly root: string;
   /** Each is `key=value`. */
   readonly settings: readonly string[];
+  /** Its lock file. */
+  readonly from?: string;
 }
 
 const WRITES = 'writes=through';
 const LIVE = 'writes=live';
+const OLD_VERSIONS = 'oldVersions=load';
 /** These describe a path, and not the way to its store. */
 const OF_ONE_PATH = /^(?:writes|bucket)=/;
 
@@ -47,6 +51,16 @@ export function namedPathOf(flag: '--load' | '--write', text: string): NamedPath
 
 export function isWritten({ settings }: NamedPath): boolean {
   return settings.includes(WRITES) || settings.includes(LIVE);
+}
+
+/** A `--load`. The job has its user's credentials, so it may fetch all old versions that these may. */
+export function loadedPathOf(text: string): NamedPath {
+  const { rest, from } = splitLock(text);
+  const named = namedPathOf('--load', rest);
+  if (from === undefined) return named;
+  const lacksSetting =
+    'oldVersions' in (kindOf(named.path)?.settings ?? {}) && !rest.includes(',oldVersions=');
+  return { ...named, from, settings: [...named.settings, ...(lacksSetting ? [OLD_VERSIONS] : [])] };
 }
 
 /** As `serve --mount` takes them. @param hasHub the whole hub is mounted too */

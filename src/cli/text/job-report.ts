@@ -31,7 +31,7 @@ export function jobReportLines(status: JobStatus): string[] {
     ...fieldLines(fields(status)),
     ...peerTable(status.peers),
     ...certificateTable(status.certificate),
-    ...failedFiles(status),
+    ...failedFileLines(status),
   ];
 }
 
@@ -136,6 +136,7 @@ function optionsText({ spec }: JobStatus): string {
     `copies ${spec.replicaCount}`,
     ...(spec.on ? [`on ${printable(selectionText(spec.on))}`] : []),
     spec.segmented ? `segments of ${formatSize(spec.segmentSizeBytes)}` : 'files not segmented',
+    ...(spec.from ? ['from a lock file'] : []),
     ...(spec.reload ? ['reload'] : []),
     ...(spec.fit === undefined ? [] : [spec.fit === true ? 'fit' : `fit ${formatSize(spec.fit)}`]),
     ...(spec.metadataOnly ? ['metadata only'] : []),
@@ -271,7 +272,11 @@ function certificateTable(certificate: Certificate | undefined): string[] {
   ];
 }
 
-function failedFiles({ failedFiles: files, counters, failedFilesSavedTo }: JobStatus): string[] {
+export function failedFileLines({
+  failedFiles: files,
+  counters,
+  failedFilesSavedTo,
+}: JobStatus): string[] {
   if (files.length === 0) return [];
   const total = Math.max(counters.failedFiles, files.length);
   return [
@@ -288,9 +293,10 @@ function failedFiles({ failedFiles: files, counters, failedFilesSavedTo }: JobSt
 export function failureLines(
   files: readonly Pick<FailedFile, 'path' | 'code' | 'message'>[],
   totalCount: number,
+  maxCount = FAILED_FILES_SHOWN_MAX,
 ): string[] {
   const shown = files
-    .slice(0, FAILED_FILES_SHOWN_MAX)
+    .slice(0, maxCount)
     .map(({ path, code, message }) => `  ${printable(path)}  ${code}: ${printable(message)}`);
   const rest = Math.max(totalCount, files.length) - shown.length;
   return rest > 0 ? [...shown, `  … and ${formatCount(rest)} more`] : shown;

@@ -56,6 +56,9 @@ const JOB_STARTS_FORMAT = 11;
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
 export const TAGS_FORMAT = 11;
 
+/** The first format with loads from lock files, and with the setting `oldVersions`. */
+const IMPORTS_FORMAT = 11;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -119,6 +122,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
   if (command.kind === 'snapshot.hold' && command.job) return JOB_STARTS_FORMAT;
   if (command.kind === 'snapshot.release' && command.start !== undefined) return JOB_STARTS_FORMAT;
+  if (command.kind === 'job.submit' && command.spec.from) return IMPORTS_FORMAT;
   if (command.kind === 'job.submit' && command.ifMissing)
     return command.ifMissing.followsRemoval ? JOB_STARTS_FORMAT : DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
@@ -191,6 +195,7 @@ const FORMAT_2_ENDPOINT = /^https?:\/\/[^/]+\/?$/;
  */
 function formatOfMount(path: string, { path: _path, ...settings }: MountChanges): number {
   if (settings['writes'] === 'live') return LIVE_FORMAT;
+  if (typeof settings['oldVersions'] === 'string') return IMPORTS_FORMAT;
   if (typeof settings['protectHidden'] === 'boolean') return HIDDEN_FORMAT;
   const isKnown = ([name, value]: [string, unknown]): boolean =>
     name === 'endpoint' && typeof value === 'string'

@@ -19,7 +19,6 @@ import {
   isActiveState,
   type JobRef,
   type JobRecord,
-  type RecordedSpec,
 } from './records/job-record.ts';
 import type { PathRecord } from './records/loaded-paths.ts';
 import type { Member } from './records/member.ts';
@@ -102,15 +101,17 @@ export const EMPTY_STATE: ClusterState = {
 /** The active job that loads the same; if there is none, the job of it that was created last. */
 export function newestJobOf(
   state: ClusterState,
-  spec: Pick<RecordedSpec, 'path' | 'paths' | 'index'>,
+  spec: Parameters<typeof isSameLoad>[1],
 ): JobRecord | undefined {
   return newestWhere(state, (job) => isSameLoad(job.spec, spec));
 }
 
-/** The job that the reference names. */
+/** The job that the reference names. A path means an import only if it has no other load. */
 export function jobOf(state: ClusterState, ref: JobRef): JobRecord | undefined {
   if ('id' in ref) return state.jobs.get(ref.id);
-  return newestWhere(state, ({ spec }) => isMeant(ref, spec));
+  const isNamed = ({ spec }: JobRecord): boolean => isMeant(ref, spec);
+  const load = 'path' in ref && newestWhere(state, (job) => isNamed(job) && !job.spec.from);
+  return load || newestWhere(state, isNamed);
 }
 
 function newestWhere(

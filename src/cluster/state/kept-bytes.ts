@@ -6,7 +6,12 @@ import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts'
 import { isOnRing } from './records/member.ts';
 import type { PinRecord } from './records/pin-record.ts';
 import { knowsDataSets, skipsRepeats } from './cluster-format.ts';
-import { inOrderOfKeeping, type SnapshotRecord } from './records/snapshot-record.ts';
+import {
+  countsFor,
+  importsPushedOut,
+  inOrderOfKeeping,
+  type SnapshotRecord,
+} from './records/snapshot-record.ts';
 import { SnapshotSets } from './records/snapshot-sets.ts';
 
 export interface KeptItem {
@@ -92,8 +97,8 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
   if (!snapshot || !isActiveState(job.state)) return 0;
   const before = state.snapshots.get(path) ?? { current: '', snapshots: [] };
   const all = skipsRepeats(state) ? inOrderOfKeeping(before) : before.snapshots.toReversed();
-  const own = all.filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus);
-  const old = own.slice(keepSnapshots - 1);
+  const own = all.filter((it) => countsFor(job.spec, it) && !it.isSurplus);
+  const old = job.spec.from ? importsPushedOut(before, job.spec) : own.slice(keepSnapshots - 1);
   const snapshots = all.flatMap((each): SnapshotRecord[] => {
     if (!old.includes(each)) return [each];
     if (each.tags) return [{ ...each, isSurplus: true }];

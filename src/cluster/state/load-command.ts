@@ -60,7 +60,8 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
   batchSize: (it) => valued('--batch-size', it.batchSize),
   segmentSizeBytes: (it) => valued('--segment-size', sizeOf(it.segmentSizeBytes)),
   segmented: (it) => given('--no-segmented', it.segmented === false),
-  // No remedy loads by an index file, and the others follow from the token.
+  // No remedy loads by an index file or a lock file, and the others follow from the token.
+  from: noFlag,
   index: noFlag,
   indexWithin: noFlag,
   linksWithin: noFlag,

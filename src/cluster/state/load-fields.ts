@@ -102,6 +102,8 @@ const ROWS = {
     ...equal('index', 'other', () => 'it has another version of the index file'),
     merge: (_job, { index }) => (index === undefined ? {} : { index }),
   },
+  // Its file is the same in all jobs of a line.
+  from: NO_OPTION,
   snapshot: further('snapshot', 'conflict', 'is loading it without a snapshot'),
   fit: equal('fit', 'conflict', ({ fit }) =>
     fit === undefined ? 'is loading all of it' : 'is loading a part of it (fit)',

@@ -39,7 +39,9 @@ function withJob(pin: PinRecord, job: JobRecord, { changes }: ClusterState): Pin
     return { ...rest, others: { ids: [...ids, id].slice(-JOB_MAX_COUNT), afterChange } };
   }
   const isAll =
-    takesAllFiles(recordOf(job)) && rootsOf(spec).some((root) => isAtOrBelow(root, pin.path));
+    !spec.from &&
+    takesAllFiles(recordOf(job)) &&
+    rootsOf(spec).some((root) => isAtOrBelow(root, pin.path));
   return others && isAll ? rest : pin;
 }
 

@@ -47,6 +47,10 @@ function obstacleOf(state: State, set: SnapshotSet): string | undefined {
     ({ spec }) => spec.snapshot && spec.path === set.root,
   );
   if (schedule && !schedule.isPaused) return 'its schedule has not published the next snapshot yet';
-  const isRolledBack = schedule ?? set.snapshots.some((it) => it.number > currentOf(set).number);
+  const current = currentOf(set);
+  if (current.imported !== undefined)
+    return "it is an import, which 'ringload load --from' with its lock file makes whole again";
+  const isRolledBack =
+    schedule ?? set.snapshots.some((it) => it.imported === undefined && it.number > current.number);
   return isRolledBack ? 'a rollback is in force, which a load would undo' : undefined;
 }

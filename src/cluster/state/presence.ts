@@ -103,7 +103,11 @@ function isUnfreedAt(state: ClusterState, load: PathRecord, path: string): boole
 }
 
 /** A snapshot would freeze the readers of a plain load, and stand in the way of another's snapshots. */
-function whyPlain(state: ClusterState, path: string, followsRemoval = false): string | undefined {
+export function whyPlain(
+  state: ClusterState,
+  path: string,
+  followsRemoval = false,
+): string | undefined {
   if (setsAround(state, path).length > 0) return 'a directory below it has snapshots';
   // The publisher of a directory above may try again after a failure.
   const counts = ({ state: now, spec }: JobRecord): boolean =>

@@ -4,6 +4,8 @@
  * A load without a change makes a *repeat*: a snapshot with a new number and the random digits of the one that has
  * the same files. Their ids form a *series*. An id of a series outlasts its own snapshot, for as long as any snapshot
  * has these files. So the state needs no list of ids, however often a directory is loaded.
+ *
+ * An import is of no series, because it may end before or after a load with a lower number.
  */
 import { digitsOfJob, partsOfId, snapshotIdFrom } from '../../base/model/snapshot-path.ts';
 import type { IdSeries, SnapshotRecord, SnapshotSet } from './records/snapshot-record.ts';
@@ -63,7 +65,7 @@ function isIn({ first, numbers, removed = [] }: IdSeries, number: number): boole
 
 function byAge({ snapshots }: SnapshotSet, files: string): SnapshotRecord[] {
   return snapshots
-    .filter((each) => filesOf(each) === files)
+    .filter((each) => filesOf(each) === files && each.imported === undefined)
     .sort((a, b) => partsOfId(a.id).number - partsOfId(b.id).number);
 }
 
@@ -84,6 +86,15 @@ export function nextId(
   const [from = number] = (repeated.isOpen && earlier.pop()) || [];
   const numbers = [...earlier, [from, number] as const].slice(-RANGE_MAX_COUNT);
   return { id, series: [...others, { ...repeated, numbers, isOpen: true }] };
+}
+
+/** The id of a new import, and the series with it. */
+export function importId(
+  set: SnapshotSet,
+  { number, jobId }: Pick<SnapshotRecord, 'number' | 'jobId'>,
+): ReturnType<typeof nextId> {
+  const series = (set.series ?? []).map(({ isOpen: _, ...closed }) => closed);
+  return { id: snapshotIdFrom(set.root, number, unusedDigits(set, jobId)), series };
 }
 
 /** A snapshot that was never repeated is a series of one, which is not stored. */
@@ -119,7 +130,7 @@ export function withoutId(set: SnapshotSet, id: string): SnapshotSet {
 
 /** Without the series whose files no snapshot has. */
 export function withLiveSeries({ series: all = [], ...set }: SnapshotSet): SnapshotSet {
-  const series = all.filter(({ files }) => set.snapshots.some((each) => filesOf(each) === files));
+  const series = all.filter(({ files }) => byAge(set, files).length > 0);
   return { ...set, ...(series.length > 0 && { series }) };
 }
 

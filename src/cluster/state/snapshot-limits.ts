@@ -9,7 +9,7 @@ import { DATA_SETS_FORMAT, membersHolding } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { sizeOf } from './record-size.ts';
 import { isActiveState, type RecordedSpec } from './records/job-record.ts';
-import { snapshotJobs, type SnapshotRecord } from './records/snapshot-record.ts';
+import { countsFor, snapshotJobs, type SnapshotRecord } from './records/snapshot-record.ts';
 import { SnapshotSets } from './records/snapshot-sets.ts';
 import { hasShare, SHARES_FORMAT } from './shares.ts';
 
@@ -72,7 +72,7 @@ export function snapshotLimitText(state: ClusterState, spec: RecordedSpec): stri
     const text = `${String(rootMaxCountOf(state))} paths have snapshots already`;
     return state.format < DATA_SETS_FORMAT ? text : `${text}, which is the limit: ${ROOTS_REMEDY}`;
   }
-  const own = state.snapshots.get(path)?.snapshots.filter(({ madeBy }) => madeBy === owner) ?? [];
+  const own = state.snapshots.get(path)?.snapshots.filter((it) => countsFor(spec, it)) ?? [];
   // A snapshot that pushes out another adds nothing.
   return own.length >= keepSnapshots ? undefined : sizeLimitText(state, owner);
 }

@@ -10,7 +10,7 @@ import {
   type RecordedSpec,
   type SnapshotSettings,
 } from './records/job-record.ts';
-import { currentOf, type SnapshotRecord } from './records/snapshot-record.ts';
+import { countsFor, currentOf, type SnapshotRecord } from './records/snapshot-record.ts';
 
 /** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
 export function snapshotSettingsOf(
@@ -42,20 +42,20 @@ export function keptCountOf(
   const active = lineOf(state.jobs, spec).findLast(
     (job) => job.spec.snapshot && (job.spec.owner ?? '') === owner,
   );
-  const made = state.snapshots.get(path)?.snapshots.findLast(({ madeBy }) => madeBy === owner);
+  const made = state.snapshots.get(path)?.snapshots.findLast((it) => countsFor(spec, it));
   const earlier = active?.spec ?? (made && snapshotSettingsOf(state, made));
   return earlier?.keepSnapshots ?? 1;
 }
 
-/** From the current snapshot. Undefined: there is none, or the load makes no snapshot. */
+/** From the current snapshot. Undefined: there is none, the load makes no snapshot, or either is an import. */
 export function departureOf(
   state: Pick<ClusterState, 'jobs' | 'snapshots'>,
   spec: RecordedSpec,
 ): Departure | undefined {
-  const set = spec.snapshot && state.snapshots.get(spec.path);
+  const set = spec.snapshot && !spec.from ? state.snapshots.get(spec.path) : undefined;
   const current = set && currentOf(set);
   const settings = current && snapshotSettingsOf(state, current);
-  if (!settings) return undefined;
+  if (!settings || current.imported !== undefined) return undefined;
   const fields = departedFields(spec, settings);
   return fields.length > 0 ? { id: current.id, settings, fields } : undefined;
 }

@@ -67,7 +67,7 @@ export const jobAccepted = named('JobAccepted', {
   jobId,
   outcome: optional(
     choice([...OUTCOMES, 'present']),
-    '`present`, only with `ifMissing`: there is no job to wait for. `jobId` has loaded the path, and may have left the list',
+    '`present`, only with `ifMissing` or `from`: there is no job to wait for. `jobId` has loaded the path, and may have left the list',
   ),
   snapshot: optional(text, 'with `present`: the id of the snapshot that has the path'),
   shortfall,

@@ -30,6 +30,7 @@ export const snapshot = named('Snapshot', {
     text,
     'id of the snapshot that readers were on when these files were published',
   ),
+  imported: optional(flag, 'true if it was loaded from a lock file'),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
   tags: optional(
     listOf(object({ name: text, by: text })),
@@ -74,6 +75,10 @@ export const snapshotsRemoved = named('SnapshotsRemoved', {
 export const snapshotUntagged = named('SnapshotUntagged', {
   id: described(text, 'of the snapshot that had the tag'),
   removed: described(flag, 'true if only the tag has kept that snapshot, so that it is gone'),
+});
+
+export const lockReceived = named('LockReceived', {
+  from: described(text, 'what a load names as `from`, within ten minutes'),
 });
 
 export const snapshotReleased = named('SnapshotReleased', { released: flag });

@@ -53,9 +53,13 @@ export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
   return (ctx.state.body ??= receiveBody(ctx, deps));
 }
 
-function receiveBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
+/** As {@link readBody}, for a route with limits of its own. */
+export function receiveBody(
+  ctx: HttpContext,
+  deps: HttpDeps,
+  { maxBytes = deps.services.limits.bodyMaxBytes, timeoutMs = BODY_TIMEOUT_MS } = {},
+): Promise<Buffer> {
   const { req } = ctx;
-  const maxBytes = deps.services.limits.bodyMaxBytes;
   const { held } = deps.requestLimits;
   const hold = held.of(ctx);
   const chunks: Buffer[] = [];
@@ -96,13 +100,13 @@ function receiveBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
         ),
       );
     };
-    const timer = deps.clock.setTimer(BODY_TIMEOUT_MS, () => {
+    const timer = deps.clock.setTimer(timeoutMs, () => {
       settle(
         fault ??
           new RefusedRequest(
             408,
             'deadline_exceeded',
-            `request body did not arrive within ${BODY_TIMEOUT_MS} ms`,
+            `request body did not arrive within ${timeoutMs} ms`,
           ),
       );
     });

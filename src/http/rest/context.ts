@@ -43,7 +43,7 @@ export type PortRole = 'rest' | 'worker';
 export interface HttpDeps {
   /** Services that no caller's rights limit. `ctx.state.services` has the others. */
   readonly services: Omit<HttpServices, keyof HttpState['services']>;
-  readonly loads: Pick<HttpServices['jobs'], 'loadsOf' | 'unfinishedAt'>;
+  readonly loads: Pick<HttpServices['jobs'], 'loadsOf' | 'unfinishedAt' | 'receiveLock'>;
   readonly requestLimits: RequestLimits;
   readonly logger: Logger;
   readonly clock: Clock;

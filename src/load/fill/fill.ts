@@ -140,12 +140,23 @@ export class Fill implements StoppableCommand {
   }
 }
 
-function storeSourceOf({ key, lengthBytes, fileSizeBytes, job }: LoadRequest): FillSource {
+function storeSourceOf({
+  key,
+  lengthBytes,
+  fileSizeBytes,
+  job,
+  importer,
+}: LoadRequest): FillSource {
   const { path, version, index, segmentSizeBytes } = key;
   const offset = index * segmentSizeBytes;
   const mayBeReplaced = job === undefined;
-  return {
-    kind: 'ufs',
-    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes, mayBeReplaced },
+  const range = {
+    path,
+    version,
+    sizeBytes: fileSizeBytes,
+    offset,
+    length: lengthBytes,
+    mayBeReplaced,
   };
+  return { kind: 'ufs', range: importer ? { ...range, importer } : range };
 }

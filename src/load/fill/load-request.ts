@@ -12,6 +12,7 @@ import type {
   SegmentRange,
 } from '../../cache/segment-cache.ts';
 import type { FillSource } from './data-plane.ts';
+import type { RangeRequest } from '../../stores/range-reads.ts';
 
 export interface LoadRequest {
   readonly key: SegmentKey;
@@ -47,6 +48,7 @@ export interface LoadRequest {
   readonly isFurther?: boolean;
   /** Fetch again although resident, unless this job put it there. */
   readonly reload?: boolean;
+  readonly importer?: RangeRequest['importer'];
   /** The file did not match its store's checksum, so a twin may be damaged too. */
   readonly isRefetched?: boolean | undefined;
   /** Read and check a resident copy before trusting it. */

@@ -330,10 +330,11 @@ function noHolder({ index, path }: SegmentKey): RingloadError {
 
 /**
  * Whether a fill of its own may succeed: it may have more sources, a load may evict what a read may not, and
- * a read may take a replaced version.
+ * a read or an import may take a replaced version.
  */
 function mayDoBetter(own: LoadRequest, failed: LoadRequest, error: RingloadError): boolean {
   if (error.code === 'cache_full') return admissionOf(own) !== admissionOf(failed);
+  if (own.importer && own.importer !== failed.importer) return true;
   if (error.code === 'ufs_changed') return own.job === undefined && failed.job !== undefined;
   return error.code === 'not_found' || error.code === 'segment_corrupt' || isUnreached(error);
 }

@@ -14,6 +14,7 @@ import type { WireError } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileRecord, RecordInventory } from '../../cache/file-catalog.ts';
+import type { RangeRequest } from '../../stores/range-reads.ts';
 import type { Inventory, SegmentKey } from '../../cache/segment-cache.ts';
 import type {
   ExpectedInventory,
@@ -101,6 +102,8 @@ export interface TaskOptions extends Copies {
   readonly metadataOnly: boolean;
   /** Fetch resident segments again, unless this job loaded them. */
   readonly reload: boolean;
+  /** Of an import: see `RangeRequest`. */
+  readonly importer?: RangeRequest['importer'];
   /** Read and check resident segments before reporting them as resident. */
   readonly deepVerify: boolean;
   /** In attempts below this, an unreachable source is waited for. The UFS is not used. */
@@ -285,6 +288,8 @@ export interface DiscardedFile {
   readonly segmentSizeBytes: number;
   /** Only for a home of the file: the record that takes the place of its own. */
   readonly mark?: FileRecord;
+  /** An import drops only the segments. */
+  readonly keepsRecord?: boolean;
 }
 
 export interface HashedSegment {

@@ -36,6 +36,7 @@ import { lockCacheDirectories } from './cache-locks.ts';
 import { dataDirAilment, measureDisks } from './disk-probes.ts';
 import { openAccess } from './open-access.ts';
 import { provenRevision } from './proven-revision.ts';
+import { openLockShelf } from '../../load/job/locks/io/lock-shelf.ts';
 
 /** @param scan reads the bytes of checks and moves outside the main thread */
 export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
@@ -62,6 +63,7 @@ export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
     openEarlierData: (parts) => EARLIER_RELEASES?.open(dataDir, parts),
     openStateFile: (own) => openStateFile(dataDir, own),
     openRevision: (own) => provenRevision(config.peer, own),
+    openLockShelf: () => openLockShelf(dataDir),
     openFailures: (job, own) => new FailureFile(dataDir, job, own),
     failureListOf: (job) => failureListPath(dataDir, job),
     watchAccess: (own) => openAccess({ ...options, logger: own }),

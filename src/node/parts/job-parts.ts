@@ -21,6 +21,9 @@ import { gatedStores } from '../../write/renames/rename-gate.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ReadParts } from './read-parts.ts';
 import { openExecutor, openMover } from './owner-parts.ts';
+import { unpacked } from '../../base/io/unpacked.ts';
+import { LockFiles } from '../../load/job/locks/lock-files.ts';
+import { SentLocks } from '../../load/job/locks/sent-locks.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -36,6 +39,7 @@ export interface JobParts {
   readonly slow: SlowMembers;
   readonly times: RunTimes;
   readonly rooms: Rooms;
+  readonly lockFiles: LockFiles;
   readonly caches: RemovalLink;
   readonly owners: OwnerLink;
   readonly deadVersions: DeadVersions;
@@ -87,7 +91,9 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     executor,
   });
   calls.taskCompare.handle((request) => comparer.compare(request));
+  const lockFiles = openLockFiles(context);
   const coordinator = new Coordinator({
+    lockFiles,
     stores: local.stores,
     cached: reads.names,
     caches,
@@ -157,6 +163,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     coordinator,
     times,
     rooms,
+    lockFiles,
     caches,
     owners: link,
     deadVersions,
@@ -165,6 +172,15 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     duties,
     slow,
   };
+}
+
+function openLockFiles({ wiring: { platform, local, cluster, closer } }: Context): LockFiles {
+  const { stores, clock } = local;
+  const { self, calls, ring, state } = cluster;
+  const shelf = platform.disks.openLockShelf();
+  const sent = new SentLocks({ self, shelf, calls, ring, state: () => state.current, clock });
+  closer.own('sent lock files', sent);
+  return new LockFiles({ sent, stores, clock, unpack: unpacked });
 }
 
 function openSlowMembers({

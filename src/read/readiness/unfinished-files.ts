@@ -82,7 +82,8 @@ function isWhole(load: PathRecord, root: string): boolean {
 function withoutRecord({ jobs }: ClusterState, root: string): Load[] {
   return [...jobs.values()]
     .filter(
-      ({ state, spec }) => (isActiveState(state) || spec.snapshot) && touches(reachOf(spec), root),
+      ({ state, spec }) =>
+        !spec.from && (isActiveState(state) || spec.snapshot) && touches(reachOf(spec), root),
     )
     .map(({ id, state, spec, numbers }) => ({
       jobId: id,

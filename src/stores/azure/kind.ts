@@ -1,5 +1,6 @@
 /** Azure Blob Storage, also with a hierarchical namespace (ADLS Gen2). */
 import {
+  OLD_VERSIONS,
   PROTECT_HIDDEN,
   ENDPOINT_WITH_PATH,
   percentDecoded,
@@ -21,6 +22,7 @@ const settings = {
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
   protectHidden: PROTECT_HIDDEN,
+  oldVersions: OLD_VERSIONS,
 } as const;
 
 export type AzureMount = MountOf<typeof settings>;

@@ -2,6 +2,7 @@
 import { bucketFault, ENDPOINT, ownBucket, percentDecoded } from '../kind.ts';
 import {
   RESPONSE_CHECKSUMS,
+  OLD_VERSIONS,
   PROTECT_HIDDEN,
   WRITES,
   type MountOf,
@@ -18,6 +19,7 @@ const settings = {
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
   protectHidden: PROTECT_HIDDEN,
+  oldVersions: OLD_VERSIONS,
 } as const;
 
 export type GcsMount = MountOf<typeof settings>;

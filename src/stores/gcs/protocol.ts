@@ -8,7 +8,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
-import type { RangeRequest } from '../range-reads.ts';
+import { lacksOldVersions, type RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { BearerTokens } from '../kit/bearer-tokens.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
@@ -78,6 +78,7 @@ export class GcsProtocol implements StoreProtocol {
   };
   readonly #tokens: BearerTokens | undefined;
   readonly #project: string | undefined;
+  readonly #mount: GcsMount;
 
   /** @throws config_invalid */
   constructor(mount: GcsMount, dependencies: UnderStoreDependencies) {
@@ -86,6 +87,7 @@ export class GcsProtocol implements StoreProtocol {
       throw new RingloadError('config_invalid', 'STORAGE_EMULATOR_HOST is not host:port or a URL');
     }
     this.origins = [origin];
+    this.#mount = mount;
     this.#project = mount.billingProject;
     // An emulator does not get the identity of the host.
     const isEmulator = !mount.endpoint && !!dependencies.env['STORAGE_EMULATOR_HOST'];
@@ -128,7 +130,7 @@ export class GcsProtocol implements StoreProtocol {
 
   /** Without `Accept-Encoding`, an object that is stored with gzip comes unpacked and whole. */
   request(range: RangeRequest, from: number): StoreRequest {
-    const generation = generationOf(range.version);
+    const generation = lacksOldVersions(range, this.#mount) ? '' : generationOf(range.version);
     const headers = { 'accept-encoding': 'gzip', ...rangeHeader(range, from) };
     return this.xml(range.path, generation ? `?generation=${generation}` : '', headers);
   }

@@ -32,6 +32,8 @@ import { isPageText, WEB_PAGE } from './web-pages.ts';
 import { canSendAgain, KeptBodies, sendAgain } from './writing/kept-bodies.ts';
 import { lackingRightText } from '../store-versions.ts';
 import { isForbidden, mayPass, type FindVersionId } from './version-ids.ts';
+import { lacksOldVersions } from '../range-reads.ts';
+import { kindOf } from '../table.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -336,9 +338,16 @@ export abstract class HttpStore implements UnderStore {
     if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw meant;
     const refusal = await this.#rethrow(meant, range).catch(toRingloadError);
     const mayBeLoaded = range.mayBeReplaced === true && refusal.code === 'ufs_changed';
-    const search = this.findVersionId?.({ path, version, mayBeLoaded, isLoaded: range.isLoaded });
+    const isRefused = lacksOldVersions(range, this.mount);
+    const isImported = range.importer !== undefined && !isRefused;
+    const { isLoaded } = range;
+    const search = this.findVersionId?.({ path, version, mayBeLoaded, isLoaded, isImported });
     const found = search && (await new Scope(`read ${path}`, [signal]).last(search));
     if (found?.id !== undefined) return { ...range, versionId: found.id };
+    if (isRefused && kindOf(path)?.keepsReplaced) {
+      const details = { ...refusal.details, needsAdmin: true };
+      throw new RingloadError(refusal.code, refusal.message, { details, cause: refusal });
+    }
     throw naming(refusal, found?.isForbidden && this.versionRights?.list);
   }
 

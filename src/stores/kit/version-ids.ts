@@ -1,6 +1,6 @@
 /**
  * Finds the id under which a bucket with versioning keeps a replaced or deleted version of an object. The
- * bucket is asked only after it has refused a version that a snapshot has, or the version on which an
+ * bucket is asked only after it has refused a version that a snapshot or an import has, or the version on which an
  * overwritten loaded file stays. So other reads and loads need neither further requests nor further rights.
  * The request by id still has the condition on the ETag.
  *
@@ -35,6 +35,8 @@ interface RefusedVersion extends FileVersion {
   readonly mayBeLoaded: boolean;
   /** See `RangeRequest`. */
   readonly isLoaded?: boolean | undefined;
+  /** A lock file names it, and its importer may have old versions. */
+  readonly isImported?: boolean;
 }
 
 interface Found {
@@ -72,6 +74,7 @@ export function versionIdFinder(
   return dependencies.onMainThread('version-id', async (file: RefusedVersion) => {
     const { path, version, mayBeLoaded, isLoaded } = file;
     const isWanted =
+      file.isImported === true ||
       (await loaded?.isInSnapshot(path, version)) === true ||
       (mayBeLoaded && isWorthSearching() && (isLoaded ?? (await loaded?.staysOn(path, version))));
     return isWanted ? ids.get(`${version}\0${path}`, ID_KEPT_MS, () => find(file)) : {};

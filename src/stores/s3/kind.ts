@@ -4,6 +4,7 @@ import {
   ENDPOINT,
   ownBucket,
   RESPONSE_CHECKSUMS,
+  OLD_VERSIONS,
   PROTECT_HIDDEN,
   WRITES,
   type MountOf,
@@ -29,6 +30,7 @@ const settings = {
   },
   writes: WRITES,
   protectHidden: PROTECT_HIDDEN,
+  oldVersions: OLD_VERSIONS,
   serverSideEncryption: {
     description:
       'the encryption that writes ask for unless their client names one, for a bucket whose policy demands it',

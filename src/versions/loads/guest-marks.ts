@@ -201,8 +201,9 @@ export class GuestMarks {
   }
 }
 
+/** An import changes nothing that a guest has. */
 function isActive(job: JobRecord | undefined): boolean {
-  return job !== undefined && isActiveState(job.state);
+  return job !== undefined && isActiveState(job.state) && !job.spec.from;
 }
 
 function markOf(job: JobRecord, cause: GuestMark['cause']): GuestMark {

@@ -72,6 +72,7 @@ async function world() {
       newJobId: () => jobId('new'),
       activeMaxCount: 10,
       segmentMaxBytes: 16 * 1024 * 1024,
+      defaultSegmentBytes: 16 * 1024 * 1024,
       failureListOf: (of) => `/failures/${of}`,
     });
     return { service, consensus, own, committed, answers, times };

@@ -177,6 +177,7 @@ export class World {
           return state === 'SUCCEEDED' ? undefined : { state, path };
         },
         loadsOf: async () => this.loads,
+        receiveLock: () => Promise.reject(new Error('the test has no lock file')),
         stop: async (ref) => respond(() => this.#stop(ref)),
         retry: async (ref) => respond(() => this.#retry(ref)),
         verify: async (ref, { repair }) => respond(() => this.#verify(ref, repair)),

@@ -1,4 +1,4 @@
-/** Lock files of a directory of the hosts. `features/clients/rebuild.test.ts` has a bucket with versioning. */
+/** Lock files of a directory of the hosts. `extended/rebuild-minio.test.ts` has a bucket with versioning. */
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import { world } from './cluster.ts';

@@ -78,6 +78,10 @@ export class FakeJobs {
   /** Thrown by every call while set. */
   fault: Error | undefined;
 
+  receiveLock({ length }: Uint8Array): Promise<string> {
+    return this.#respond(() => `sent:${'0'.repeat(32)}-${length}`);
+  }
+
   submit(spec: JobSpec): Promise<{ jobId: JobId; outcome: SubmitOutcome }> {
     return this.#respond(() => {
       if (spec.path.startsWith('s3://other')) {

@@ -25,6 +25,7 @@ export class SmallFiles {
   readonly state = memoryStateFile();
   mounts: readonly MountRecord[] = [];
   audit: readonly AuditEntry[] = [];
+  readonly locks = new Map<string, Uint8Array>();
   readonly notes = new Map<string, unknown>();
 
   constructor() {
@@ -46,6 +47,12 @@ export class SmallFiles {
       openEarlierData: () => undefined,
       openStateFile: () => this.state,
       openRevision: () => ({ isProven: () => false, prove: () => undefined }),
+      openLockShelf: () => ({
+        found: new Map([...this.locks].map(([name, { length }]) => [name, length])),
+        read: async (name) => this.locks.get(name),
+        write: (name, bytes) => whileAlive(() => this.locks.set(name, bytes)),
+        remove: (name) => whileAlive(() => this.locks.delete(name)),
+      }),
       openFailures: () => ({ append: () => undefined }),
       failureListOf: (job) => job,
       mountsFile: {

@@ -31,6 +31,7 @@ export const OPERATIONS = {
   'POST /v1/snapshots/release': 'release',
   'POST /v1/snapshots/tag': 'tag',
   'POST /v1/snapshots/untag': 'untag',
+  'POST /v1/snapshots/locks': { excuse: 'the model has no imports' },
   'PUT /v1/writes': 'put',
   'POST /v1/writes/begin': 'put',
   'POST /v1/writes/complete': 'put',
@@ -92,7 +93,7 @@ export const FIELDS: {
     typeof SENT | Excuse
   >;
 } = {
-  'POST /v1/jobs': { paths: SENT },
+  'POST /v1/jobs': { paths: SENT, from: { excuse: 'the model has no imports' } },
   'POST /v1/jobs/lookup': { paths: BY_PATH, index: BY_PATH },
   'POST /v1/jobs/:id/stop': { id: SENT },
   'POST /v1/jobs/:id/retry': { id: SENT },
@@ -169,7 +170,7 @@ export const FOREIGN_OPERATIONS: Readonly<Record<string, Excuse>> = {
 /** The files of the first bucket are of 2020 or 2022. */
 export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 
-type OptionName = Exclude<SpecField, 'path' | 'paths'> | 'every';
+type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from'> | 'every';
 
 export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   index: { values: Object.keys(INDEXES) as [string, ...string[]], warning: null },

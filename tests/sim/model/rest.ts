@@ -7,17 +7,17 @@ export interface Exchange {
   readonly method: string;
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** JSON, or the bytes of an object. */
+  /** JSON, the text of a lock file, or the bytes of an object. */
   readonly body?: unknown;
 }
 
 export interface Reply {
   readonly status: number;
   readonly isCutOff: boolean;
-  /** Of a stream, the last line. */
   /** The last of the `lines` of the body. */
   readonly value: unknown;
   readonly lines: readonly unknown[];
+  readonly text: string;
 }
 
 export function exchange(
@@ -35,7 +35,8 @@ export function exchange(
     setTimeout: () => socket,
   });
   const isObject = body instanceof Uint8Array;
-  const bytes = isObject ? body : Buffer.from(body === undefined ? '' : JSON.stringify(body));
+  const sentText = typeof body === 'object' && !isObject ? JSON.stringify(body) : body;
+  const bytes = isObject ? body : Buffer.from((sentText as string | undefined) ?? '');
   // In HTTP/1.0, a body has no chunks.
   const request = Object.assign(new IncomingMessage(socket as Socket), {
     method,
@@ -68,6 +69,7 @@ export function exchange(
         isCutOff,
         value: lines.at(-1),
         lines,
+        text,
       });
       socket.destroy();
     });

@@ -5,7 +5,7 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import type { StoreNeeds } from '../../../src/node/platform.ts';
 import { browseByList } from '../../../src/stores/browse.ts';
 import { versionIdFinder } from '../../../src/stores/kit/version-ids.ts';
-import type { RangeRequest } from '../../../src/stores/range-reads.ts';
+import { lacksOldVersions, type RangeRequest } from '../../../src/stores/range-reads.ts';
 import type { CopyRequest } from '../../../src/stores/store-writer.ts';
 import type { UnderStore } from '../../../src/stores/under-store.ts';
 import { MemoryWriter } from '../../support/memory/memory-writer.ts';
@@ -51,7 +51,8 @@ export class SharedBucket extends SimUfs {
           if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw thrown;
           const { path, version, offset, length, isLoaded } = range;
           const mayBeLoaded = range.mayBeReplaced === true && code === 'ufs_changed';
-          if ((await findId({ path, version, mayBeLoaded, isLoaded })).id === undefined)
+          const isImported = range.importer !== undefined && !lacksOldVersions(range, {});
+          if ((await findId({ path, version, mayBeLoaded, isLoaded, isImported })).id === undefined)
             throw thrown;
           yield Uint8Array.from(versionOf(path, version)!.bytes.subarray(offset, offset + length));
         }

@@ -141,7 +141,7 @@ export class Stage extends SimCluster {
     input: Routes[Name]['input'],
     body?: unknown,
     headers: Record<string, string> = {},
-  ): Promise<Routes[Name]['response'] & { readonly isCutOff: boolean }> {
+  ): Promise<Routes[Name]['response'] & { readonly isCutOff: boolean; readonly lock?: string }> {
     const { method, target } = call(name, {}, input);
     const own = { authorization: `Bearer ${by}`, 'idempotency-key': String(++this.#requestCount) };
     for (const untilMs = this.nowMs() + PATIENCE_MS; ;) {
@@ -162,11 +162,12 @@ export class Stage extends SimCluster {
       if (!error) {
         const fields = Object.entries({
           ...input,
-          ...(!(body instanceof Uint8Array) && (body as object)),
+          ...(typeof body === 'object' && !(body instanceof Uint8Array) && body),
         });
         const names = fields.flatMap(([field, value]) => (value === undefined ? [] : field));
         this.called.set(name, [...new Set([...(this.called.get(name) ?? []), ...names])]);
-        return { ...(reply.value as object), isCutOff: reply.isCutOff } as never;
+        const lock = name === 'GET /v1/snapshots/export' && { lock: reply.text };
+        return { ...(reply.value as object), ...lock, isCutOff: reply.isCutOff } as never;
       }
       const { code, detail } = error as { code: string; detail: string };
       if (
@@ -194,6 +195,21 @@ export class Stage extends SimCluster {
       life.ended.catch(() => undefined),
     ]);
     return (reply?.lines ?? []) as never;
+  }
+
+  /** The text of a lock file. @throws Refusal */
+  async export(caller: Caller, path: string, id?: string): Promise<string> {
+    const reply: { lock?: string } = await this.ask(caller, 'GET /v1/snapshots/export', {
+      path,
+      id,
+    });
+    return reply.lock!;
+  }
+
+  /** Sends the lock file, and submits its load. @throws Refusal */
+  async import(caller: Caller, lock: string, load: object) {
+    const { from } = await this.ask(caller, 'POST /v1/snapshots/locks', {}, lock);
+    return this.ask(caller, 'POST /v1/jobs', {}, { ...load, from });
   }
 
   /** A copy of an object onto itself, which only the S3 port takes. @throws Refusal */

@@ -5,7 +5,7 @@ import type { JobServiceOptions } from '../../../src/admin/services/job-service.
 import type { Clock } from '../../../src/base/clock.ts';
 import { Attempts } from '../../../src/write/once/attempt.ts';
 import { type PausesOptions, Pauses } from '../../../src/write/once/pauses.ts';
-import { PREFLIGHT_STAND_INS } from './load.ts';
+import { NO_LOCK_FILES, PREFLIGHT_STAND_INS } from './load.ts';
 
 const ignore = (): undefined => undefined;
 
@@ -24,6 +24,8 @@ export const JOB_SERVICE_STAND_INS = {
   ...PREFLIGHT_STAND_INS,
   cache: { check: () => Readable.from([]) },
   expectLoad: ignore,
+  lockFiles: NO_LOCK_FILES,
+  risks: { count: () => Promise.reject(new Error('the test has no snapshot')) },
   onJob: ignore,
   refuseOversized: async () => undefined,
   untilNumbered: async () => undefined,

@@ -98,10 +98,16 @@ export const SILENT_ROOMS = new Rooms({
   state: () => EMPTY_STATE,
 } as unknown as RoomsOptions);
 
+const noImport = (): never => {
+  throw new Error('the test has no import');
+};
+export const NO_LOCK_FILES = { entries: noImport, pin: noImport, receive: noImport };
+
 /** A cluster without guests, principals and snapshots. */
 export const COORDINATOR_STAND_INS = {
   checkedOf: () => undefined,
   compare: undefined,
+  lockFiles: NO_LOCK_FILES,
   cached: { areKnown: async () => false, list: unexpected },
   caches: EMPTY_CACHES,
   rooms: SILENT_ROOMS,

@@ -24,7 +24,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
   const { snapshots, stale } = list;
   const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
   const rows = snapshots.map((each) => [
-    `${each.id}${each.current ? ' (current)' : ''}`,
+    `${each.id}${each.current ? ' (current)' : ''}${each.imported ? ' (import)' : ''}`,
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
     formatCount(each.fileCount),
     formatSize(each.bytes),

@@ -13,7 +13,7 @@ interface LoadFlag<Value = unknown> extends OptionSpec {
   readonly read?: (input: CommandInput, name: string) => Value;
 }
 type Flags<Field extends keyof SubmitRequest> = { [Name in Field]: LoadFlag<SubmitRequest[Name]> };
-type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew';
+type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew' | 'from';
 
 const bytesOf = (input: CommandInput, name: string) => input.bytes(name);
 const upTo = (max: number) => (input: CommandInput, name: string) =>
@@ -158,6 +158,11 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   ignoreNew: {
     flags: '--ignore-new',
     description: 'make the snapshot although files keep being added; it may lack those',
+  },
+  from: {
+    flags: '--from <file>',
+    description:
+      'load exactly the files of a lock file (local, - for stdin, or in a store) as a snapshot that other readers do not get, and print its id',
   },
 };
 

@@ -96,9 +96,12 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
   if (every !== undefined && input.flag('plan')) {
     throw invalidArgument('--plan and --every cannot be used together: a plan changes nothing');
   }
-  if (input.flag('ifMissing') && (every !== undefined || input.flag('plan'))) {
+  const once = input.flag('ifMissing')
+    ? '--if-missing'
+    : input.text('from') !== undefined && '--from';
+  if (once && (every !== undefined || input.flag('plan'))) {
     const other = every === undefined ? '--plan' : '--every';
-    throw invalidArgument(`--if-missing and ${other} cannot be used together`);
+    throw invalidArgument(`${once} and ${other} cannot be used together`);
   }
   const submit = fieldsOf(input);
   const { source, name, warning } = await sourceOf(input, input.args);

@@ -59,6 +59,8 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   printWarnings(context.terminal, request.warning);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
+  if (request.submit.from !== undefined)
+    return (await import('./load-from.ts')).loadFrom(context, client, request);
   if (request.submit.ifMissing) return loadIfMissing(context, client, request);
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
   const { response, waitMaxMs } = await submitWhole(context, client, request, send);

@@ -23,6 +23,8 @@ export function withSelections(before: ClusterState, state: ClusterState): Clust
   if (!guests || jobs === before.jobs) return state;
   const begun = [...jobs.values()].filter(({ id, run, spec }) => {
     const old = before.jobs.get(id);
+    // Guests copy what readers get.
+    if (spec.from && state.snapshots.has(spec.path)) return false;
     return old?.run !== run || old.spec.on !== spec.on;
   });
   const added = begun.flatMap(({ spec }) => selectionOf(spec) ?? []);

@@ -47,7 +47,7 @@ export function withLoadedPaths(before: ClusterState, state: ClusterState): Clus
     records = afterLostVersions(records, before, state);
   for (const old of state.jobs === before.jobs ? [] : activeJobsIn(before.jobs)) {
     const job = state.jobs.get(old.id);
-    if (!job || isActiveState(job.state)) continue;
+    if (!job || isActiveState(job.state) || job.spec.from) continue;
     records = withEndedRun(records, job, state, holds);
     if (holds) records = afterRun(records, job, before, state);
   }

@@ -9,7 +9,9 @@ import { done, refuse, type Applied, type ClusterState } from '../cluster-state.
 import type { CommandOf } from '../commands.ts';
 import type { JobRecord, RecordedSpec } from '../records/job-record.ts';
 import {
+  countsFor,
   currentOf,
+  inLineOf,
   inOrderOfKeeping,
   isHeldOrTagged,
   ownerOf,
@@ -26,6 +28,7 @@ import { LOADS_FORMAT } from '../records/changes.ts';
 import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
 import { settingsOf } from '../load-fields.ts';
+import { importObstacle, withImport } from './apply-import.ts';
 
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
 const HOLDER_MAX_COUNT = 2000;
@@ -84,7 +87,7 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
     return knowsDataSets(state) ? `${text}; ${remedy}` : text;
   }
   const limit = snapshotLimitText(state, spec);
-  return limit && `snapshot of ${path}: ${limit}`;
+  return limit ? `snapshot of ${path}: ${limit}` : importObstacle(state, spec);
 }
 
 /** The state with a run that begins. If it makes a snapshot, it takes the next number. */
@@ -92,7 +95,7 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
   const { snapshotNumber: _, isShared: _shared, ...job } = begun;
   if (!job.spec.snapshot) return { ...state, jobs: new Map(state.jobs).set(job.id, job) };
   const lastSnapshot = state.lastSnapshot + 1;
-  const shared = sharesRecords(state) && { isShared: true as const };
+  const shared = sharesRecords(state) && !job.spec.from && { isShared: true as const };
   const jobs = new Map(state.jobs).set(job.id, { ...job, ...shared, snapshotNumber: lastSnapshot });
   return { ...state, jobs, lastSnapshot };
 }
@@ -105,12 +108,18 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
 export function publish(
   state: ClusterState,
   job: JobRecord,
-  { checkpoint, atMs, listed, afterChange }: CommandOf<'job.finish'>,
+  verdict: CommandOf<'job.finish'>,
 ): ClusterState {
+  const { checkpoint, atMs, listed, afterChange } = verdict;
   const { spec, snapshotNumber: number, id: jobId } = job;
   const space = spaceOfPass(job, checkpoint.pass);
   if (job.state !== 'SUCCEEDED' || !listed || !space || number === undefined) return state;
   const { path: root, keepSnapshots: keepCount = 1, owner: madeBy = '' } = spec;
+  if (spec.from) {
+    const made = withImport(state, job, space, { ...verdict, listed });
+    const next = withSet(state, made.set);
+    return made.set.current === made.id ? withStep(next, root) : next;
+  }
   const set = state.snapshots.get(root);
   const content = {
     number,
@@ -127,7 +136,7 @@ export function publish(
   const hasSameFiles = knowsDataSets(state)
     ? current && filesOf(current) === filesOf(listed)
     : current?.digest === listed.digest;
-  const isSame = hasSameFiles && current?.madeBy === madeBy;
+  const isSame = hasSameFiles && current && countsFor(spec, current);
   const same = (job.scheduleId ?? job.follows) && isSame ? current : undefined;
   const next = set && !same && knowsDataSets(state) ? nextId(set, content) : undefined;
   const { id, createdAtMs, holders } = same ?? {
@@ -152,7 +161,7 @@ export function publish(
       ...(predecessor && { predecessor }),
     },
   ];
-  const own = all.filter((each) => each.madeBy === madeBy);
+  const own = all.filter((each) => countsFor(spec, each));
   const surplus = inOrderOfKeeping({ current: id, snapshots: all })
     .filter((each) => own.includes(each) && each !== uncounted)
     .slice(keepCount);
@@ -182,9 +191,13 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
     if (!schedule.spec.snapshot || schedule.spec.path !== root) continue;
     schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
   }
-  const stopped = withoutLoads({ ...state, schedules }, (path) => path === root, atMs);
+  const publishes = ({ path, from }: RecordedSpec): boolean => path === root && !from;
+  const stopped = withoutLoads({ ...state, schedules }, publishes, atMs);
+  // This publishes an import, so the next rollback returns from it.
+  const isNew = wanted.imported !== undefined && !inLineOf(set).includes(wanted);
+  const shown = { ...withSurplus(wanted, false), ...(isNew && { predecessor: set.current }) };
   const snapshots = set.snapshots.map((each) =>
-    each === wanted ? withRollback(withSurplus(each, false), false) : withRollback(each, true),
+    each === wanted ? withRollback(shown, false) : withRollback(each, true),
   );
   return done(withStep(withSet(stopped, { ...set, current: wanted.id, snapshots }), root), null);
 }
@@ -258,7 +271,9 @@ export function withoutRoots(
   );
   const marks = ended.map((path) => ({ kind: 'removal', path, isDeep: true }) as const);
   const doubted = marks.length > 0 ? withChanges(state, marks) : state;
-  return withLaterWrites(withoutLoads({ ...doubted, snapshots, schedules }, isMeant, atMs));
+  return withLaterWrites(
+    withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs),
+  );
 }
 
 function withStep(state: ClusterState, path: string): ClusterState {
@@ -272,13 +287,13 @@ function withLaterWrites(state: ClusterState): ClusterState {
 
 function withoutLoads(
   state: ClusterState,
-  isMeant: (root: string) => boolean,
+  isMeant: (spec: RecordedSpec) => boolean,
   atMs: number | undefined,
 ): ClusterState {
   const jobs = new Map(state.jobs);
   for (const job of snapshotJobs(state)) {
     const endedAtMs = atMs ?? job.runStartedAtMs + (job.runElapsedMs ?? 0);
-    if (isMeant(job.spec.path)) jobs.set(job.id, { ...job, state: 'STOPPED', endedAtMs });
+    if (isMeant(job.spec)) jobs.set(job.id, { ...job, state: 'STOPPED', endedAtMs });
   }
   return { ...state, jobs };
 }

@@ -211,6 +211,8 @@ function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | undefined
     if (load.index === undefined) return rootsOf(load);
     return state.format >= SHARES_FORMAT ? load.indexWithin : undefined;
   };
+  // An import has records of its own.
+  if (spec.from) return undefined;
   const own = reachOf(spec);
   const search = own && new RootSearch(own);
   const overlaps = (other: readonly string[] | undefined): boolean =>
@@ -218,6 +220,7 @@ function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | undefined
   return [...state.jobs.values()].find(
     (job) =>
       isActiveState(job.state) &&
+      !job.spec.from &&
       (job.spec.segmentSizeBytes !== spec.segmentSizeBytes ||
         job.spec.segmented !== spec.segmented) &&
       !isSameLoad(job.spec, spec) &&

@@ -21,9 +21,9 @@ import { gapsOf, mergedSpec, takenSpec, type Asked } from '../load-fields.ts';
 
 type Request = Inheritance & Pick<JobRecord, 'spec'>;
 
-/** The job of a schedule begins with a listing that is older than the job. */
-function hasListed({ numbers, scheduleId, state }: JobRecord): boolean {
-  return (numbers ?? scheduleId) !== undefined || state !== 'WAITING';
+/** The job of a schedule begins with a listing that is older than the job. An import lists no store. */
+function hasListed({ numbers, scheduleId, state, spec }: JobRecord): boolean {
+  return !spec.from && ((numbers ?? scheduleId) !== undefined || state !== 'WAITING');
 }
 
 /**

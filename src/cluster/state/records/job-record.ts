@@ -38,6 +38,8 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly when?: string;
   /** The snapshot may lack the files that appear after the start of the load. */
   readonly ignoreNew?: true;
+  /** The load is an import: see `apply/apply-import.ts`. From cluster format 11 on. */
+  readonly from?: LockSource;
   readonly metadataOnly?: boolean;
   readonly reload?: boolean;
   readonly verify?: boolean;
@@ -48,6 +50,23 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly keepDeleted?: boolean;
   /** The principal on whose account the job runs. */
   readonly owner?: string;
+}
+
+/** The lock file of an import, and what its request may do. */
+export interface LockSource {
+  /** A path in a store, or the name of a file that was sent. */
+  readonly file: string;
+  readonly version: string;
+  readonly sizeBytes: number;
+  /** Decides whether a store gives the versions that it has replaced or deleted. */
+  readonly role: 'load' | 'admin';
+  /** Its snapshot may be the first of the directory, which is the current one. */
+  readonly mayPublish?: true;
+}
+
+/** Equal for the imports of one lock file. Empty for any other load. */
+export function lockNameOf({ from }: Pick<RecordedSpec, 'from'>): string {
+  return from ? `${from.version} ${from.file}` : '';
 }
 
 export type RecordedState =
@@ -343,7 +362,7 @@ export function activeJobsIn(jobs: ReadonlyMap<JobId, JobRecord>): readonly JobR
   return active;
 }
 
-type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index'>;
+type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index' | 'from' | 'owner'>;
 
 /** The name by which a request refers to a job. */
 export type JobRef =
@@ -355,8 +374,10 @@ export type JobRef =
   /** The newest job with that alias. */
   | { readonly alias: string };
 
-/** Whether both load the same path, the same paths, or what the same index file lists. */
+/** Whether both load the same path, the same paths, or what the same index file lists. Each principal has imports of its own. */
 export function isSameLoad(left: Loaded, right: Loaded): boolean {
+  if (lockNameOf(left) !== lockNameOf(right) || (left.from && left.owner !== right.owner))
+    return false;
   if ((left.index === undefined) !== (right.index === undefined)) return false;
   if (left.index === undefined && left.paths && right.paths) {
     return isSameList(left.paths, right.paths);

@@ -241,8 +241,9 @@ export function unfinishedLoadOf(
   return newest?.state === 'SUCCEEDED' ? undefined : newest;
 }
 
+/** Without imports, which change no record that other readers get. */
 export function activeJobsAround({ jobs }: LoadedState, path: string): JobRecord[] {
-  return activeJobsIn(jobs).filter(({ spec }) => touches(reachOf(spec), path));
+  return activeJobsIn(jobs).filter(({ spec }) => !spec.from && touches(reachOf(spec), path));
 }
 
 /** Whether a load, ended or active, has a path at, above or below this one. */

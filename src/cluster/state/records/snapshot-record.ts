@@ -7,10 +7,16 @@
  * a space for garbage that it does not know yet.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { activeJobsIn, isActiveState, type JobRecord } from './job-record.ts';
+import {
+  activeJobsIn,
+  isActiveState,
+  lockNameOf,
+  type JobRecord,
+  type RecordedSpec,
+} from './job-record.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
-import { SHARED_END } from '../../../base/model/snapshot-path.ts';
+import { IMPORT_END, SHARED_END } from '../../../base/model/snapshot-path.ts';
 import type { SnapshotRecord, SnapshotSet, SnapshotTag } from './snapshot-set.ts';
 import type { SnapshotSets } from './snapshot-sets.ts';
 
@@ -38,11 +44,12 @@ export function startsDigestOf({
 
 /** Undefined unless the job makes a snapshot. */
 export function spaceOfPass(
-  { id, snapshotNumber, isShared }: JobRecord,
+  { id, snapshotNumber, isShared, spec }: JobRecord,
   pass: number,
 ): string | undefined {
   if (snapshotNumber === undefined) return undefined;
-  return `@${String(snapshotNumber)}.${id}.${String(pass)}${isShared ? SHARED_END : ''}`;
+  const end = spec.from ? IMPORT_END : isShared ? SHARED_END : '';
+  return `@${String(snapshotNumber)}.${id}.${String(pass)}${end}`;
 }
 
 /** Whether no snapshot has this space, or ever will. */
@@ -109,7 +116,14 @@ export function setsAround(
 }
 
 /** The current snapshot and its line of predecessors, then the others from new to old. */
-export function inOrderOfKeeping({
+export function inOrderOfKeeping(
+  set: Pick<SnapshotSet, 'current' | 'snapshots'>,
+): SnapshotRecord[] {
+  return [...new Set([...inLineOf(set), ...set.snapshots.toReversed()])];
+}
+
+/** The current snapshot and its line of predecessors. */
+export function inLineOf({
   current,
   snapshots,
 }: Pick<SnapshotSet, 'current' | 'snapshots'>): SnapshotRecord[] {
@@ -117,5 +131,29 @@ export function inOrderOfKeeping({
   const line = new Set<SnapshotRecord>();
   for (let next = named(current); next && !line.has(next); next = named(next.predecessor))
     line.add(next);
-  return [...new Set([...line, ...snapshots.toReversed()])];
+  return [...line];
+}
+
+type Maker = Pick<RecordedSpec, 'owner' | 'from' | 'keepSnapshots'>;
+
+/** Whether the snapshot counts toward the number that a load keeps. Imports and publications count apart. */
+export function countsFor({ owner = '', from }: Maker, snapshot: SnapshotRecord): boolean {
+  return snapshot.madeBy === owner && (snapshot.imported === undefined) === (from === undefined);
+}
+
+/** The snapshots that a further import pushes out. Readers keep the current one, and the way back from it. */
+export function importsPushedOut(
+  { current, snapshots }: Pick<SnapshotSet, 'current' | 'snapshots'>,
+  maker: Maker,
+): SnapshotRecord[] {
+  const spared = [current, snapshots.find(({ id }) => id === current)?.predecessor];
+  return snapshots
+    .filter((it) => countsFor(maker, it) && !it.isSurplus && !spared.includes(it.id))
+    .reverse()
+    .slice((maker.keepSnapshots ?? 1) - 1);
+}
+
+/** The snapshot that the principal of this import has made from the same lock file. */
+export function importOf(set: SnapshotSet | undefined, spec: Maker): SnapshotRecord | undefined {
+  return set?.snapshots.find((it) => countsFor(spec, it) && it.imported === lockNameOf(spec));
 }

@@ -71,6 +71,8 @@ export interface SnapshotRecord extends Copies {
   readonly predecessor?: string;
   /** From format 10 on. `snapshotSettingsOf` also knows those of earlier snapshots. */
   readonly settings?: SnapshotSettings;
+  /** Present in an import: `lockNameOf` its load. From format 11 on. */
+  readonly imported?: string;
   /** Newer ones of its maker have pushed it out: it goes with its last holder or tag. Never the current one. */
   readonly isSurplus?: true;
 }

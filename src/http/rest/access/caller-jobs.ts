@@ -17,6 +17,7 @@ import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
 import { requireAdmin, type Use } from './use.ts';
 import type { HttpServices } from '../services.ts';
 import type { RequestLimits } from '../request-limits.ts';
+import { sentLockOf } from '../../../load/job/spec/lock-file.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 
@@ -153,9 +154,14 @@ export class CallerJobs {
     if (!this.#isLimited) return status;
     const { caller } = this.#use;
     const { failure, warning } = status;
+    const { from } = status.spec;
     const isConfined = job.spec.linksWithin?.every((path) => mayUse(caller, path));
     return {
       ...status,
+      ...(from &&
+        !mayUse(caller, from.file) && {
+          spec: { ...status.spec, from: { ...from, file: '', version: '' } },
+        }),
       ...(failure && { failure: messageFor(caller, failure) }),
       ...(warning !== undefined && { warning: textFor(caller, warning) }),
       failedFiles: await failuresFor(this.#use, status.failedFiles, isConfined),
@@ -231,7 +237,22 @@ export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   // An index file may list any path of the caller.
   const limit = await use.links.limit(spec.index ? undefined : roots);
   const isOwned = use.caller !== ANYONE || spec.snapshot;
-  return { ...spec, ...limit, ...(isOwned && { owner: use.caller.name }) };
+  return {
+    ...spec,
+    ...limit,
+    ...(await importOf(use, spec)),
+    ...(isOwned && { owner: use.caller.name }),
+  };
+}
+
+/** @throws forbidden for a lock file that the caller may not read */
+async function importOf({ caller, links }: Use, { from }: JobSpec): Promise<Pick<JobSpec, 'from'>> {
+  if (!from) return {};
+  if (!sentLockOf(from.file)) {
+    requireUse(caller, from.file);
+    await links.require({ path: from.file });
+  }
+  return { from: { ...from, role: caller.role === 'admin' ? 'admin' : 'load' } };
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */

@@ -214,6 +214,8 @@ async function planFor(
 ): Promise<LoadPlan> {
   const { services, caller } = call;
   const { files } = services;
+  if (spec.from)
+    throw invalidArgument('a plan does not take from: the last line of a lock file has its size');
   if (spec.ifMissing)
     throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
   const owner = (spec.snapshot ?? caller !== ANYONE) && { owner: caller.name };

@@ -1,16 +1,20 @@
 /** Routes for lock files. A load with `from` imports one. */
 import { once } from 'node:events';
 import * as z from 'zod';
-import { RingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { pathText } from '../../../load/job/spec/fields.ts';
-import { lockText } from '../../../load/job/spec/lock-file.ts';
+import { lockText, SENT_LOCK_LIMITS, tooLarge } from '../../../load/job/spec/lock-file.ts';
 import { mayUse } from '../../../read/rights/principal.ts';
 import { snapshotFiles } from '../../../read/snapshots/snapshot-files.ts';
 import { problemOf } from '../problem.ts';
 import { beginLiveResponse, clientGone, LINES_TYPE } from '../reply.ts';
-import { raw, route, type Call, type Route } from '../route.ts';
+import { json, raw, route, type Call, type Route } from '../route.ts';
 import { snapshotAt } from './snapshots.ts';
+import { lockReceived } from '../../../contract/schemas/snapshots.ts';
+import { receiveBody } from '../body.ts';
+
+const SEND_TIMEOUT_MS = 60_000;
 
 export const LOCK_ROUTES = [
   route('GET /v1/snapshots/export', {
@@ -34,6 +38,22 @@ export const LOCK_ROUTES = [
     },
     run: ({ path, id }, call) =>
       call.deps.requestLimits.streams.run(() => sendLock(call, path, id), call.caller.name),
+  }),
+
+  route('POST /v1/snapshots/locks', {
+    right: { role: 'load', paths: 'none' },
+    summary:
+      'Send a lock file for a load with `from`. The body is the file, with or without gzip: up to 250,000 entries and 32 MiB',
+    output: { 200: json(lockReceived, 'the file is valid, and several members have it') },
+    run: async (_input, { ctx, deps }) => {
+      const limits = { maxBytes: SENT_LOCK_LIMITS.maxBytes, timeoutMs: SEND_TIMEOUT_MS };
+      const bytes = await receiveBody(ctx, deps, limits).catch((thrown: unknown) => {
+        throw toRingloadError(thrown).code === 'payload_too_large'
+          ? tooLarge('the lock file')
+          : thrown;
+      });
+      return { from: await deps.loads.receiveLock(bytes) };
+    },
   }),
 ] satisfies readonly Route[];
 

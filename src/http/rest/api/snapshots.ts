@@ -280,8 +280,10 @@ export function predecessorOf(
   all: readonly SnapshotStatus[],
   { id, predecessor }: SnapshotStatus,
 ): SnapshotStatus | undefined {
+  const at = all.findIndex((each) => each.id === id);
   return (
-    all.find((each) => each.id === predecessor) ?? all[all.findIndex((each) => each.id === id) - 1]
+    all.find((each) => each.id === predecessor) ??
+    all.findLast((each, index) => index < at && !each.imported)
   );
 }
 

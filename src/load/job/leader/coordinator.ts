@@ -275,9 +275,9 @@ export class Coordinator {
     }
   }
 
-  #takeNumber({ id: jobId, run }: JobRecord, term: Term): Promise<PassNumber> | undefined {
+  #takeNumber({ id: jobId, run, spec }: JobRecord, term: Term): Promise<PassNumber> | undefined {
     const before = this.#state;
-    if (!before || before.format < LOADS_FORMAT) return undefined;
+    if (!before || before.format < LOADS_FORMAT || spec.from) return undefined;
     const committed = this.#options.commit({ kind: 'job.pass', jobId, run, term });
     return committed.then(() => passNumberOf(this.#state ?? before, jobId));
   }

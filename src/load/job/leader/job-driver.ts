@@ -55,7 +55,7 @@ export class JobDriver {
   constructor(options: DriverOptions) {
     this.#options = options;
     this.#placement = options.start.placement;
-    this.#run = new JobRun({ ...options.start, removesDeleted: true });
+    this.#run = new JobRun({ ...options.start, removesDeleted: !options.start.spec.from });
     this.#lastFree = options.start.lastFree ?? 0;
     const { clock, random, logger, stores, cached, start } = options;
     this.#attempts = new Attempts({ clock, random, limits: start.limits });
@@ -67,6 +67,7 @@ export class JobDriver {
       clock,
       logger,
       cached,
+      lockFiles: options.lockFiles,
     });
     this.#context = {
       options,
@@ -158,7 +159,7 @@ export class JobDriver {
   }
 
   #guestWaitFor(spec: DriverOptions['start']['spec']): GuestWait | undefined {
-    const awaitGuests = this.#options.guests(spec);
+    const awaitGuests = spec.from ? undefined : this.#options.guests(spec);
     return awaitGuests && new GuestWait(() => markForGuests(this.#context), awaitGuests);
   }
 

@@ -1,5 +1,5 @@
 /**
- * Lists what a job loads: the pages of its path, or of all the paths that it names. It asks the store
+ * Lists what a job loads: the pages of its path, of all the paths that it names, or of its lock file. It asks the store
  * again while that may help. If the store is away and the caches know all names, they respond.
  *
  * A timeout applies to one page, never to the whole listing.
@@ -23,6 +23,7 @@ import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { KeptPages } from './checked-listing.ts';
+import { LockPages, type LockPagesOptions } from '../locks/lock-pages.ts';
 
 /** After so many attempts a load goes on with what the caches know, if they know everything. */
 const ATTEMPTS_BEFORE_CACHES = 3;
@@ -39,6 +40,8 @@ export interface JobListerOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. Absent: the store has to respond. */
   readonly cached?: CachedObjects | undefined;
+  /** Absent: the job is no import. */
+  readonly lockFiles?: LockPagesOptions['files'];
 }
 
 export interface CachedObjects {
@@ -69,7 +72,8 @@ export class JobLister {
   constructor(options: JobListerOptions) {
     this.#options = options;
     const { spec } = options;
-    if (hasOneRoot(spec)) this.#pages = this.#pagesOfRoot(spec.path);
+    if (spec.from) this.#pages = this.#pagesOfLock(spec.from);
+    else if (hasOneRoot(spec)) this.#pages = this.#pagesOfRoot(spec.path);
   }
 
   /** Says that the index file has paths that are not loaded, and that changes may go unnoticed. */
@@ -157,6 +161,14 @@ export class JobLister {
     if (stores.mounts.includes(path)) return;
     // The store may have got files below the path that the caches do not know.
     throw this.#storeFailure ?? fromWireError(nothingAt(path));
+  }
+
+  #pagesOfLock(source: LockPagesOptions['source']): PageSource {
+    const { spec, stores, signals, lockFiles: files } = this.#options;
+    invariant(files !== undefined, 'only a driver lists an import');
+    const ask: LockPagesOptions['ask'] = (request) =>
+      signals.runAbortable((signal) => this.#insist(() => request(signal), signal));
+    return new LockPages({ spec, source, files, stores, ask });
   }
 
   #pagesOfRoot(root: string): PageSource {

@@ -79,7 +79,8 @@ export class JobPreflight {
     }
     // When one of several paths does not exist, the job reports it as a failed file.
     // A load that waits for its marker may begin before the first file is there.
-    if (spec.paths ?? spec.when) return spec;
+    // The store may have deleted all files of an import.
+    if (spec.paths ?? spec.when ?? spec.from) return spec;
     try {
       const page = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
         store.list(

@@ -35,7 +35,8 @@ export class DeletedWaits {
     for (const [id, { run }] of this.#searches)
       if (jobs.get(id)?.run !== run) this.#searches.delete(id);
     const job = jobs.get(parseLease(holder).jobId);
-    if (!job || !isActiveState(job.state) || job.spec.keepDeleted || !leader) return undefined;
+    const removesDeleted = job && !job.spec.keepDeleted && !job.spec.from;
+    if (!removesDeleted || !isActiveState(job.state) || !leader) return undefined;
     const search = this.#searches.get(job.id) ?? { run: job.run, isOver: false };
     this.#searches.set(job.id, search);
     if (search.isOver) return undefined;

@@ -176,7 +176,7 @@ export class Executor {
   }
 
   /** Deletes a file whose bytes do not match the checksum of its object. */
-  async discard({ mark, ...file }: DiscardedFile): Promise<void> {
+  async discard({ mark, keepsRecord, ...file }: DiscardedFile): Promise<void> {
     const { path, version, sizeBytes, segmentSizeBytes } = file;
     const { cache, catalog } = this.#options;
     // The job itself replaces its pass as a holder, so the mark counts in no inventory.
@@ -186,7 +186,8 @@ export class Executor {
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
       await cache.drop({ path, version, segmentSizeBytes, index });
     }
-    if (!mark && (await catalog.get(path))?.version === version) await catalog.delete(path);
+    if (!mark && !keepsRecord && (await catalog.get(path))?.version === version)
+      await catalog.delete(path);
   }
 
   hash(request: HashRequest): Promise<HashReply> {

@@ -14,6 +14,7 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isSharedSpace } from '../../../cache/sharing/shared-spaces.ts';
 import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
+import { isImportSpace } from '../../../base/model/snapshot-path.ts';
 
 export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
@@ -58,12 +59,13 @@ export class TaskRecords {
 
   /** Sets `stored` or `refusal` of each work. */
   async put(
-    { number, keepsCopies }: TaskBatch,
+    { number, keepsCopies, space }: TaskBatch,
     works: readonly Work[],
     reload: boolean,
     holder: JobId,
   ): Promise<void> {
-    const wanted = works.map(({ record }) => record);
+    const own = works.map(({ record }) => record);
+    const wanted = space && isImportSpace(space) ? await this.#asImported(own, space) : own;
     const stored = await this.writer.put(wanted, reload, holder, { ...number, keepsCopies });
     works.forEach((work, position) => (work.stored = stored[position]));
     const contested = works.filter((work) => work.stored?.version !== work.record.version);
@@ -73,6 +75,15 @@ export class TaskRecords {
         work.refusal = toRingloadError(thrown);
       }),
     );
+  }
+
+  /** The records in the space of an import. A file that was cached gets the attributes of its plain record. */
+  async #asImported(records: readonly FileRecord[], space: string): Promise<FileRecord[]> {
+    const plain = await this.#options.catalog.getAll(records.map(({ path }) => path));
+    return records.map((record, at) => {
+      const attributes = plain[at]?.version === record.version ? plain[at].attributes : undefined;
+      return { ...(attributes && { attributes }), ...record, space };
+    });
   }
 
   /** @throws ufs_changed unless the store has the version of the work, so that the leader looks again */
@@ -114,6 +125,9 @@ export class TaskRecords {
       if (attributes) record.attributes = attributes;
     };
     if (followed.length > 0) await Promise.all(followed.map(askSource));
+    // An import replaces no version, and asks the store for nothing but bytes.
+    if (isImportSpace(batch.space))
+      return homed.length > 0 ? this.put(batch, homed, false, holder) : undefined;
     // A file of one segment is whole with it.
     const partial = homed.filter(({ task, record }) => task.length < record.sizeBytes);
     if (partial.length > 0) {
@@ -143,7 +157,10 @@ export class TaskRecords {
     works: readonly Work[],
   ): Promise<void> {
     if (space === undefined) return;
-    const done = works.filter(({ refusal }) => !refusal);
+    // Those of an import are stored already.
+    const done = works.filter(
+      ({ refusal, task }) => !refusal && !(task.record && isImportSpace(space)),
+    );
     if (isSharedSpace(space)) {
       const noted = done.flatMap(({ record, stored }) => (stored ? [] : { ...record, space }));
       return this.#options.snapshotRecords.notes.add(noted);

@@ -105,6 +105,7 @@ export function workOf(
     job: jobId,
     isSparing: options.isSparing,
     reload: options.reload,
+    importer: options.importer,
     isRefetched: batch.files[task.file]?.isRefetched,
     deepVerify: options.deepVerify,
     meter,

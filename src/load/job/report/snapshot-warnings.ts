@@ -7,7 +7,11 @@ import type {
   JobRecord,
   RecordedSpec,
 } from '../../../cluster/state/records/job-record.ts';
-import { inOrderOfKeeping, setsAround } from '../../../cluster/state/records/snapshot-record.ts';
+import {
+  countsFor,
+  inOrderOfKeeping,
+  setsAround,
+} from '../../../cluster/state/records/snapshot-record.ts';
 import {
   departureOf,
   departureOfJob,
@@ -53,12 +57,12 @@ function filtersOrNone(filters: LoadFilters): string {
 
 /** A schedule inherits no number of snapshots, so its author may lower it unawares. Ask before it is set. */
 export function loweredCountWarnings(state: State, spec: RecordedSpec): string[] {
-  const { path, snapshot, owner = '', keepSnapshots = 1 } = spec;
+  const { path, snapshot, keepSnapshots = 1 } = spec;
   const earlier = snapshot ? keptCountOf(state, spec) : 0;
   if (earlier <= keepSnapshots) return [];
   const set = state.snapshots.get(path);
   const ended = (set ? inOrderOfKeeping(set) : [])
-    .filter(({ madeBy, isSurplus }) => madeBy === owner && !isSurplus)
+    .filter((it) => countsFor(spec, it) && !it.isSurplus)
     .slice(keepSnapshots - 1)
     .filter(({ tags }) => !tags)
     .map(({ id }) => id);

@@ -3,7 +3,8 @@
  * defines the format. This module has its parts and writes it, and `lock-reader.ts` reads it.
  */
 import { createHash, hash } from 'node:crypto';
-import { invalidArgument } from '../../../base/errors.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { formatSize, MIB } from '../../../base/units.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { kindOf } from '../../../stores/table.ts';
 import { lacksValidator } from '../../../stores/validators.ts';
@@ -11,6 +12,26 @@ import { quoted } from './canonical-path.ts';
 
 export const LOCK_FORMAT = 'ringload-lock';
 export const LOCK_FORMAT_VERSION = 1;
+
+/** Of a file that a client sends. `maxBytes` counts it as it is sent, and `textMaxBytes` without gzip. */
+export const SENT_LOCK_LIMITS = { maxCount: 250_000, maxBytes: 32 * MIB, textMaxBytes: 256 * MIB };
+
+export function tooLarge(name: string): RingloadError {
+  const { maxCount, maxBytes } = SENT_LOCK_LIMITS;
+  const message = `${name} is too large to be sent: at most ${maxCount} entries are taken, and ${formatSize(maxBytes)} in gzip; put it into a store and name it there, such as --from s3://bucket/data.lock`;
+  return new RingloadError('payload_too_large', message);
+}
+
+/** What a load names as `from` for a file that was sent. @param id a hash of its bytes */
+export function sentNameOf(id: string, sizeBytes: number): string {
+  return `sent:${id}-${sizeBytes}`;
+}
+
+/** Undefined for any other name, such as a path in a store. */
+export function sentLockOf(file = ''): { id: string; sizeBytes: number } | undefined {
+  const [, id, size] = /^sent:([0-9a-f]{32})-(\d{1,9})$/.exec(file) ?? [];
+  return id === undefined ? undefined : { id, sizeBytes: Number(size) };
+}
 
 export interface LockEntry {
   /** What follows the directory in the file's path: a slash and more, or nothing for the path itself. */
@@ -22,7 +43,7 @@ export interface LockEntry {
 }
 
 /** The last line. */
-export interface LockTotals {
+interface LockTotals {
   readonly count: number;
   readonly bytes: number;
   readonly digest: string;

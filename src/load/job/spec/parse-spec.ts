@@ -45,8 +45,9 @@ export function parseJobSpec(
     const isWord = isAlluxio && typeof value === 'string' && isFlag(field);
     return [field, isWord ? value.toLowerCase() === 'true' : value];
   });
-  const request = jobRequest.parseAs(Object.fromEntries(values), (it) => given.get(it)?.name ?? it);
-  checkTogether(request, given);
+  const asked = jobRequest.parseAs(Object.fromEntries(values), (it) => given.get(it)?.name ?? it);
+  const { from, ...request } = asked.from === undefined ? asked : asImport(asked, given);
+  checkTogether({ ...request, from }, given);
   const { path, paths, index, replicas, on, segmentSize, keepSnapshots, when, ...others } = request;
   const { minSize, maxSize, modifiedAfter, modifiedBefore, keep, bandwidth, ...same } = others;
   const roots = paths
@@ -63,7 +64,9 @@ export function parseJobSpec(
     hasOneCopy: (given.has('replicas') && replicas === 1) || undefined,
     on: on ?? (replicas === 'all' ? [EVERY_PEER] : undefined),
     joinsOnly: isAlluxio || undefined,
-    segmentSizeBytes: segmentSize ?? bounds.defaultSegmentSizeBytes,
+    from: from === undefined ? from : unpinnedLock(from, asked.snapshot),
+    // 0 stands for that of the lock file, until the job is submitted.
+    segmentSizeBytes: segmentSize ?? (from === undefined ? bounds.defaultSegmentSizeBytes : 0),
     ...(same satisfies InSpec<typeof same>),
     skipIfExists,
     reload,
@@ -89,12 +92,49 @@ export function parseSchedule(
   if (spec.keepMs !== undefined) {
     throw invalidArgument('keep and every exclude each other: pin the path with a cache rule');
   }
+  if (spec.from)
+    throw invalidArgument('from and every exclude each other: a lock file is one version');
   if (spec.ifMissing) {
     throw invalidArgument(
       'ifMissing and every exclude each other: a schedule is there to load what has changed',
     );
   }
   return { spec, everyMs: parseField('every', every, interval ?? undefined) };
+}
+
+/** They would choose other files than those of the lock file, or change the caches for other readers. */
+const NOT_WITH_FROM = [
+  'paths',
+  'index',
+  'fileFilterRegex',
+  'include',
+  'exclude',
+  'minSize',
+  'maxSize',
+  'modifiedAfter',
+  'modifiedBefore',
+  'when',
+  'ignoreNew',
+  'fit',
+  'metadataOnly',
+  'reload',
+  'keep',
+  'keepDeleted',
+  'evenPinned',
+] as const satisfies readonly SpecField[];
+
+/** An import makes a snapshot, and loads only what is missing anyway. */
+function asImport(request: Request, given: Given): Request {
+  const rule = 'does not go with from, which loads exactly the files of its lock file';
+  for (const field of NOT_WITH_FROM)
+    if ((request[field] ?? false) !== false) refuseIfGiven(given, field, rule);
+  if (!request.skipIfExists) refuseIfGiven(given, 'skipIfExists', rule);
+  return { ...request, snapshot: true, ifMissing: undefined };
+}
+
+/** The version is a placeholder, and the role is the least, until the job is submitted. */
+function unpinnedLock(file: string, mayPublish: true | undefined): NonNullable<JobSpec['from']> {
+  return { file, ...UNPINNED_INDEX, role: 'load', ...(mayPublish && { mayPublish }) };
 }
 
 function isFlag(field: string): boolean {

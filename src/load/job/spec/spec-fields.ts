@@ -11,6 +11,8 @@ import { parseBytes } from '../../../base/units.ts';
 import { fields, flag as strictFlag, lenient, pathText, text } from './fields.ts';
 import { compileGlobs, compileNameFilter } from './file-filter.ts';
 import { JOB_DEFAULTS, JOB_LIMITS, JOB_PRIORITIES, ONE_SOURCE, type JobPriority } from './spec.ts';
+import { canonicalRoot } from './canonical-path.ts';
+import { sentLockOf } from './lock-file.ts';
 
 const lowerCase = (value: unknown): unknown =>
   typeof value === 'string' ? value.toLowerCase() : value;
@@ -193,8 +195,16 @@ const ifMissing = mode.describe(
   'loads only if the cluster does not have the path, and changes nothing for other readers; not with `index` or `reload`',
 );
 
+const from = pathText
+  .meta({ examples: ['s3://bucket/data.lock'] })
+  .transform((given) => (sentLockOf(given) ? given : canonicalRoot(given)))
+  .optional()
+  .describe(
+    'a lock file: its path in a store, or the `from` of `POST /v1/snapshots/locks`. The load makes a snapshot of exactly its files, which readers of `path` do not get. Where there is no snapshot yet, it needs `snapshot`, and publishes',
+  );
+
 /** A schedule does not take these. */
-const SINGLE_FIELDS = { keep, ifMissing };
+const SINGLE_FIELDS = { keep, ifMissing, from };
 
 export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, ...SINGLE_FIELDS }, ONE_SOURCE);
 export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);

@@ -48,6 +48,16 @@ export const jobSpec = named('JobSpec', {
   keepSnapshots: optional(count),
   when: optional(text, 'relative to the path'),
   ignoreNew: optional(yes),
+  from: optional(
+    object({
+      file: described(text, 'its path in a store, or its name as it was sent'),
+      version: text,
+      sizeBytes: count,
+      role: described(choice(['load', 'admin']), 'of the principal, for old versions in the store'),
+      mayPublish: optional(yes, 'the request had `snapshot`'),
+    }),
+    'the lock file of an import',
+  ),
   owner: optional(text, 'the principal that has submitted it'),
   fileFilterRegex: optional(text),
   include: optional(listOf(text), 'a file must match one of these globs'),

@@ -33,10 +33,10 @@ export async function commitVerdict(
   const isForGuestsAlone = selectsNoMember(spec, context.placement(), effect.checkpoint.expected);
   const guests = guestsOfVerdict(context.guests?.tally, isForGuestsAlone);
   const { kept, counters } = effect.checkpoint;
-  const mayBeMissed = !kept && (counters['loadedFiles'] ?? 0) > 0;
+  const mayBeMissed = !kept && !spec.from && (counters['loadedFiles'] ?? 0) > 0;
   const unreached = mayBeMissed ? context.options.caches.unreachable() : [];
   const owners = Object.keys(effect.checkpoint.expected) as PeerId[];
-  const needsWitnesses = effect.state === 'SUCCEEDED' && spec.replicaCount === 1;
+  const needsWitnesses = effect.state === 'SUCCEEDED' && spec.replicaCount === 1 && !spec.from;
   const isWitnessed = needsWitnesses && (await context.options.caches.areWitnessed(owners));
   const checkpoint = {
     ...effect.checkpoint,

@@ -30,6 +30,7 @@ import type { AwaitGuests, GuestWait } from './guest-wait.ts';
 import type { PassNumbers } from './pass-numbers.ts';
 import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
 import type { KeptPages } from '../checked-listing.ts';
+import type { LockFiles } from '../../locks/lock-files.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -58,6 +59,7 @@ export interface DriverOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. */
   readonly cached: CachedObjects;
+  readonly lockFiles: Pick<LockFiles, 'entries'>;
   /** Undefined: every file gets tasks. */
   readonly compare: DifferencesOptions['compare'] | undefined;
   readonly keepsCopies?: true | undefined;

@@ -129,7 +129,8 @@ export class OriginChecks {
   /** True if it told any home. */
   #recordComparison(file: PassFile): boolean {
     const news = this.#newsOf(file);
-    if (!news || file.isRecorded || this.#options.spec.metadataOnly) return false;
+    const { metadataOnly, from } = this.#options.spec;
+    if (!news || file.isRecorded || metadataOnly || from) return false;
     file.isRecorded = true;
     const record = this.#recordOf(file, news);
     const homes = file.acknowledged.filter(({ sum }) => sum.hasRecords);
@@ -143,9 +144,16 @@ export class OriginChecks {
     const { spec, emit } = this.#options;
     const placement = this.#options.placement();
     const { path, version, sizeBytes } = file.object;
-    const discarded = { path, version, sizeBytes, segmentSizeBytes: spec.segmentSizeBytes };
+    const { segmentSizeBytes, from } = spec;
+    const discarded = {
+      path,
+      version,
+      sizeBytes,
+      segmentSizeBytes,
+      ...(from && { keepsRecord: true }),
+    };
     const ring = placement.ownersOf({ path, index: 0, segmented: true }, placement.memberCount);
-    const homes = homesOf(placement, path, spec);
+    const homes = from ? [] : homesOf(placement, path, spec);
     const peers = new Set<PeerId>(ring.filter((peer) => placement.isReachable(peer)));
     for (const { owner } of file.acknowledged) peers.add(owner);
     const mark = this.#recordOf(file, { comparison: CORRUPT });

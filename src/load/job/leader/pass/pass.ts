@@ -32,6 +32,7 @@ import { buildBatch } from '../tasks/task-batch.ts';
 import { TaskFailures } from '../tasks/task-failures.ts';
 import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
 import { PassListing, type PassListingOptions } from './pass-listing.ts';
+import { missingVersionError } from '../../locks/missing-version.ts';
 
 export interface PassOptions
   extends
@@ -334,9 +335,13 @@ export class Pass {
 
   // --- files that change under us ---
 
-  /** The object has changed or is gone. It is looked up before any other work on its file. */
+  /** The object has changed or is gone. It is looked up before any other work on its file, unless a lock file names it. */
   #restat(task: PassTask, error: WireError): void {
     const { file } = task.unit;
+    if (this.#options.spec.from) {
+      this.#failures.fail(task, missingVersionError(file.object, error), this.#nowMs);
+      return;
+    }
     const { restartMaxCount } = this.#options.limits;
     if (!this.#restarts.isUnderWay(file) && file.restartCount >= restartMaxCount) {
       this.#failures.fail(task, error, this.#nowMs);

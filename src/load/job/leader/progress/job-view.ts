@@ -9,6 +9,7 @@ import {
   type GuestTally,
 } from '../../../../cluster/state/records/job-record.ts';
 import { isPresent, isReplaced, isSuspected } from '../../../../cluster/state/records/member.ts';
+import { importOf } from '../../../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../../../cluster/state/snapshot-ids.ts';
 import type { Bottlenecks } from './bottleneck-watch.ts';
 import { addTally, countersFrom, InventorySum } from './counters.ts';
@@ -162,7 +163,8 @@ function snapshotOf(job: JobRecord, state: ClusterState): Pick<JobStatus, 'snaps
   const set = state.snapshots.get(job.spec.path);
   const made =
     set?.snapshots.findLast(({ jobId }) => jobId === job.id) ??
-    (job.state === 'SUCCEEDED' && resolveSnapshot(set, String(job.snapshotNumber)));
+    (job.state === 'SUCCEEDED' &&
+      (job.spec.from ? importOf(set, job.spec) : resolveSnapshot(set, String(job.snapshotNumber))));
   return made ? { snapshotId: made.id } : {};
 }
 

@@ -291,7 +291,7 @@ export class JobRun implements RunView {
 
   #endPass(): void {
     const { window, incidents } = this.#passes;
-    const { verify, snapshot } = this.#start.spec;
+    const { verify, snapshot, from } = this.#start.spec;
     invariant(window.isBalanced(), 'counters of settled files do not add up');
     if (this.#needsAnotherPass() || (verify && this.pass === 1)) {
       this.#nextPass();
@@ -303,7 +303,7 @@ export class JobRun implements RunView {
     } else if (snapshot && whole && settled.failedFiles === 0) {
       this.#phase = 'listing-again';
       this.#emit({ kind: 'list-again', whole });
-    } else if (snapshot && incidents.failures.some(isOfChange)) {
+    } else if (snapshot && !from && incidents.failures.some(isOfChange)) {
       this.#takeListing(undefined);
     } else {
       this.#beginRemoval();

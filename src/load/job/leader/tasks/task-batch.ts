@@ -86,6 +86,7 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       ...moveOptionsOf(spec, context.isSparing),
       ...(context.hasSpares && { hasSpares: true }),
       metadataOnly: spec.metadataOnly,
+      ...(spec.from && { importer: spec.from.role }),
       // The last attempt must be free to use the under store, so the smaller number counts.
       patientAttemptCount: Math.min(PATIENT_ATTEMPT_COUNT, context.taskRetryMaxCount),
       // Fetches of a reload are not followed: a follower would copy the old segment that the source

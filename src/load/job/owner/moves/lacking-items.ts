@@ -26,6 +26,7 @@ import {
 } from '../../protocol.ts';
 import type { HeldParts } from './held-items.ts';
 import { isSharedSpace, secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
+import { isImportSpace } from '../../../../base/model/snapshot-path.ts';
 
 export interface LackingParts {
   readonly cache: Pick<SegmentCache, 'lookup' | 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;
@@ -69,7 +70,7 @@ async function holdSegment(
   return cache.lease(key, leaseOf(request));
 }
 
-/** @returns the files whose records are held. A snapshot that shares nothing needs the record in its space too. */
+/** @returns the files whose records are held. A snapshot that shares nothing needs the record in its space too, and an import only that one. */
 async function holdRecords(
   { catalog }: LackingParts,
   request: LackingRequest,
@@ -77,7 +78,7 @@ async function holdRecords(
   const space = secondSpaceOf(request);
   const files = request.files.filter(({ indexes }) => indexes.includes(METADATA_ONLY_INDEX));
   const paths = files.map(({ path }) => path);
-  const columns = [await catalog.getAll(paths)];
+  const columns = isImportSpace(space) ? [] : [await catalog.getAll(paths)];
   if (space !== undefined)
     columns.push(await catalog.getAll(paths.map((path) => nameOf({ path, space }))));
   const found = new Map<AskedFile, FileRecord[]>();

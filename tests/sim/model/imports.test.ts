@@ -1,0 +1,214 @@
+/** Loads from lock files, beside publishers, other teams and faults. */
+import test from 'ava';
+import { ABSENT, BUCKET, type Content } from './manual/steps.ts';
+import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
+import { ADMIN, type Caller } from './stage.ts';
+
+const FIRST = { a: 1, b: 2, c: 3, d: 7 };
+const CHANGES = { a: 11, b: ABSENT, e: 5 };
+const SECOND = { a: 11, c: 3, d: 7, e: 5 };
+const VISION: Caller = { by: 'vision', at: 1 };
+
+/** Publishes two versions, of which the cluster keeps only the second. @returns the lock file of the first */
+async function twoVersions(scene: SnapshotScene, options = {}): Promise<string> {
+  scene.bucket.isVersioned = true;
+  scene.store(FIRST);
+  await scene.publish(options);
+  const lock = await scene.export(ADMIN, ROOT);
+  await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT, evenPinned: true });
+  scene.store(CHANGES);
+  await scene.publish(options);
+  return lock;
+}
+
+async function imported(scene: SnapshotScene, lock: string, load = {}, caller = ADMIN) {
+  const { jobId: id } = await scene.import(caller, lock, { path: ROOT, ...load });
+  return scene.ask(caller, 'GET /v1/jobs/:id', { id, wait: '80s' });
+}
+
+/** What reads of the snapshot's files give. */
+async function contents(scene: SnapshotScene, id = ''): Promise<Record<string, Content | string>> {
+  const own = `.snapshot/${id}`;
+  const names = Object.keys(await scene.listed(`${ROOT}/${own}`));
+  const got = await Promise.all(names.map((name) => scene.got(`${own}/${name}`)));
+  return Object.fromEntries(names.map((name, at) => [name, got[at]!]));
+}
+
+async function snapshots(scene: SnapshotScene) {
+  return (await scene.ask(ADMIN, 'GET /v1/snapshots', {})).snapshots;
+}
+
+/** All that the catalogues and the state have for the readers of ordinary paths. */
+async function plainRecords(scene: SnapshotScene): Promise<unknown> {
+  const paths = Object.keys({ ...FIRST, ...CHANGES }).map((name) => `${ROOT}/${name}`);
+  const { changes, loadedPaths } = scene.world.history.state;
+  const records = await Promise.all(scene.hosts.map(({ catalog }) => catalog.getAll(paths)));
+  return structuredClone({ records, lastChange: changes.last, loadedPaths });
+}
+
+test.serial(
+  'imports: neither a failed one nor one that succeeds changes anything for other readers',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    const before = await plainRecords(scene);
+    const getCount = scene.bucket.gets.length;
+
+    const refused = await imported(scene, lock, {}, VISION);
+    t.is(refused.state, 'FAILED');
+    t.deepEqual(refused.failedFiles.map(({ path }) => path).sort(), [`${ROOT}/a`, `${ROOT}/b`]);
+    t.deepEqual(await plainRecords(scene), before);
+
+    const { snapshotId } = await imported(scene, lock);
+    t.deepEqual(await contents(scene, snapshotId), FIRST);
+    t.deepEqual([await scene.listed(), await scene.got('a')], [SECOND, 11]);
+    t.deepEqual(await plainRecords(scene), before);
+    const fetched = new Set(scene.bucket.gets.slice(getCount).map(({ range }) => range.path));
+    t.deepEqual([...fetched].sort(), [`${ROOT}/a`, `${ROOT}/b`]);
+
+    const again = await scene.import(ADMIN, lock, { path: ROOT });
+    t.like(again, { outcome: 'present', snapshot: snapshotId });
+    // The caches have all of it, so the team needs nothing from the store.
+    scene.bucket.isDead = true;
+    t.deepEqual(await contents(scene, (await imported(scene, lock, {}, VISION)).snapshotId), FIRST);
+  }),
+);
+
+test.serial(
+  'imports: publications, rollbacks and imports leave each other alone',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    const waiting = await scene.begin({ when: 'marker' });
+    const { snapshotId: own } = await imported(scene, lock);
+    scene.store({ marker: 4 });
+    t.is((await waiting()).state, 'SUCCEEDED');
+    const locks: string[] = [];
+    for (const content of [21, 22, 23]) {
+      scene.store({ a: content });
+      await scene.publish();
+      locks.push(await scene.export(ADMIN, ROOT));
+    }
+    t.deepEqual(await contents(scene, own), FIRST);
+
+    const slow = await scene.import(ADMIN, locks[0]!, { path: ROOT, verify: true });
+    await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT });
+    t.is(await scene.got('a'), 22);
+    const ended = await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id: slow.jobId, wait: '60s' });
+    t.is(ended.state, 'SUCCEEDED');
+
+    await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT, id: own });
+    t.deepEqual(await scene.listed(), FIRST);
+    // Two are kept, and the one that readers get.
+    for (const other of locks.slice(1)) await imported(scene, other);
+    const all = await snapshots(scene);
+    t.deepEqual(
+      [all.length, all.filter((it) => it.imported).length, all.find((it) => it.current)?.id],
+      [5, 3, own],
+    );
+    await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT });
+    t.is(await scene.got('a'), 22);
+  }),
+);
+
+test.serial(
+  'imports: the first snapshot needs the flag, and a plainly loaded path takes none',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    await scene.ask(ADMIN, 'POST /v1/snapshots/remove', {}, { path: ROOT, all: true });
+    await t.throwsAsync(imported(scene, lock, { snapshot: true }), {
+      message: /conflict: .* loaded without snapshots/,
+    });
+    await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT });
+    await t.throwsAsync(imported(scene, lock), {
+      message: /conflict: .*ringload load s3:\/\/b\/d --from FILE --snapshot$/,
+    });
+    const { jobId, warnings } = await scene.import(ADMIN, lock, { path: ROOT, snapshot: true });
+    t.regex(warnings?.join() ?? '', /publishes the first snapshot/);
+    await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id: jobId, wait: '60s' });
+    t.deepEqual([await scene.listed(), await scene.got('b')], [FIRST, 2]);
+  }),
+);
+
+test.serial(
+  'imports: a team needs the right to read a lock file in the store, and sees only its own names',
+  inScene(async (t, scene) => {
+    scene.store({ 'a/1': 1, 'a/2': 2, 'a-b/3': 3, 'b/4': 4 });
+    await scene.publish();
+    const part = (await scene.export({ by: 'speech', at: 0 }, ROOT)).trimEnd().split('\n');
+    t.deepEqual(
+      part.slice(1).map((line) => (JSON.parse(line) as { name?: string }).name),
+      ['a/1', 'a/2', undefined],
+    );
+    t.regex(part.at(-1)!, /"partial":true/);
+
+    const lock = await scene.export(ADMIN, ROOT);
+    const submit = (from: string, text: string) => {
+      scene.bucket.put(from, Buffer.from(text));
+      return scene.ask(VISION, 'POST /v1/jobs', {}, { path: ROOT, from });
+    };
+    const ended = async (from: string, text: string) =>
+      scene.ask(VISION, 'GET /v1/jobs/:id', { id: (await submit(from, text)).jobId, wait: '60s' });
+    await t.throwsAsync(submit(`${BUCKET}/d2/lock`, lock), { message: /^forbidden/ });
+    await t.throwsAsync(scene.import({ by: 'reader', at: 0 }, lock, { path: ROOT }), {
+      message: /needs the role load/,
+    });
+    await t.throwsAsync(submit(`${BUCKET}/lists/edited`, lock.replace('"c4"', '"c8"')), {
+      message: /lists\/edited line 5: .*'b\/4' was edited/,
+    });
+    // The submit reads only the start. The job reads all before it loads anything.
+    const cut = await ended(`${BUCKET}/lists/cut`, lock.replace(/.*\n$/, ''));
+    t.regex(cut.failure?.message ?? '', /lists\/cut line 5: the file is cut/);
+    t.is(cut.counters.listedFiles, 0);
+    t.is((await ended(`${BUCKET}/lists/lock`, lock)).state, 'SUCCEEDED');
+  }),
+);
+
+for (const fault of ['dies', 'restarts with all others'] as const) {
+  test.serial(
+    `imports: a sent lock file outlasts a leader that ${fault}`,
+    inScene(async (t, scene) => {
+      const files = Object.fromEntries(
+        Array.from({ length: 30 }, (_, at) => [`f${at + 10}`, 4 * at + 2]),
+      );
+      scene.store(files);
+      const lock = await twoVersions(scene, { replicas: 2 });
+      scene.store(Object.fromEntries(Object.keys(files).map((name) => [name, ABSENT])));
+      await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT, evenPinned: true });
+      const leader = scene.leader()!;
+      const caller = { ...ADMIN, at: scene.responding.indexOf(leader) };
+      const load = { path: ROOT, snapshot: true, replicas: 2, bandwidth: 2000 };
+      const { jobId: id } = await scene.import(caller, lock, load);
+      const job = () => scene.world.history.state.jobs.get(id);
+      t.true(await scene.waitFor(() => job()?.checkpoint?.cursor, 60_000));
+      t.is(job()?.state, 'RUNNING');
+      if (fault === 'dies') leader.isRetired = true;
+      for (const host of fault === 'dies' ? [leader] : scene.hosts) host.crash(true);
+      if (fault !== 'dies') for (const host of scene.hosts) host.start();
+      await scene.waitFor(() => job()?.endedAtMs, 300_000);
+      const { state, snapshotId } = await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id });
+      t.is(state, 'SUCCEEDED');
+      scene.bucket.isDead = true;
+      t.deepEqual(await contents(scene, snapshotId), { ...FIRST, ...files });
+
+      await scene.sleep(100_000);
+      t.true(scene.hosts.some(({ files: { locks } }) => locks.size > 0));
+    }, 4),
+  );
+}
+
+test.serial(
+  'imports: a repeated request loads what is lost, under the same id',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    const { snapshotId } = await imported(scene, lock, { replicas: 1 });
+    for (const host of scene.hosts.filter((it) => it !== scene.leader())) {
+      host.crash(true);
+      host.isRetired = true;
+      await scene.sleep(30_000);
+      await scene.ask(ADMIN, 'DELETE /v1/cluster/members/:id', { id: host.id, force: 'true' });
+      break;
+    }
+    await t.throwsAsync(contents(scene, snapshotId), { message: /^snapshot_lost/ });
+    t.is((await imported(scene, lock, { replicas: 1 })).snapshotId, snapshotId);
+    t.deepEqual(await contents(scene, snapshotId), FIRST);
+  }, 3),
+);
