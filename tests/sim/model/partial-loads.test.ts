@@ -162,3 +162,22 @@ test.serial('model: bytes outside a later part are read from their former owner'
   ];
   t.is((await play({ seed: 43_469, hostCount: 2, isVersioned: false, steps })).broken, undefined);
 });
+
+const LOSSES: Readonly<Record<string, Step>> = {
+  'is away': { kind: 'outage', seconds: 60 },
+  'has replaced the files': change(files, 102),
+};
+
+for (const [name, loss] of Object.entries(LOSSES))
+  test.serial(
+    `model: a pinned path is read after a part and three joins if the store ${name}`,
+    async (t) => {
+      t.timeout(300_000);
+      const join: Step = { kind: 'join' };
+      const rest: Step = { kind: 'rest', followsRemedies: false };
+      const read: Step = { by: 'admin', at: 1, path, kind: 'read' };
+      const steps = [load(keep), load({ fit: 1 }), join, join, join, rest, loss, read];
+      const { broken, states } = await restAfter(steps, 1);
+      t.deepEqual([broken, states], [undefined, ['whole']]);
+    },
+  );

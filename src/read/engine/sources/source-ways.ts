@@ -9,7 +9,8 @@
  * A cache may decline the fill for a small range, which then takes the last way.
  * Slow members fill nothing. They are asked after the second way for a loaded file, and otherwise last.
  *
- * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from the first way to the last one.
+ * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from
+ * the first way to the last one, unless an earlier load may have left it on a member.
  * A replaced version has only the first two ways.
  */
 import { ownersOfCopies } from '../../../base/model/copies.ts';
@@ -144,12 +145,16 @@ export class SourceWays {
       // An owner has it if it was pinned or leased when the part was chosen.
       for (const peer of awake.slice(0, 1)) yield this.#peerWay(progress, peer);
       // What an earlier load has brought may also lie at another owner, or at a former one.
-      const former = near.filter(
+      const isLoadedTwice = firstNumberOf(record) < (record.loadNumber ?? 0);
+      const holders = (isLoadedTwice ? placement.members : []).filter(
         (peer) => peer !== awake[0] && isOther(placement, peer) && !choice.isQuiet(peer),
       );
-      if (former.length > 0 && firstNumberOf(record) < (record.loadNumber ?? 0))
-        yield this.#holderWay(progress, former, undefined);
-      yield this.#storeWay(progress);
+      const former = holders.filter((peer) => near.includes(peer));
+      if (former.length > 0) yield this.#holderWay(progress, former, undefined);
+      yield this.#storeOrHolderWay(
+        progress,
+        holders.filter((peer) => !near.includes(peer)),
+      );
       // A body that breaks is asked for once more, from the byte that was reached.
       if (progress.done > 0) yield this.#storeWay(progress);
       return;
@@ -341,6 +346,23 @@ export class SourceWays {
         if (source) return source;
         throw new RingloadError('not_found', 'the segment was evicted right after it was cached');
       },
+    };
+  }
+
+  /**
+   * Asking all members would cost each miss too much, so these are asked only if the store cannot give the version.
+   * If none has it, the error is that of the store.
+   */
+  #storeOrHolderWay(progress: ReadProgress, peers: readonly PeerId[]): SourceWay {
+    const store = this.#storeWay(progress);
+    if (peers.length === 0) return store;
+    const holder = this.#holderWay(progress, peers, undefined);
+    return {
+      open: (signal, onAsked) =>
+        store.open(signal, onAsked).catch((thrown: unknown) => {
+          signal.throwIfAborted();
+          return holder.open(signal, onAsked).catch(() => Promise.reject(toRingloadError(thrown)));
+        }),
     };
   }
 
