@@ -2,7 +2,7 @@
  * What operators are told about each mount's store: the outcome of the last call, which may also be a refusal
  * of the credentials. A remote store that got no request for a minute is probed. Readers go by `stores/reach.ts`.
  */
-import { sleep, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
+import { within, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { UnderStore, UnderStores } from '../../stores/under-store.ts';
@@ -123,23 +123,22 @@ export class MountHealth {
    */
   async refresh(maxAgeMs: number, waitMs: number): Promise<void> {
     const mounts = (this.#stores?.mounts ?? []).filter((mount) => this.#isOlder(mount, maxAgeMs));
-    if (mounts.length === 0) return;
-    const responded = new AbortController();
-    const late = sleep(this.#clock, waitMs, responded.signal).catch(() => undefined);
-    await Promise.race([this.#probeAll(mounts), late]);
-    responded.abort();
+    await this.#probeWithin(mounts, waitMs);
     for (const mount of mounts) {
       const store = this.#storeOf(mount);
       if (store && this.#probes.has(store)) this.#noteLack(mount, store);
     }
   }
 
-  /** Asks the failed stores again, so that a fault that is being shown does not outlast its cause. */
-  recheck(maxAgeMs: number): void {
+  /** The same for the failed stores, so that a fault that is being shown does not outlast its cause. */
+  recheck(maxAgeMs: number, waitMs: number): Promise<void> {
     const failed = this.states().filter(
       ({ path, isReachable }) => !isReachable && this.#isOlder(path, maxAgeMs),
     );
-    void this.#probeAll(failed.map(({ path }) => path));
+    return this.#probeWithin(
+      failed.map(({ path }) => path),
+      waitMs,
+    );
   }
 
   close(): void {
@@ -160,6 +159,10 @@ export class MountHealth {
   #isOlder(mount: string, ageMs: number): boolean {
     const heard = this.#heard.get(mount);
     return heard === undefined || this.#clock.nowMs() - heard.atMs > ageMs;
+  }
+
+  async #probeWithin(mounts: readonly string[], waitMs: number): Promise<void> {
+    if (mounts.length > 0) await within(this.#clock, waitMs, this.#probeAll(mounts));
   }
 
   #probeAll(mounts: readonly string[]): Promise<void> {

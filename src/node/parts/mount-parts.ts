@@ -57,7 +57,7 @@ function ownFacts(
   const settings = sharedSettings(loaded.describeOrigins());
   return async ({ asksStores }) => {
     if (asksStores) await health.refresh(NEWS_MAX_AGE_MS, STORES_WAIT_MS);
-    else health.recheck(NEWS_MAX_AGE_MS);
+    else await health.recheck(NEWS_MAX_AGE_MS, local.timers.reportMs / 2);
     const mounts = mounted.inForce.map(({ source, ...mount }, at): MountFacts => {
       const { path: _path, ...place } = mounted.named[at] ?? { path: '' };
       const endpoint = endpoints.endpointOf(mount.path);

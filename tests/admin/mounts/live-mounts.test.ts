@@ -172,7 +172,7 @@ test('mount health: a look at an old fault asks that store again, and no other',
   health.watch(mounted);
   health.note('s3://failed', new RingloadError('ufs_credentials', 'expired'));
   for (const expected of [[], ['s3://failed']]) {
-    health.recheck(2000);
+    void health.recheck(2000, 0);
     await pass(clock, 3000);
     t.deepEqual(probed, expected);
   }

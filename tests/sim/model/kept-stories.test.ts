@@ -203,6 +203,13 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       { ...admin, kind: 'drain' },
     ],
   },
+  'the first look after an outage finds the store in order': {
+    hostCount: 1,
+    steps: [
+      { kind: 'outage', seconds: 2 },
+      { ...admin, kind: 'delete', path: files[0]!, ifMatch: false },
+    ],
+  },
   'a filtered snapshot comes back after a double loss': {
     hostCount: 5,
     steps: [load({ snapshot: true, replicas: 2, exclude: ['*.tmp'] }), die(2)],
