@@ -2,7 +2,7 @@
 import { choosesByName, type LoadFilters } from '../../base/model/load-filters.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { reachOf } from '../../cluster/state/records/guests.ts';
-import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { recordsThatMayCover } from '../../cluster/state/records/loaded-paths.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { MarkTable } from '../../versions/loads/mark-table.ts';
 
@@ -19,7 +19,7 @@ export function mayBeLoadedAfter(
 ): boolean {
   return (
     snapshotSetAt(state, path) !== undefined ||
-    loadedPathsOf(state).some(
+    recordsThatMayCover(state, path).some(
       ({ paths, filters = NO_FILTERS, number: last }) =>
         last > number && marks.names({ paths, filters }, { path }),
     ) ||
@@ -38,7 +38,7 @@ export function isListedAfter(
   path: string,
   number: number,
 ): boolean {
-  return loadedPathsOf(state).some(
+  return recordsThatMayCover(state, path).some(
     ({ paths, filters, state: result, number: last }) =>
       last > number &&
       result === 'SUCCEEDED' &&
