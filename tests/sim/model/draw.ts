@@ -11,7 +11,7 @@ import { Chance } from '../raft/chance.ts';
 import { StepDrawer, type DrawnKind } from './draw-steps.ts';
 import { withTags } from './draw-tags.ts';
 import { BUCKET, BULK, DIRECTORIES, isWithin, slotCountOf } from './manual/steps.ts';
-import type { Request, Run, Step, StepOf } from './manual/steps.ts';
+import type { Load, Request, Run, Step, StepOf } from './manual/steps.ts';
 
 const ROUND_MAX_COUNT = 3;
 /** A step costs more with each host. No round begins beyond this product of steps and hosts. */
@@ -45,6 +45,7 @@ const PREPARED_SHARE = 0.85;
 const CROWDED_SHARE = 0.15;
 /** Of so many seeds, one has a live store. */
 const LIVE_STEP = 5;
+const TRIAL_SHARE = 0.4;
 
 const RELIEF: readonly Step[] = [
   { kind: 'rest', followsRemedies: false },
@@ -58,7 +59,8 @@ const ENDING: readonly Step[] = [
 export function drawRun(seed: number): Run {
   const chance = new Chance(seed, 30);
   const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
-  const drawn = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
+  const rounds = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
+  const drawn = [...rounds, ...drawTrial(new Chance(seed, 31), hostCount), ...ENDING];
   const tagged = withTags(drawn, new Chance(seed, 31));
   const steps = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
@@ -77,6 +79,39 @@ function withSwitches(given: readonly Step[], chance: Chance): Step[] {
   if (chance.hit(0.5)) insert(chance.whole(fromAt, lastAt), 'through');
   insert(fromAt, 'live');
   return steps;
+}
+
+/**
+ * What single steps seldom give in a row: a kept path that has just been loaded loses a host, or gets a partial load
+ * and new hosts, and has to do without the store. It has its own stream of chance, so other draws do not change it.
+ */
+function drawTrial(chance: Chance, hostCount: number): Step[] {
+  if (!chance.hit(TRIAL_SHARE)) return [];
+  const request = { by: 'admin', at: 0, path: chance.pick(DIRECTORIES.slice(2))! } as const;
+  const { path } = request;
+  const load = (options: Load): Step => ({
+    ...request,
+    kind: 'load',
+    load: { path, ...options },
+    isDetached: false,
+  });
+  const rest: Step = { kind: 'rest', followsRemedies: false };
+  const pin = { keep: '86400s' };
+  if (hostCount >= 3) {
+    const kept = load({ ...chance.pick([pin, pin, { snapshot: true }]), replicas: 1 });
+    return [rest, kept, { kind: 'die', at: chance.whole(1, hostCount - 1), count: 1 }];
+  }
+  const change: Step = { kind: 'change', contents: { [`${path}/0.bin`]: 1001 } };
+  return [
+    rest,
+    load(pin),
+    ...(chance.hit(0.5) ? [change] : []),
+    load(chance.pick([{ fit: 1 }, { fit: 3000 }, { metadataOnly: true }])!),
+    ...Array.from({ length: chance.whole(0, 3) }, (): Step => ({ kind: 'join' })),
+    rest,
+    { kind: 'outage', seconds: 2 },
+    { ...request, kind: 'read' },
+  ];
 }
 
 /** A guess: it does not know which requests fail. */
@@ -132,7 +167,7 @@ class RunDrawer {
       this.#sometimes(0.6, 'change');
       this.#sometimes(0.4, 'read');
     }
-    return [...steps, ...(crowdedAt === undefined ? [] : RELIEF), ...ENDING];
+    return [...steps, ...(crowdedAt === undefined ? [] : RELIEF)];
   }
 
   #sometimes(share: number, kind: DrawnKind): void {

@@ -1,6 +1,7 @@
 /** What people ask of the cluster. Each request goes to a peer, and its result to the model. */
 import type { Happenings } from './happenings.ts';
 import {
+  beginWarnings,
   checkFreed,
   checkLoaded,
   checkOptions,
@@ -145,6 +146,7 @@ export class Requests {
       return;
     }
     const before = model.publishersOf(request.path);
+    const checkWarnings = beginWarnings(model, load);
     const {
       jobId,
       followUpJobId,
@@ -154,6 +156,7 @@ export class Requests {
     } = await stage.ask(request, 'POST /v1/jobs', {}, load);
     const id = followUpJobId ?? jobId;
     if (followUpJobId ?? outcome !== 'already-running') model.asked.expect(id);
+    checkWarnings(warnings);
     if (load.keep)
       for (const root of rootsOf(load)) model.rules.change(root, by, { keep: load.keep }, id);
     const accepted = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id });

@@ -66,6 +66,26 @@ export function checkOptions(
   }
 }
 
+/** Call it before a load, and the result with the warnings of the response. */
+export function beginWarnings(model: Model, load: Load): (warnings: readonly string[]) => void {
+  const isPartial = !!(load['fit'] ?? load['metadataOnly']) && !load.index;
+  const pinned = model
+    .filesIn(...rootsOf(load))
+    .find(
+      (it) =>
+        it.pass &&
+        !it.pass.spec.index &&
+        only(it) !== ABSENT &&
+        model.rules.pinsOf(it.path).length > 0,
+    );
+  return (warnings) => {
+    const warns = warnings.some((it) => it.includes('replaces pinned files'));
+    const isRight = warns ? isPartial : !isPartial || !pinned || !!pinned.pass?.spec.snapshot;
+    const promise = '3 a partial load warns that it replaces pinned files';
+    model.require(isRight, promise, rootsOf(load)[0]!, JSON.stringify(warnings));
+  };
+}
+
 /** @param rule as the response has it */
 export function checkRule(
   model: Model,
