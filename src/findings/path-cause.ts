@@ -28,6 +28,7 @@ import { isOnRing } from '../cluster/state/records/member.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
 import { AFTER_FAILURE, MORE_ROOM } from './check.ts';
+import { replacedPinOf } from '../load/job/report/partial-warnings.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 
 export type WantedLoad = LastingFilters & { readonly path: string };
@@ -197,6 +198,7 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   const { path } = wanted;
   const plan = await asked.planOf?.(wanted);
   const command = loadCommandOf(wanted);
+  const ofPart = replacedPinOf(state, { path }) === undefined ? `${command} --fit` : undefined;
   const others = loadedPathsOf(state).filter(({ paths }) => !touches(paths, path));
   const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? takenBytesOf(state, load) : 0);
   const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
@@ -219,7 +221,7 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   if (asked.planOf && !hasSize && !lacksRoom && cause !== 'room') {
     // With `--fit`, a load takes all files if they have room, and neither fails nor evicts if not.
     const open = `${text}, and it is not known yet whether the caches have room for all of it`;
-    return isCrowded ? crowding : [cause, open, `${command} --fit`];
+    return isCrowded ? crowding : [cause, open, ofPart ?? command];
   }
   if (!lacksRoom && (plan?.complete === true || cause !== 'room')) {
     const { ttlMs } = rules.effective(path);
@@ -243,7 +245,7 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   const beside =
     takenBytes > 0 ? ` beside ${formatSize(takenBytes)} of other loaded or pinned data` : '';
   const size = lacksRoom ? `, and the caches have no room for all of it${beside}` : '';
-  return ['room', text + size, wasFitted || isTight ? MORE_ROOM : `${command} --fit`];
+  return ['room', text + size, wasFitted || isTight ? MORE_ROOM : (ofPart ?? MORE_ROOM)];
 }
 
 function takenBytesOf(state: ClusterState, load: PathRecord): number {

@@ -44,7 +44,7 @@ import type {
 import type { KeptNote } from '../write/objects/kept-writes.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
 import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
-import type { RoomLimit } from '../load/job/room/rooms.ts';
+import type { ExtraRequest, RoomLimit } from '../load/job/room/rooms.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { PlannedResponses, PlannedOutcome } from '../load/job/plan/planned-owners.ts';
 import type { Comparison, RangeReply } from '../load/job/comparison.ts';
@@ -117,10 +117,7 @@ export const PEER_CALLS = {
     'room.parts',
     WHOLE_CACHE_MS,
   ),
-  roomExtra: call<{ spec: JobSpec; demand: PartDemand; part: number }, PartDemand['steps']>(
-    'room.extra',
-    WHOLE_CACHE_MS,
-  ),
+  roomExtra: call<ExtraRequest, PartDemand['steps']>('room.extra', WHOLE_CACHE_MS),
   roomTrim: call<{ spec: JobSpec; demand: PartDemand; part: number }>('room.trim', WHOLE_CACHE_MS),
   planDrop: message<{ id: string }>('plan.drop'),
   /** Asks the leader whether every segment lies on its owners. */

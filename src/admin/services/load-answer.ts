@@ -5,6 +5,7 @@ import { gapsOf, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
 import { rootsOf, type RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import type { Submitted } from '../../contract/values.ts';
 import type { JobId } from '../../base/ids.ts';
+import { partialLoadWarnings } from '../../load/job/report/partial-warnings.ts';
 import {
   departureWarnings,
   departureWarningsOfJob,
@@ -51,6 +52,7 @@ export async function answerOf(
     ...(job ? departureWarningsOfJob(state, job) : departureWarnings(state, asked)),
     ...keepWarnings(state, asked),
     ...importWarnings(state, asked, job && importOf(state.snapshots.get(asked.path), job.spec)?.id),
+    ...partialLoadWarnings(state, asked),
   ];
   return { ...result, ...(shortfall && { shortfall }), ...(warnings.length > 0 && { warnings }) };
 }

@@ -4,6 +4,7 @@ import { formatSize } from '../../base/units.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { isInPart, stepOf, WHOLE_PART } from '../../base/model/part.ts';
+import { ListedBytes, type ListedSample } from '../plan/listed-sample.ts';
 import {
   Contents,
   largestParts,
@@ -193,23 +194,24 @@ export class FileCacheRoom {
       await this.#dropOutside(paths, staying, isOwn, (id) => this.#isKept(id));
   }
 
-  /** What {@link trim} leaves of the load's files outside the part, as bytes by step. @throws cache_io */
+  /** What {@link trim} leaves of the listed versions outside the part, as bytes by step. @throws cache_io */
   async extraSteps(
     paths: readonly string[],
     isOwn: IsOwn,
     demand: PartDemand,
     part: number,
+    sample: ListedSample | undefined,
   ): Promise<PartDemand['steps']> {
     const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
-    const steps = new Map<number, number>();
+    const listed = new ListedBytes(sample);
     for await (const { id, indexRecord } of listEntries(this.#parts, paths)) {
-      const { path, index } = decodeBody(indexRecord).key;
-      const step = stepOf(path, index);
-      if (step < part || !isOwn(path)) continue;
+      const { key } = decodeBody(indexRecord);
+      const step = stepOf(key.path, key.index);
+      if (step < part || !isOwn(key.path)) continue;
       const stays = step < staying ? this.#isLoaded(id) : this.#isKept(id);
-      if (stays) add(steps, step, indexRecord.lengthBytes);
+      if (stays) listed.add(step, key, indexRecord.lengthBytes);
     }
-    return [...steps];
+    return listed.steps();
   }
 
   async #dropOutside(

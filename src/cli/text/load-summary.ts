@@ -2,6 +2,7 @@
 import { hasSeveralCopies } from '../../base/model/copies.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
+import { cachedBytesOf } from '../../load/job/report/warnings.ts';
 import { bucketsOf } from '../../contract/buckets.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import {
@@ -54,8 +55,8 @@ export async function loadSummaryLines(
 function headline(status: JobStatus, files: number): string {
   const { spec, counters, fit } = status;
   const name = printable(loadedText(spec));
-  if (fit && fit.bytes > 0 && fit.bytes < fit.totalBytes)
-    return `A part of ${name} is cached: ${formatSize(fit.bytes)} of ${formatSize(fit.totalBytes)}`;
+  if (fit && cachedBytesOf(fit) > 0 && fit.bytes < fit.totalBytes)
+    return `A part of ${name} is cached: ${formatSize(cachedBytesOf(fit))} of ${formatSize(fit.totalBytes)}`;
   if (files === 0) return `Nothing was loaded from ${name}`;
   if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
   const size = formatSize(counters.loadedBytes + counters.skippedBytes);

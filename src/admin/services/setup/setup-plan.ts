@@ -16,6 +16,7 @@ import type { ScheduleRecord } from '../../../cluster/state/records/schedule-rec
 import { didYouMean } from '../../config/nearest.ts';
 import { isJsonObject } from '../../../contract/strict-json.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import { partialLoadWarnings } from '../../../load/job/report/partial-warnings.ts';
 import {
   departureWarnings,
   expiryOf,
@@ -245,6 +246,7 @@ class SetupPlan {
     }
     const warnings = [
       ...departureWarnings(this.#state, spec),
+      ...partialLoadWarnings(this.#state, spec),
       ...loweredCountWarnings(this.#state, settings.spec),
     ];
     this.#add(change, { kind: 'schedule.set', id: newId(), settings, atMs }, warnings);

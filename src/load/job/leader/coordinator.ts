@@ -14,6 +14,7 @@ import {
   type JobRecord,
 } from '../../../cluster/state/records/job-record.ts';
 import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
+import { advisesFit } from '../report/partial-warnings.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
@@ -244,6 +245,7 @@ export class Coordinator {
           checkpoint: job.checkpoint,
           freezes: job.isShared === true,
           inheritsCount: spec.replicaCount > (job.ownCopies ?? spec).replicaCount,
+          advisesFit: advisesFit(state, spec),
           takesTurns: relatesJobs(state),
           recordsChecksums: sharesRecords(state),
           accepts: compileFilters(spec),

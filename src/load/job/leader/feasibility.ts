@@ -40,18 +40,19 @@ export function lackOfCapacity(
   spec: JobSpec,
   listedBytes: number,
   { capacityBytes, selected }: Placement,
+  advisesFit: boolean,
 ): WireError | undefined {
   const { replicaCount, on, metadataOnly } = spec;
   if (metadataOnly) return undefined;
   const small = on && selected?.(on).find((peer) => peer.capacityBytes < listedBytes);
   if (small) {
     const message = `a copy on ${selectionText(on)} needs at least ${formatSize(listedBytes)} of each cache, but peer ${small.address} has only ${formatSize(small.capacityBytes)}`;
-    return lackOfRoom(spec, message);
+    return lackOfRoom(message, advisesFit);
   }
   const neededBytes = listedBytes * replicaCount;
   if (neededBytes <= capacityBytes) return undefined;
   const message = `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have only ${formatSize(capacityBytes)}`;
-  return lackOfRoom(spec, message);
+  return lackOfRoom(message, advisesFit);
 }
 
 /** What follows the reason why a peer has no room, if its cache is too small for its share of the ring. */
@@ -61,8 +62,9 @@ export function weightAdvice(address: string, members: Iterable<Member>): string
   return small ? `; ${small.text}: ${small.remedy}` : '';
 }
 
-export function lackOfRoom({ snapshot, fit }: JobSpec, reason: string): WireError {
-  const advice = (snapshot ?? fit) ? '' : "; 'ringload load --fit' loads the part that has room";
+/** @param advisesFit see `report/partial-warnings.ts` */
+export function lackOfRoom(reason: string, advisesFit: boolean): WireError {
+  const advice = advisesFit ? "; 'ringload load --fit' loads the part that has room" : '';
   return { code: 'cache_full', message: reason + advice };
 }
 

@@ -23,6 +23,7 @@ import {
   partWarning,
   storeWaitWarning,
 } from '../report/warnings.ts';
+import { advisesFit, partialLoadWarnings } from '../report/partial-warnings.ts';
 import { departureWarnings } from '../report/snapshot-warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -170,10 +171,11 @@ function obstaclesOf(
   rows: readonly PlannedPeer[],
   { placement, state }: PlannedCluster,
 ): string[] {
+  const mayFit = advisesFit(state, spec);
   const general = [
     lackOfPeers(spec, placement),
     outcome.isWhole ? lackOfFiles(spec, outcome.counters) : undefined,
-    lackOfCapacity(spec, outcome.counters.listedBytes, placement),
+    lackOfCapacity(spec, outcome.counters.listedBytes, placement, mayFit),
   ].flatMap((error) => error?.message ?? []);
   const lacking = rows.filter(({ lackingBytes }) => lackingBytes > 0);
   return [
@@ -181,8 +183,8 @@ function obstaclesOf(
     ...lacking.map(({ peerId, address, lackingBytes }) => {
       const reason = peers.get(peerId)?.obstacle ?? 'its cache is full';
       return lackOfRoom(
-        spec,
         `peer ${address} has no room for ${formatSize(lackingBytes)} of the load: ${reason}${weightAdvice(address, state.members.values())}`,
+        mayFit,
       ).message;
     }),
   ];
@@ -198,6 +200,7 @@ function remarksOf(
     ...[partWarning(fit, 'to be cached') ?? []].flat(),
     ...hiddenWarnings(spec, state, rules.live),
     ...departureWarnings(state, spec),
+    ...partialLoadWarnings(state, spec),
     ...singleCopyWarnings(spec),
   ];
   // For a snapshot that is an obstacle.

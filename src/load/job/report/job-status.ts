@@ -152,7 +152,7 @@ export const fit = optional(
     totalBytes: described(count, 'all files'),
     extraBytes: optional(
       count,
-      'what stays cached outside the part, because it is pinned or was loaded before',
+      'what stays cached outside the part in the listed versions, because it is pinned or was loaded before; an estimate beyond 4,096 segments',
     ),
     evictsLoaded: described(
       flag,

@@ -89,18 +89,19 @@ export function caveatsOf(
   return [...new Set((index ? listed : paths).flatMap((root) => kindOf(root)?.caveats ?? []))];
 }
 
-/**
- * Undefined if the part is everything. Rounds down, so that 100 % means all. What is cached outside the part does
- * not count: nobody has compared its versions with the store.
- */
+/** Of one copy of the part, and of what stays cached outside it. */
+export function cachedBytesOf({ bytes, extraBytes = 0 }: Fit): number {
+  return bytes + extraBytes;
+}
+
+/** Undefined if the part is everything. Rounds down, so that 100 % means all. */
 export function partWarning(fit: Fit | undefined, verb = 'cached'): string | undefined {
   if (!fit || fit.bytes >= fit.totalBytes) return undefined;
-  const percent = Math.floor((100 * fit.bytes) / fit.totalBytes);
-  const rest = `${formatSize(fit.totalBytes - fit.bytes)} from the store`;
-  const reads = fit.extraBytes
-    ? `up to ${rest}; a further ${formatSize(fit.extraBytes)} is pinned or was loaded before, and stays cached unless the store has changed it`
-    : rest;
-  return `${percent} % ${verb}, as asked; each epoch reads ${reads}`;
+  const percent = Math.floor((100 * cachedBytesOf(fit)) / fit.totalBytes);
+  const extra = fit.extraBytes
+    ? `; ${formatSize(fit.extraBytes)} of what is cached is outside the part of this load: it is pinned, or was loaded before`
+    : '';
+  return `${percent} % ${verb}, as asked; each epoch reads ${formatSize(fit.totalBytes - cachedBytesOf(fit))} from the store${extra}`;
 }
 
 export function storeWaitWarning(waitMs: number): string {

@@ -7,11 +7,12 @@ import { ownersWithout } from '../../../base/model/stand-ins.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { stepOf, WHOLE_PART } from '../../../base/model/part.ts';
+import { Sampler } from '../../../cache/plan/listed-sample.ts';
 import { bytesBelow, largestPart, type PartDemand } from '../../../cache/plan/part-room.ts';
 import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { Fit } from '../../../cluster/state/records/job-record.ts';
-import type { ListPage } from '../../../stores/under-store.ts';
+import type { ListPage, UfsObject } from '../../../stores/under-store.ts';
 import type { Placement } from '../../../base/model/placement.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -58,7 +59,7 @@ export async function choosePart(
   options: PartOptions,
 ): Promise<{ fit: Fit; owners: [PeerId, PartDemand][] }> {
   const { spec, placement, calls, insist } = options;
-  const { one, all, byOwner } = await demandsOf(options);
+  const { one, all, byOwner, sampler } = await demandsOf(options);
   const reachable = [...byOwner].filter(([peer]) => placement.isReachable(peer));
   if (reachable.length === 0 && byOwner.size > 0)
     throw new RingloadError('peer_unreachable', 'no owner can be asked for its room');
@@ -83,8 +84,9 @@ export async function choosePart(
         )
       : sparing;
   const owners = reachable.map(([peer, demand]): [PeerId, PartDemand] => [peer, demand.toJSON()]);
+  const sample = sampler.sample();
   const askExtra = ([peer, demand]: [PeerId, PartDemand]): Promise<PartDemand['steps']> =>
-    insist(() => calls.roomExtra.ask(peer, { spec, demand, part }));
+    insist(() => calls.roomExtra.ask(peer, { spec, demand, part, sample }));
   const extras = part < WHOLE_PART ? await Promise.all(owners.map(askExtra)) : [];
   const extraBytes = oneCopyOf(extras, one.steps, all.steps);
   const fit = {
@@ -124,8 +126,10 @@ async function demandsOf({ spec, placement, list, rest }: PartOptions) {
   const { segmentSizeBytes, segmented } = spec;
   const accepts = compileFilters(spec);
   const demands = { one: new Demand(), all: new Demand(), byOwner: new Map<PeerId, Demand>() };
-  const add = (path: string, index: number, length: number): void => {
+  const sampler = new Sampler();
+  const add = ({ path, version }: UfsObject, index: number, length: number): void => {
     const step = stepOf(path, index);
+    sampler.add(step, { path, version, segmentSizeBytes, index });
     demands.one.add(step, length);
     for (const owner of ownersOfCopies(placement, { path, index, segmented }, spec)) {
       const demand = demands.byOwner.get(owner) ?? new Demand();
@@ -137,14 +141,15 @@ async function demandsOf({ spec, placement, list, rest }: PartOptions) {
   let count = 0;
   for (let after: string | undefined, isDone = false; !isDone;) {
     const page = await list(after, PAGE_MAX_COUNT);
-    for (const { path, sizeBytes } of page.objects.filter(accepts)) {
+    for (const object of page.objects.filter(accepts)) {
+      const { sizeBytes } = object;
       for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
-        add(path, index, segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
+        add(object, index, segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
         if (++count % SEGMENTS_BETWEEN_RESTS === 0) await rest();
       }
     }
     after = page.cursor ?? after;
     isDone = page.done;
   }
-  return demands;
+  return { ...demands, sampler };
 }

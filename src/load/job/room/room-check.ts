@@ -24,6 +24,7 @@ export class RoomCheck {
   readonly #spec: JobSpec;
   readonly #accepts: FileFilter;
   readonly #rooms: Rooms;
+  readonly #advisesFit: boolean;
   readonly #paths: () => Promise<readonly string[]>;
   readonly #neededBytes = new Map<PeerId, number>();
   #limits: Map<PeerId, RoomLimit | undefined> | undefined;
@@ -35,6 +36,7 @@ export class RoomCheck {
     this.#spec = spec;
     this.#accepts = compileFilters(spec);
     this.#rooms = rooms;
+    this.#advisesFit = rooms.advisesFit(spec);
     this.#paths = paths;
   }
 
@@ -52,7 +54,8 @@ export class RoomCheck {
     }
     const files = objects.filter((object) => !object.refusal && this.#accepts(object));
     for (const { sizeBytes } of files) this.#listedBytes += sizeBytes;
-    const tooSmall = spec.on && lackOfCapacity(spec, this.#listedBytes, placement);
+    const tooSmall =
+      spec.on && lackOfCapacity(spec, this.#listedBytes, placement, this.#advisesFit);
     if (tooSmall) return tooSmall;
     const smallBytes = (SMALL_SHARE * placement.capacityBytes) / placement.memberCount;
     if (this.#listedBytes <= smallBytes && !this.#rooms.areNarrowed) return undefined;
@@ -102,15 +105,15 @@ export class RoomCheck {
       if (!limit || neededBytes <= limit.bytes) continue;
       const where = `on peer ${this.#rooms.addressOf(peer)}, which has room for ${formatSize(limit.bytes)}`;
       return lackOfRoom(
-        this.#spec,
         `the load needs at least ${formatSize(neededBytes)} ${where}: ${limit.reason}${this.#rooms.weightAdviceFor(peer)}`,
+        this.#advisesFit,
       );
     }
     const neededBytes = this.#listedBytes * this.#spec.replicaCount;
     if (limits.size === 0 || neededBytes <= roomBytes) return undefined;
     return lackOfRoom(
-      this.#spec,
       `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have room for only ${formatSize(roomBytes)}`,
+      this.#advisesFit,
     );
   }
 }

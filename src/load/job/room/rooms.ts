@@ -2,12 +2,14 @@
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
+import type { ListedSample } from '../../../cache/plan/listed-sample.ts';
 import type { LargestParts, PartDemand } from '../../../cache/plan/part-room.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { weightAdvice } from '../leader/feasibility.ts';
 import { directoriesOf, rootOf, rootsOf } from '../listing/roots.ts';
+import { advisesFit } from '../report/partial-warnings.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
@@ -17,13 +19,18 @@ export interface RoomLimit {
   readonly reason: string;
 }
 
+export interface ExtraRequest {
+  readonly spec: JobSpec;
+  readonly demand: PartDemand;
+  readonly part: number;
+  /** A peer of 0.7.0 neither sends nor reads it. */
+  readonly sample?: ListedSample;
+}
+
 export interface RoomCalls {
   readonly roomLimit: Call<{ paths: readonly string[] }, RoomLimit>;
   readonly roomParts: Call<{ spec: JobSpec; demand: PartDemand }, LargestParts>;
-  readonly roomExtra: Call<
-    { spec: JobSpec; demand: PartDemand; part: number },
-    PartDemand['steps']
-  >;
+  readonly roomExtra: Call<ExtraRequest, PartDemand['steps']>;
   readonly roomTrim: Call<{ spec: JobSpec; demand: PartDemand; part: number }>;
 }
 
@@ -38,6 +45,7 @@ interface CacheRoom {
     isOwn: IsOwn,
     demand: PartDemand,
     part: number,
+    sample: ListedSample | undefined,
   ): Promise<PartDemand['steps']>;
   trim(paths: readonly string[], isOwn: IsOwn, demand: PartDemand, part: number): Promise<void>;
 }
@@ -71,9 +79,9 @@ export class Rooms {
       const { paths, isOwn } = await this.#filesOf(spec);
       return cache.room().largestParts(paths, isOwn, demand);
     });
-    calls.roomExtra.handle(async ({ spec, demand, part }) => {
+    calls.roomExtra.handle(async ({ spec, demand, part, sample }) => {
       const { paths, isOwn } = await this.#filesOf(spec);
-      return cache.room().extraSteps(paths, isOwn, demand, part);
+      return cache.room().extraSteps(paths, isOwn, demand, part, sample);
     });
     calls.roomTrim.handle(async ({ spec, demand, part }) => {
       const { paths, isOwn } = await this.#filesOf(spec);
@@ -85,6 +93,11 @@ export class Rooms {
   get areNarrowed(): boolean {
     const { rules, snapshots } = this.#options.state();
     return rules.size > 0 || snapshots.size > 0;
+  }
+
+  /** Whether a load of a part is a way out for a load that has no room. */
+  advisesFit(spec: JobSpec): boolean {
+    return advisesFit(this.#options.state(), spec);
   }
 
   get members(): readonly PeerId[] {

@@ -262,13 +262,14 @@ export class JobRun implements RunView {
 
   /** Fails the job as soon as it is certain that it cannot succeed. */
   #checkFeasible(): void {
-    const { spec, limits, inheritsCount } = this.#start;
+    const { spec, limits, inheritsCount, advisesFit = false } = this.#start;
     const { placement } = this.#owners;
     const tooFew = lackOfPeers(spec, placement, inheritsCount);
     if (!tooFew) this.#enoughPeersMs = this.#nowMs;
     const hasWaited =
       this.#nowMs - this.#enoughPeersMs > (inheritsCount ? MOVE_AFTER_MS : limits.replicaWaitMs);
-    const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, this.listedBytes, placement);
+    const error =
+      tooFew && hasWaited ? tooFew : lackOfCapacity(spec, this.listedBytes, placement, advisesFit);
     if (error) this.#fail(error);
   }
 

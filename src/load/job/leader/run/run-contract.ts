@@ -47,6 +47,8 @@ export interface RunStart {
   readonly takesTurns?: boolean | undefined;
   /** It does not wait for silent peers, because fewer copies would do. Default false. */
   readonly inheritsCount?: boolean;
+  /** If it is too large, its error advises a load of a part. Default false. */
+  readonly advisesFit?: boolean;
   readonly ref: Omit<PassRef, 'pass'>;
   readonly spec: JobSpec;
   readonly checkpoint: JobCheckpoint | undefined;
