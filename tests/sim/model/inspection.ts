@@ -2,7 +2,7 @@
 import { findingsOf, probedOf } from '../../../src/findings/findings.ts';
 import { remedyOf } from './commands.ts';
 import type { Happenings } from './happenings.ts';
-import { checkAtRest, isSameFinding, mayTakeLong, noteRest } from './manual/at-rest.ts';
+import { checkAtRest, graceMsOf, isSameFinding, noteRest } from './manual/at-rest.ts';
 import type { Model } from './manual/model.ts';
 import type { AtRest } from './manual/reports.ts';
 import { PIN_SLACK_MS } from './manual/rules.ts';
@@ -11,8 +11,7 @@ import type { Requests } from './requests.ts';
 import { ADMIN, type Stage } from './stage.ts';
 
 const RESTING_MAX_MS = 300_000;
-/** The "about ten minutes" of the manual. */
-const ROUTINE_MS = 630_000;
+const LOOK_AGAIN_MAX_MS = 60_000;
 /** Longer than the wait for a replaced version to go, and than the interval of a schedule. */
 const SWEEP_MS = 4000;
 const QUIET_MS = 12_000;
@@ -51,12 +50,15 @@ async function judgedRest(parts: Parts, leastMs?: number): Promise<AtRest | unde
     const [count, waitedMs, looked] = [model.broken.length, stage.nowMs() - firstMs, seen];
     checkAtRest(model, seen);
     const broken = model.broken.slice(count);
-    if (broken.length === 0) noteRest(model, seen);
-    if (broken.length === 0 || waitedMs > ROUTINE_MS) return seen;
-    model.broken.splice(count, Infinity, ...broken.filter((it) => !mayTakeLong(looked, it)));
+    if (broken.length === 0) {
+      noteRest(model, seen);
+      return seen;
+    }
+    const overdue = broken.filter((it) => waitedMs >= graceMsOf(looked, it));
+    model.broken.splice(count, Infinity, ...overdue);
     if (model.broken.length > count) return undefined;
     stage.world.say(`not yet: ${broken.map(({ promise }) => promise).join()}`);
-    seen = await rest(parts, Math.min(ROUTINE_MS / 10, Math.max(SWEEP_MS, waitedMs)));
+    seen = await rest(parts, Math.min(LOOK_AGAIN_MAX_MS, Math.max(SWEEP_MS, waitedMs)));
   }
   return undefined;
 }

@@ -141,7 +141,13 @@ export class Requests {
     const sinceMs = stage.nowMs();
     if (load['ifMissing']) return this.#start(request);
     if (load.every) {
-      const { schedule } = await stage.ask(request, 'POST /v1/schedules', {}, load);
+      const { schedule, jobId, followUpJobId } = await stage.ask(
+        request,
+        'POST /v1/schedules',
+        {},
+        load,
+      );
+      model.asked.expect(followUpJobId ?? jobId);
       checkOptions(model, load, schedule.spec);
       return;
     }
@@ -394,9 +400,12 @@ export class Requests {
   async #changeMembers({ kind, at }: StepOf<'transfer' | 'drain' | 'forget'>): Promise<unknown> {
     const [stage, { hosts }] = [this.#stage, this.#model];
     const host = await stage.hostAt(at + 1);
-    if (kind === 'transfer')
-      return stage.ask(ADMIN, 'POST /v1/cluster/transfer', {}, { to: host.id });
     const { members } = await stage.ask(ADMIN, 'GET /v1/cluster', {});
+    if (kind === 'transfer')
+      return (
+        members.some(({ id, role }) => id === host.id && role !== 'learner') &&
+        stage.ask(ADMIN, 'POST /v1/cluster/transfer', {}, { to: host.id })
+      );
     const dead = members.find(
       ({ id, state }) => state !== 'left' && !stage.hosts.some((it) => it.id === id),
     );

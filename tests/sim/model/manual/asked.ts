@@ -3,7 +3,7 @@
  * cluster (`semantics/loads.md`), so a job that loses or gains an option cannot excuse itself.
  */
 import type { Job, Spec } from './reports.ts';
-import { rootsOf, SEGMENT_BYTES, type Load, type Person } from './steps.ts';
+import { isWithin, rootsOf, SEGMENT_BYTES, type Load, type Person } from './steps.ts';
 
 interface Wish {
   readonly load: Load;
@@ -92,7 +92,7 @@ export class Asked {
     const inheritsCount = (it: Load): boolean => Number(it['replicas']) >= spec.replicaCount;
     const isMet: Record<string, boolean> = {
       paths: load['ifMissing']
-        ? roots.every((it) => asked.includes(it))
+        ? roots.every((it) => asked.some((root) => isWithin(root, it)))
         : isSamePaths(roots, asked),
       index: !!spec.index === !!load.index,
       owner: (spec.owner ?? by) === by,

@@ -7,16 +7,22 @@ import { ABSENT, BULK, filesIn, INDEXES, isWithin, overlaps, PEOPLE } from './st
 
 /** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
 const FURTHER_COPIES_MS = 20_000;
+/** The "some seconds" and the "about ten minutes" of the manual. */
+const RECOUNT_MS = 3000;
+const ROUTINE_MS = 630_000;
 
 /**
- * Whether the manual gives the cluster up to ten minutes for it: to drop a spare copy, or to try again with a path
- * that it reports as `short`. All else has to hold as soon as the cluster says that it has nothing left to do.
+ * How long the manual lets a promise be broken after the cluster has said that it has nothing left to do. It gives
+ * ten minutes to drop a spare copy, or to try again with a path that is reported as `short`.
  */
-export function mayTakeLong({ states }: AtRest, { promise, path }: Broken): boolean {
+export function graceMsOf({ states }: AtRest, { promise, path }: Broken): number {
+  if (promise === '4 a finding of snapshot is true') return RECOUNT_MS;
   const isRetried = states.some(
     (it) => it.isKept && it.pathState === 'short' && it.paths.some((root) => overlaps(root, path)),
   );
-  return /protect no more/.test(promise) || (isRetried && /comes back|is short only/.test(promise));
+  const isRoutine =
+    /protect no more/.test(promise) || (isRetried && /comes back|is short only/.test(promise));
+  return isRoutine ? ROUTINE_MS : 0;
 }
 
 export function checkAtRest(model: Model, seen: AtRest): void {
@@ -224,15 +230,17 @@ function isUnprovedFor(
 ): boolean {
   if (reason.includes('readers get a later snapshot')) return isBehind;
   if (reason.includes('without their bytes')) return isHidden;
+  const isUnfinished = reason.includes('its load is');
   return paths.some((path) => {
+    const covers = (root: string): boolean => (isUnfinished ? root === path : isWithin(root, path));
     const loads = model.touches.filter((it) => it.pass && overlaps(it.path, path));
     const isOfAll = ({ spec }: Pass): boolean =>
       takesAll(spec) && !spec.snapshot && !spec.metadataOnly;
     const full = loads.findLast(
-      (it) => it.state === 'SUCCEEDED' && isWithin(it.path, path) && isOfAll(it.pass!),
+      (it) => it.state === 'SUCCEEDED' && covers(it.path) && isOfAll(it.pass!),
     );
     const since = loads.slice(full ? loads.indexOf(full) : 0);
-    if (reason.includes('its load is')) return since.some((it) => it.state !== 'SUCCEEDED');
+    if (isUnfinished) return since.some((it) => it.state !== 'SUCCEEDED');
     const copyCount = Math.min(...since.map((it) => it.pass!.spec.replicaCount));
     return (
       reason.includes('members have gone') &&

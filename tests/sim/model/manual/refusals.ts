@@ -149,6 +149,7 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
       by !== 'admin' &&
       !change.keep &&
       (change.pinned !== null ||
+        model.rules.pins.some((it) => it.path === path && it.untilMs === Infinity) ||
         !model.rules.pinsOf(path).some((it) => it.path === path && it.by === by)),
     limit_exceeded: change.keep && mayExceedLimit(model, by, sinceMs),
   }),
