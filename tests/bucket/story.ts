@@ -53,7 +53,7 @@ async function startPeer({ mount }: Place) {
 }
 
 export function testStory(place: Place, open: () => Promise<UnderStoreFixture>): void {
-  test.serial('story: a peer loads, reads, writes, renames and exports', async (t) => {
+  test.serial('story: a peer loads, reads, writes, renames, exports and imports', async (t) => {
     await using bucket = await open();
     await using peer = await startPeer(place);
     const { store, root } = bucket;
@@ -103,5 +103,18 @@ export function testStory(place: Place, open: () => Promise<UnderStoreFixture>):
     const lock = await peer.run('snapshot', 'export', data);
     t.is(lock.trimEnd().split('\n').length, files.size + 2);
     t.log('exported the snapshot');
+
+    await peer.run('snapshot', 'remove', data, '--all');
+    await peer.run('cache', 'free', data);
+    await bucket.put('data/later', 1);
+    const lockFile = join(peer.folder, 'data.lock');
+    await writeFile(lockFile, lock);
+    await peer.run('load', data, '--from', lockFile, '--snapshot');
+    const imported = (await peer.api.newestJobOf(data))!;
+    t.is(imported.counters.ufsBytes, counters.ufsBytes, 'all bytes come from the bucket again');
+    await expectFiles();
+    const again = await peer.run('snapshot', 'export', data);
+    t.is(again.trimEnd().split('\n').at(-1), lock.trimEnd().split('\n').at(-1));
+    t.log('imported it into an empty cache, without a file that was added since');
   });
 }
