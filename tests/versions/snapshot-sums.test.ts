@@ -85,10 +85,7 @@ for (const count of [40, 400]) {
       for (const { services } of fleet.peers)
         for (const { duty } of [services!.repair.rescue, services!.repair.risks]) duty.request();
     };
-    const { read, ...rest } = await costsOf(fleet, look);
-    t.deepEqual(rest, { written: 0, sent: 0 });
-    // Each request reads the name of the root.
-    t.true(read < 40, `${read} records are read`);
+    t.deepEqual(await costsOf(fleet, look), { read: 0, written: 0, sent: 0 });
   });
 }
 

@@ -26,6 +26,8 @@ export interface ShelvesOptions<Sum, Item = FileRecord> {
   readonly sumOf: (records: readonly Item[]) => Sum;
   /** Whether the record may count otherwise later, without a call of `forget`. Default false. */
   readonly isPassing?: (record: Item) => boolean;
+  /** Whether the sum of a single name is kept too. Default false: many such names would cut the shelves small. */
+  readonly keepsSingle?: boolean;
 }
 
 const SHELF_COUNT = 256;
@@ -52,10 +54,14 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
     yield* this.within(root, spanBelow(root));
   }
 
-  /** Of one name. It is always read. */
+  /** Of one name. */
   async at(name: string): Promise<Shelf<Sum>> {
-    const { scan, sumOf } = this.#options;
+    const { scan, sumOf, keepsSingle } = this.#options;
     const span = { from: name, to: nameAfter(name) };
+    if (keepsSingle) {
+      const kept = this.#kept.from(name);
+      return kept?.from === name && kept.to === span.to ? kept : this.#read(name, span, 1);
+    }
     const found = await scan({ root: name, before: span.to, limit: 1 });
     return { ...span, sum: sumOf(found.filter((record) => nameOf(record) === name)) };
   }
@@ -119,13 +125,13 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
   }
 
   /** The first shelf of the span. */
-  async #read(root: string, span: Span): Promise<Shelf<Sum>> {
+  async #read(root: string, span: Span, count = SHELF_COUNT): Promise<Shelf<Sum>> {
     const { scan, sumOf, isPassing } = this.#options;
     const forgotten: Span[] = [];
     this.#reads.add(forgotten);
     try {
-      const records = await recordsIn(scan, root, span, SHELF_COUNT);
-      const last = records[SHELF_COUNT - 1];
+      const records = await recordsIn(scan, root, span, count);
+      const last = records[count - 1];
       const [from, to] = [span.from, last ? nameAfter(nameOf(last)) : span.to];
       const shelf = { from, to, sum: sumOf(records) };
       const isOvertaken = forgotten.some((it) => isBefore(it.from, to) && isBefore(from, it.to));

@@ -126,6 +126,8 @@ class Comparison {
   readonly #snapshots: readonly SnapshotRecord[] | undefined;
   /** Sums under different rings do not add up. */
   readonly #epoch: number;
+  /** The sums of all names that the query asks for. */
+  #first: readonly Summed[] | undefined;
   #hasAllFiles: boolean | undefined;
 
   constructor(parts: RingSumParts, query: RangeQuery) {
@@ -142,6 +144,7 @@ class Comparison {
     const { root, needsNames } = this.#query;
     const all = await this.#ask(root, spans);
     if (!all) return yield* spans;
+    this.#first ??= all;
     for (const { span, sum, smaller } of all) {
       const isBalanced = !sum.isOdd && sum.balance.every((word) => word === 0);
       const isEqual = isBalanced && needsNames?.(span, sum) !== true;
@@ -158,14 +161,17 @@ class Comparison {
     if (!this.#set || snapshots.every(({ strayCount }) => strayCount === 0)) return false;
     const { root } = this.#set;
     const expected = this.#snapshots?.reduce((sum, { fileCount }) => sum + fileCount, 0);
-    this.#hasAllFiles ??= (await this.#count(root, spansOf(root))) === expected;
+    if (this.#hasAllFiles === undefined) {
+      const all = root === this.#query.root ? this.#first : await this.#ask(root, spansOf(root));
+      this.#hasAllFiles = (await this.#count(root, all)) === expected;
+    }
     return !this.#hasAllFiles || this.#epoch !== this.#parts.state.current.epoch;
   }
 
-  async #count(root: string, spans: readonly Span[]): Promise<number> {
+  async #count(root: string, all: readonly Summed[] = []): Promise<number> {
     let count = 0;
-    for (const { sum, isPartial, smaller } of (await this.#ask(root, spans)) ?? [])
-      count += isPartial ? await this.#count(root, smaller) : sum.fileCount;
+    for (const { sum, isPartial, smaller } of all)
+      count += isPartial ? await this.#count(root, await this.#ask(root, smaller)) : sum.fileCount;
     return count;
   }
 

@@ -58,6 +58,8 @@ export class SnapshotShelves {
     this.shelves = new Shelves({
       scan: (request) => this.#scan(request),
       sumOf: (files) => new SnapshotShelf(files, this.#placeOf),
+      // After a restart or a join, every member asks for the name of every snapshot directory.
+      keepsSingle: true,
     });
     options.catalog.onChange((names) => {
       if (!names) this.#hasAllSpaces = false;
