@@ -1,7 +1,7 @@
 /** Who may write where. */
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { includesRole, mayUse, type Principal } from '../../read/rights/principal.ts';
+import { includesRole, mayUse, partsOf, type Principal } from '../../read/rights/principal.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
@@ -30,6 +30,24 @@ export function writerFor(stores: UnderStores, path: string, principal: Principa
   return writer;
 }
 
+/**
+ * Whether the path is the marker of a directory that the principal may not write, at or above a place that it may.
+ * That directory exists for it already. pyarrow writes a marker for each directory above its files.
+ */
+export function isMarkerOnTheWay(stores: UnderStores, path: string, principal: Principal): boolean {
+  if (!path.endsWith('/')) return false;
+  const mayWrite = (file: string): boolean => {
+    try {
+      return Boolean(writerFor(stores, file, principal));
+    } catch {
+      return false;
+    }
+  };
+  const places = stores.mounts.flatMap((mount) => partsOf(principal, mount));
+  const leadsOn = places.some((place) => `${place}/`.startsWith(path) && mayWrite(`${place}/file`));
+  return leadsOn && !mayWrite(path);
+}
+
 export function requirePath(principal: Principal, path: string): void {
   if (mayUse(principal, path)) return;
   throw new RingloadError('forbidden', `${principal.name} may not use this path.`);
@@ -45,7 +63,7 @@ export function readOnly(mount: string): RingloadError {
   const advice =
     kind && !('writes' in kind.settings)
       ? `This kind of store (${kind.title}) is read only.`
-      : `To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through. For a store of the cluster: ringload mount set ${mount} writes=through.`;
+      : `To pass writes on to the under store, set its option writes=through, or writes=live if programs have to see the store as it is: --mount ${mount},writes=through, or for a store of the cluster: ringload mount set ${mount} writes=through.`;
   return new RingloadError('method_not_allowed', `The store ${mount} refuses writes. ${advice}`);
 }
 

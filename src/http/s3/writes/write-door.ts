@@ -1,8 +1,8 @@
 /** Translates the requests of S3 clients that write into the operations of `src/write/objects`. */
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { directoryOf } from '../../../write/objects/object-writes.ts';
-import { readOnly, requireWriter } from '../../../write/objects/write-rights.ts';
-import type { Bucket } from '../../../contract/buckets.ts';
+import { isMarkerOnTheWay, readOnly, requireWriter } from '../../../write/objects/write-rights.ts';
+import { pathOf, type Bucket } from '../../../contract/buckets.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import type { LongResponse, S3Response } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';
@@ -10,9 +10,13 @@ import { S3Error, toWriteError } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
 import { copyObject, COPY_SOURCE } from './copy-source.ts';
 import { abortUpload, completeUpload, createUpload, listParts } from './part-uploads.ts';
+import { bodyOf } from './request-body.ts';
 import { deleteObject, deleteObjects, putObject } from './single-writes.ts';
 import { refuseAnonymous, writtenPath, type WriteCall, type WriteParts } from './write-call.ts';
 import { headersOf } from './write-fields.ts';
+
+/** The MD5 of no bytes. */
+const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
 
 /**
  * Responds to a PUT, POST or DELETE, or to the GET that lists the parts of an upload.
@@ -25,7 +29,10 @@ export async function respondToWrite(
 ): Promise<S3Response | LongResponse> {
   try {
     if (call.target.key === '') return await writeBucket({ writes, stores }, call, bucket);
-    const [path, principal] = [writtenPath(bucket, call.target.key), principalOf(call.caller)];
+    const principal = principalOf(call.caller);
+    if (isEmptyPut(call) && isMarkerOnTheWay(stores, pathOf(bucket, call.target.key), principal))
+      return await skipMarker(writes, call);
+    const path = writtenPath(bucket, call.target.key);
     writes.check(directoryOf(path) ?? path, principal);
     refuseAnonymous(call);
     return await writeObject({
@@ -39,6 +46,31 @@ export async function respondToWrite(
   } catch (thrown) {
     throw toWriteError(thrown);
   }
+}
+
+/** Responds as a store would, and writes nothing. */
+async function skipMarker(writes: WriteParts['writes'], call: Call): Promise<S3Response> {
+  refuseAnonymous(call);
+  refuseSubResources(call.target, true);
+  refuseVersionId(call.target);
+  await writes.collect(bodyOf(call), 0);
+  return {
+    status: 200,
+    headers: [
+      ['etag', EMPTY_ETAG],
+      ['content-length', '0'],
+    ],
+  };
+}
+
+function isEmptyPut(call: Call): boolean {
+  const { method, target } = call;
+  if (method !== 'PUT' || !target.key.endsWith('/')) return false;
+  return (
+    queryValue(target, 'uploadId') === undefined &&
+    !isCopyCall(call) &&
+    bodyOf(call).sizeBytes === 0
+  );
 }
 
 async function writeObject(call: WriteCall): Promise<S3Response | LongResponse> {

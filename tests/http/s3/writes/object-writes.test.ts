@@ -528,3 +528,36 @@ test('writes: the attributes in a presigned URL are checked like headers', async
     200,
   );
 });
+
+for (const [title, options] of [
+  ['a store that is a prefix', { mounts: ['s3://b/teams/vision'] }],
+  [
+    'the paths of a team',
+    { owner: { name: 'vision', role: 'load', paths: ['s3://b/teams/vision/t'] } },
+  ],
+] as const) {
+  test(`writes: the markers of the directories above ${title} are accepted, and not written`, async (t) => {
+    await using world = await S3World.open({ writable: true, ...options });
+    for (const key of ['teams/', 'teams/vision/', 'teams/vision/t/'])
+      t.is((await send(world, 'PUT', `/b/${key}`)).status, 200, key);
+    const host = new URL(world.endpoint).host;
+    const refused = [
+      await send(world, 'PUT', '/b/teams/', { body: 'bytes' }),
+      await send(world, 'PUT', '/b/teams'),
+      await send(world, 'PUT', '/b/team/'),
+      await send(world, 'PUT', '/b/teams/other/'),
+      await send(world, 'DELETE', '/b/teams/'),
+      await world.send('PUT', '/b/teams/', { host, 'content-length': '0' }),
+    ];
+    t.deepEqual(new Set(refused.map(({ status }) => status)), new Set([403]));
+    t.deepEqual(world.notices, [
+      'begin s3://b/teams/vision/t/',
+      'end s3://b/teams/vision/t/ changed',
+    ]);
+  });
+}
+
+test('writes: a marker above a read-only store is refused', async (t) => {
+  await using world = await S3World.open({ mounts: ['s3://b/teams/vision'] });
+  t.is((await send(world, 'PUT', '/b/teams/')).status, 403);
+});
