@@ -2,7 +2,8 @@
  * Sends a call to the cluster: to any peer that responds.
  *
  * When a peer is dead or has no leader, the call goes to the next peer, round after round, until a
- * peer responds or the time is over. All attempts of a change have one `Idempotency-Key`.
+ * peer responds or the time is over. All attempts of a change have one `Idempotency-Key`. The time
+ * begins anew as long as a peer says that the call waits for a rename that makes progress.
  *
  * The first response tells the cluster. Peers of other clusters are passed over, as long as it exists.
  */
@@ -10,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { LATE, type SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { cluster } from '../contract/schemas/cluster.ts';
+import { isRenaming } from '../base/http/renaming.ts';
 import type { Schema } from '../base/model/json-schema.ts';
 import type { ClusterView } from '../contract/values.ts';
 import { checked, MalformedResponse } from './responses.ts';
@@ -56,6 +58,8 @@ export interface ClientOptions {
   readonly signal?: AbortSignal;
   /** Called with a message when a peer does not respond. */
   readonly onNotice?: (text: string) => void;
+  /** Called when a call gets more time because of a rename. */
+  readonly onRenaming?: () => void;
   /** When the time of a change is over, some more is spent to find out whether a leader is missing. */
   readonly explainsTimeouts?: boolean;
   /** To one peer. Further requests wait. Default 8. */
@@ -159,7 +163,7 @@ export class PeerCaller {
     attempt: (origin: string, timeoutMs: number, signal: AbortSignal | undefined) => Promise<T>,
   ): Promise<T> {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
-    const deadlineMs = performance.now() + timeoutMs;
+    let deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     const left = options.waitMs ? undefined : new Set<string>();
     const closeCount = this.#closeCount;
@@ -186,6 +190,13 @@ export class PeerCaller {
           const error = toRingloadError(thrown);
           if (!error.retryable) throw error;
           this.#requireOpenSince(closeCount);
+          if (isRenaming(error)) {
+            deadlineMs = performance.now() + timeoutMs;
+            this.#options.onRenaming?.();
+            // The peer has held the call for a while, so it needs no pause.
+            unasked.add(origin);
+            continue;
+          }
           this.#peers.demote(origin);
           failures.set(origin, error);
           if (!options.isQuiet) this.#notice(origin, error);

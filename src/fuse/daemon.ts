@@ -55,6 +55,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     timeoutMs: timeoutMs * 0.9,
     clusterId: order.known?.id,
     connectionMaxCount: CONNECTION_MAX_COUNT,
+    onRenaming: () => channel.renewDeadlines(),
     ...access,
   });
   const spare = order.hasSpare ? { fd: SPARE_FD, logger } : undefined;

@@ -185,6 +185,8 @@ export const PEER_CALLS = {
     { rename: Rename; principal: string | undefined; reads?: MountReads | undefined },
     RenameProgress
   >('rename.run', 10_000),
+  /** Whether the rename with that number makes progress at its runner. */
+  renameAdvances: call<number, boolean>('rename.advances', 2000),
   /** Where the bytes of written files are held for their loads. */
   writesKept: call<readonly KeptNote[]>('write.kept', 3000),
 

@@ -5,7 +5,7 @@ import { MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/limits/work-limit.ts';
 import { KeptProperties } from './kept-properties.ts';
 import type { StoreWriter, UploadWriter, WriteField, WriteResponse } from './store-writer.ts';
-import type { UfsObject, UnderStore } from './under-store.ts';
+import type { DescribedObject, UfsObject, UnderStore } from './under-store.ts';
 import { isUnable } from './write-outcome.ts';
 
 type Store = UnderStore & { readonly writer: StoreWriter };
@@ -21,7 +21,10 @@ export const NO_BYTES = { sizeBytes: 0, body: new Uint8Array() } as const;
 
 const PART_BYTES = 256 * MIB;
 const PART_MAX_COUNT = 10_000;
-const RUNNING_PARTS_COUNT = 4;
+/** One request to S3 moves about 90 MB/s, and costs the peer nothing but a connection. */
+const COPIED_PARTS_AT_ONCE = 32;
+/** The bytes of these pass through the peer, on two connections. */
+const SENT_PARTS_AT_ONCE = 4;
 
 export interface CopyOptions {
   /**
@@ -29,6 +32,12 @@ export interface CopyOptions {
    * Undefined: it replaces no file.
    */
   readonly over?: string | undefined;
+  /** The store has just shown that the target is as `over` says. */
+  readonly isOverSeen?: boolean | undefined;
+  /** Of the source, if the store was asked already. */
+  readonly described?: DescribedObject | undefined;
+  /** Runs the request for a part, or for the end of a copy in parts. It may delay and repeat it. */
+  readonly step?: <T>(request: () => Promise<T>) => Promise<T>;
   readonly leastPartBytes?: number;
 }
 
@@ -39,11 +48,12 @@ export interface CopyOptions {
  */
 export async function copyObject(
   store: Store,
-  object: UfsObject,
+  object: Pick<UfsObject, 'path' | 'version' | 'sizeBytes'>,
   path: string,
   signal: AbortSignal,
-  { over, leastPartBytes = PART_BYTES }: CopyOptions = {},
+  options: CopyOptions = {},
 ): Promise<string> {
+  const { over, described, step = (request) => request(), leastPartBytes = PART_BYTES } = options;
   const { writer } = store;
   const { sizeBytes, version } = object;
   const mayCopy = !AMBIGUOUS_KEY.test(object.path.slice(object.path.indexOf('//') + 2));
@@ -56,11 +66,11 @@ export async function copyObject(
           body: store.readRange({ ...source, sizeBytes, offset, length }, signal),
         };
   const attributes = async () =>
-    ((await store.stat(object.path, signal)).attributes ?? []).filter(([name]) =>
+    ((described ?? (await store.stat(object.path, signal))).attributes ?? []).filter(([name]) =>
       METADATA.test(name),
     );
 
-  const kept = new KeptProperties(store, object.path, signal);
+  const kept = new KeptProperties(store, object.path, signal, 'all', described);
   const commit = <T>(write: Write<T>): Promise<T> =>
     write([over === undefined ? ['if-none-match', '*'] : ['if-match', `"${over}"`]]);
 
@@ -70,23 +80,36 @@ export async function copyObject(
     const upload = { path, uploadId: await kept.forBytes(begin) };
     const count = Math.max(1, Math.ceil(sizeBytes / partBytes));
     const parts = Array.from({ length: count }, (_, at) => ({ partNumber: at + 1, etag: '' }));
+    const rangeOf = (partNumber: number) => {
+      const offset = (partNumber - 1) * partBytes;
+      return { offset, length: Math.min(partBytes, sizeBytes - offset) };
+    };
+    const copyPart = async (partNumber: number) => {
+      // S3 refuses a range of a small source.
+      const from = { ...source, range: count > 1 ? rangeOf(partNumber) : undefined };
+      return uploads
+        .copyPart?.({ ...upload, partNumber, source: from }, signal)
+        .catch(unlessUnable);
+    };
+    const sendPart = (partNumber: number) => {
+      const { offset, length } = rangeOf(partNumber);
+      return uploads.putPart(
+        { ...upload, partNumber, ...bodyOf(offset, length), fields: [] },
+        signal,
+      );
+    };
     try {
-      await forEachAtOnce(parts, RUNNING_PARTS_COUNT, async (part, at) => {
-        const offset = at * partBytes;
-        const range = { offset, length: Math.min(partBytes, sizeBytes - offset) };
-        const own = { ...upload, partNumber: part.partNumber };
-        // S3 refuses a range of a small source.
-        const from = { ...source, range: count > 1 ? range : undefined };
-        const copy = () => uploads.copyPart?.({ ...own, source: from }, signal);
-        part.etag = etagOf(
-          (mayCopy ? await copy()?.catch(unlessUnable) : undefined) ??
-            (await uploads.putPart(
-              { ...own, ...bodyOf(offset, range.length), fields: [] },
-              signal,
-            )),
-        );
+      await forEachAtOnce(mayCopy ? parts : [], COPIED_PARTS_AT_ONCE, async (part) => {
+        const copied = await step(() => copyPart(part.partNumber));
+        if (copied) part.etag = etagOf(copied);
       });
-      return await commit((fields) => uploads.complete({ ...upload, parts, fields }, signal));
+      const left = parts.filter(({ etag }) => etag === '');
+      await forEachAtOnce(left, SENT_PARTS_AT_ONCE, async (part) => {
+        part.etag = etagOf(await step(() => sendPart(part.partNumber)));
+      });
+      return await commit((fields) =>
+        step(() => uploads.complete({ ...upload, parts, fields }, signal)),
+      );
     } catch (thrown) {
       await uploads.abort(upload, signal).catch(() => undefined);
       throw thrown;
@@ -100,12 +123,16 @@ export async function copyObject(
     return kept.forBytes((own) => commit((fields) => put([...own, ...fields])));
   };
   const whole = async (): Promise<WriteResponse> => {
-    const request = { path, source: { ...source, range: undefined } };
-    const copy: Write<WriteResponse | undefined> = async (fields) =>
+    const seenVersion = options.isOverSeen === true ? (over ?? null) : undefined;
+    const request = { path, source: { ...source, range: undefined }, seenVersion };
+    const send: Write<WriteResponse | undefined> = async (fields) =>
       kept.forCopy(async (own) =>
         writer.copy?.({ ...request, fields: [...own, ...fields] }, signal),
       );
-    const copied = mayCopy && writer.copy ? await commit(copy).catch(unlessUnable) : undefined;
+    const copy = () =>
+      (seenVersion === undefined ? undefined : writer.inTurn?.(path, () => commit(send))) ??
+      commit(send);
+    const copied = mayCopy && writer.copy ? await copy().catch(unlessUnable) : undefined;
     return copied ?? throughPeer();
   };
 

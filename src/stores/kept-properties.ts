@@ -22,9 +22,15 @@ export class KeptProperties {
   readonly #kept: Kept;
   #known: Promise<DescribedObject | undefined> | undefined;
 
-  /** The store is asked once, when a write needs it. */
-  constructor(store: UnderStore, path: string, signal: AbortSignal, kept: Kept = 'all') {
-    this.#describe = async () => store.propertiesOf?.(path, signal);
+  /** Without `described`, the store is asked once, when a write needs it. */
+  constructor(
+    store: UnderStore,
+    path: string,
+    signal: AbortSignal,
+    kept: Kept = 'all',
+    described?: DescribedObject,
+  ) {
+    this.#describe = async () => described ?? store.propertiesOf?.(path, signal);
     this.#kept = kept;
   }
 

@@ -47,7 +47,7 @@ export interface CopiedRange {
   readonly range: { readonly offset: number; readonly length: number } | undefined;
 }
 
-export interface CopyRequest extends Pick<PutRequest, 'path' | 'fields'> {
+export interface CopyRequest extends Pick<PutRequest, 'path' | 'fields' | 'seenVersion'> {
   readonly source: CopiedRange;
 }
 

@@ -295,7 +295,8 @@ export interface ObjectProperties {
   readonly tagging?: string | undefined;
 }
 
-export type DescribedObject = ObjectProperties & Pick<UfsObject, 'version' | 'attributes'>;
+export type DescribedObject = ObjectProperties &
+  Pick<UfsObject, 'version' | 'sizeBytes' | 'attributes'>;
 
 /** Finds the store of the mount that contains a path. */
 export interface UnderStores {

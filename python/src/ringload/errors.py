@@ -13,6 +13,8 @@ class RingloadError(OSError):
     """
 
     code = "internal"
+    #: The request waits for a rename that makes progress.
+    is_renaming = False
 
     def __init__(self, message: str, code: str | None = None) -> None:
         super().__init__(message)

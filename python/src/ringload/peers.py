@@ -203,6 +203,8 @@ class Peers:
                 self._cluster, self._ring, self._ring_time, self._local = None, None, 0.0, None
                 peers = ()
             if slow_down:
+                if slow_down.is_renaming:
+                    patience = Patience()
                 if patience.waits():
                     continue
                 raise slow_down
@@ -385,7 +387,9 @@ def _refusal(peer: str, response: urllib3.BaseHTTPResponse) -> RingloadError:
     try:
         text = response.read()
         problem = json.loads(text)
-        return error_of(problem["code"], problem["detail"])
+        error = error_of(problem["code"], problem["detail"])
+        error.is_renaming = "isRenaming" in problem.get("details", ())
+        return error
     except (ValueError, KeyError, TypeError, urllib3.exceptions.HTTPError):
         # The page of a proxy.
         code = "payload_too_large" if response.status == 413 else "peer_unreachable"

@@ -175,6 +175,16 @@ export class Channel {
     }, DEADLINE_CHECK_MS).unref();
   }
 
+  /**
+   * Gives each open request its whole time again, because some wait for a good reason. The others still end when
+   * their calls to the peers time out.
+   */
+  renewDeadlines(): void {
+    const deadlineMs = performance.now() + this.#options.timeoutMs;
+    for (const request of this.#pending)
+      request.deadlineMs = Math.max(request.deadlineMs, deadlineMs);
+  }
+
   /** Resolves when the process may exit. It must then do so at once. */
   async settle(): Promise<void> {
     for (let loading; (loading = this.#notifier.loading ?? this.#storer.loading);) await loading;

@@ -6,7 +6,9 @@
  * `/proc` is still there and tells them apart.
  */
 import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { constants as system } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
 
 /** `failed`: it exits with a status other than 0. */
 export type ProcessFate = 'running' | 'exited' | 'failed' | 'killed';
@@ -20,6 +22,13 @@ export interface WrittenFile {
 const PF_EXITING = 4;
 /** Fields of `stat`, counted from the one behind the name. */
 const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
+
+/** The numbers of `rename` and `renameat`, and that of `renameat2`, whose fifth argument has flags. */
+const RENAMES = new Map([
+  ['x64', { plain: ['82', '264'], flagged: '316' }],
+  ['arm64', { plain: ['38'], flagged: '276' }],
+]).get(process.arch);
+const LOOK_MAX_COUNT = 3;
 
 const KILL = maskOf('SIGKILL');
 /** Any other signal ends a process that has no handler for it. */
@@ -44,6 +53,18 @@ export function isBeingKilled(threadId: number): boolean {
     // A thread without memory is exiting. Reading `stat` of any other one could wait for its `exec`.
     return field('VmSize') === 0n && fateOf(threadId) === 'killed';
   });
+}
+
+/** Whether the thread waits in a rename without flags. False if the daemon may not trace it. */
+export async function isInRename(threadId: number, lookCount = 1): Promise<boolean> {
+  if (threadId === 0 || !orElse(false, () => readlinkSync('/proc/self') === String(process.pid)))
+    return false;
+  const call = await readFile(`/proc/${threadId}/syscall`, 'latin1').catch(() => '');
+  // It has sent its request, and does not sleep yet.
+  if (call.startsWith('running') && lookCount < LOOK_MAX_COUNT)
+    return delay(lookCount).then(() => isInRename(threadId, lookCount + 1));
+  const [number = '', ...given] = call.split(' ');
+  return RENAMES?.plain.includes(number) || (number === RENAMES?.flagged && given[4] === '0x0');
 }
 
 function maskOf(...names: readonly NodeJS.Signals[]): bigint {

@@ -5,8 +5,10 @@
  * Writers on several hosts expect each other's files at once, so a mount that writes takes only the pages.
  */
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import { endsBefore, mayBeCovered } from './empty-objects.ts';
+import { shownName } from './names.ts';
 import { NameIndex } from './name-index.ts';
-import { NamePager, PAGE_COUNT } from './name-pager.ts';
+import { countLeading, NamePager, PAGE_COUNT } from './name-pager.ts';
 import { type Node, directoryFacts, nameOf, type NodeTable } from './node-table.ts';
 import type { ChildrenPage } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
@@ -82,6 +84,12 @@ export class LoadedNames {
     return lasts;
   }
 
+  /** A listing has shown that a directory has the name of an empty object. */
+  covered(parent: Node, path: string, stamp: AskedAt): void {
+    const name = shownName(path.slice(parent.path.length + 1));
+    this.index.set(parent.id, name, undefined, stamp.changeCount);
+  }
+
   #lasts(entry: Entry, stamp: AskedAt): boolean {
     return this.#tree.entryValidMs(entry, stamp) === Infinity;
   }
@@ -90,7 +98,17 @@ export class LoadedNames {
     const { client, table, counters, onListed } = this.#options;
     const stamp = this.#tree.stamp();
     counters.namePages++;
-    const { files, next } = await client.children({ path, after, limit: PAGE_COUNT, loaded: true });
+    const { files: all, next } = await client.children({
+      path,
+      after,
+      limit: PAGE_COUNT,
+      loaded: true,
+    });
+    const mayBeDirectory = (name: string): boolean => {
+      const first = all[countLeading(all, (it) => compareUtf8(it.path, `${name}/`) < 0)];
+      return first?.path.startsWith(`${name}/`) ?? endsBefore(name, next);
+    };
+    const files = all.filter((file) => !mayBeCovered(file) || !mayBeDirectory(file.path));
     const paths = new Set(files.map((file) => file.path));
     const directories = new Map<string, Node | undefined>([[table.root.path, table.root]]);
     const added: Node[] = [];

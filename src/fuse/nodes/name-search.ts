@@ -44,9 +44,7 @@ async function find(client: NameClient, path: string, isWriter: boolean): Promis
 
 async function isDirectory(client: NameClient, path: string): Promise<boolean> {
   try {
-    const { files, directories, hasMarker, next } = await client.children({ path, limit: 2 });
-    if (hasMarker === true || files.length + directories.length > 0 || next !== undefined)
-      return true;
+    if (await hasEntries(client, path)) return true;
   } catch (thrown) {
     const error = toRingloadError(thrown);
     if (MISSING.includes(error.code)) return false;
@@ -62,6 +60,12 @@ async function isDirectory(client: NameClient, path: string): Promise<boolean> {
     ({ directories }) => directories.includes(path),
     () => false,
   );
+}
+
+/** Whether a listing shows a directory at the path. */
+export async function hasEntries(client: NameClient, path: string): Promise<boolean> {
+  const { files, directories, hasMarker, next } = await client.children({ path, limit: 2 });
+  return hasMarker === true || files.length + directories.length > 0 || next !== undefined;
 }
 
 /** A file of that very path does not count. */

@@ -28,6 +28,7 @@ import type { FileStat } from '../../contract/values.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
 import { touchesAny } from './changed-paths.ts';
+import { EmptyObjects, mayBeCovered } from './empty-objects.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
@@ -93,6 +94,7 @@ export class Tree {
   readonly refetched: Refetched;
   readonly names: LoadedNames;
   readonly walked: WalkedNames;
+  readonly emptyObjects: EmptyObjects;
   readonly #options: TreeOptions;
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
@@ -112,6 +114,7 @@ export class Tree {
   constructor(options: TreeOptions) {
     this.#options = options;
     this.refetched = new Refetched(options.table);
+    this.emptyObjects = new EmptyObjects(options.client);
     this.names = new LoadedNames(this, options);
     this.walked = new WalkedNames(this, options);
     this.#walks = new WalkAhead(options.table, async (directory) => {
@@ -231,6 +234,10 @@ export class Tree {
       if (found === 'directory' && table.find(directoryFacts(parent.id, path, true, 0)))
         found = (await this.#stat(path)) ?? found;
       if (!found) return undefined;
+      if (found !== 'directory') {
+        const isLoaded = found.source === 'catalog' && !this.isBounded(path);
+        if (await this.emptyObjects.isCovered(found, isLoaded)) found = 'directory';
+      }
       if (found !== 'directory') logCaveats(logger, path, found);
       const entry =
         found === 'directory'
@@ -305,13 +312,28 @@ export class Tree {
     const beyond = `${parent.path}/${begin.join('')}\u{10ffff}`;
     do {
       const { entries, next } = await this.#fetchPage(parent, after, deadlineMs);
-      const found = entries.find((entry) => entry.name === name);
+      const found =
+        entries.find((entry) => entry.name === name) ?? this.#byAlias(parent, entries, name);
       const last = entries.at(-1)?.node.path ?? '';
       if (found || compareUtf8(last, beyond) > 0) return found;
       after = next;
     } while (after !== undefined && performance.now() < deadlineMs);
     if (after === undefined) return undefined;
     throw new RingloadError('deadline_exceeded', `search ${parent.path} for the alias ${name}`);
+  }
+
+  /** A directory that covers an empty object is listed under its name, and still opens under its alias. */
+  #byAlias(parent: Node, entries: readonly Entry[], name: string): Entry | undefined {
+    const { node } =
+      entries.find(
+        ({ node }) =>
+          node.isDirectory &&
+          this.emptyObjects.versionAt(node.path) !== undefined &&
+          nameOf({ ...node, isShadowed: true }) === name,
+      ) ?? {};
+    const entry = node && this.#directoryEntry(parent, node.path, true);
+    this.#options.table.flush();
+    return entry;
   }
 
   /** The newest one. */
@@ -341,15 +363,27 @@ export class Tree {
   async #askForPage(directory: Node, after: string | undefined): Promise<KeptPage> {
     const { table } = this.#options;
     const { listed, stamp } = await this.walked.levelOf(directory.path, after);
-    const { files, next, isCached, changedPath } = listed;
+    const { next, isCached, changedPath } = listed;
     if (changedPath !== undefined && !this.#changedPaths.use(changedPath)) {
       this.#changedPaths.set(changedPath, true);
       this.#options.onStoreChanged?.(changedPath);
     }
+    const directories = new Set(listed.directories);
+    const files: ListedFile[] = [];
+    for (const file of listed.files) {
+      if (mayBeCovered(file) && (await this.emptyObjects.isCoveredIn(file, directories, next)))
+        this.names.covered(directory, file.path, stamp);
+      else files.push(file);
+    }
     const paths = new Set(files.map(({ path }) => path));
-    for (const path of listed.directories) {
+    for (const path of directories) {
       // A file with the name of the directory would be on an earlier page.
-      if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
+      const file = after?.startsWith(path) === true && (await this.#stat(path));
+      const isCovered =
+        file &&
+        mayBeCovered(file) &&
+        (await this.emptyObjects.isCoveredIn(file, directories, next));
+      if (file && !isCovered) paths.add(path);
     }
     const entries = [
       ...files.map((file) => this.fileEntry(directory, file, file.loaded !== undefined)),

@@ -54,7 +54,10 @@ export class FileRenames {
       if (settings.write?.keepsWritten === true) uploads.loads.stored(to.path);
       return etag;
     } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') throw new Refusal(ERRNO.ENOENT);
+      const { code } = toRingloadError(thrown);
+      // The kernel repeats the rename after ESTALE, and its lookup then has to ask a peer.
+      if (code === 'ufs_changed' || code === 'ufs_not_found') uploads.forgetWritten(source.path);
+      if (code === 'ufs_not_found') throw new Refusal(ERRNO.ENOENT);
       if (wasToLoad) uploads.loads.add(source.path);
       throw thrown;
     }
@@ -69,8 +72,16 @@ export class FileRenames {
     const { renames } = this.#parts.client;
     if (!(await renames.ready(ask).catch(unlessUnable))) return undefined;
     const { settings, logger } = this.#parts;
-    const attempt = (round: number) => this.#attempt(source, to, round > 1);
-    return retried(performance.now() + settings.timeoutMs, logger, attempt).catch(unlessUnable);
+    const deadline = { deadlineMs: performance.now() + settings.timeoutMs };
+    const attempt = (round: number) =>
+      this.#attempt(source, to, round > 1).catch((cause: unknown) => {
+        const { code, message } = toRingloadError(cause);
+        if (code !== 'cancelled') throw cause;
+        // The copy may have run well for long, so the time for further attempts begins here.
+        if (round === 1) deadline.deadlineMs = performance.now() + settings.timeoutMs;
+        throw new RingloadError('overloaded', message, { cause });
+      });
+    return retried(deadline, logger, attempt).catch(unlessUnable);
   }
 
   /** The cluster gives up a rename that is interrupted, which may leave the file under either name or both. */
@@ -81,8 +92,7 @@ export class FileRenames {
       const versions = await untilRenamed(this.#parts, ask);
       return versions.find((it) => it.version === version)?.etag ?? entityTagOf(source);
     } catch (cause) {
-      const { code, message } = toRingloadError(cause);
-      if (code === 'cancelled') throw new RingloadError('overloaded', message, { cause });
+      const { code } = toRingloadError(cause);
       const copy = isRepeated && code === 'ufs_not_found' && (await this.#drafts.findStored(to));
       if (copy && copy.sizeBytes === sizeBytes) return entityTagOf(copy);
       throw cause;

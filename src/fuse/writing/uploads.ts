@@ -75,9 +75,10 @@ export class Uploads {
   /** Uploads in parts that are being finished or aborted. */
   readonly #ending = new Set<Promise<unknown>>();
   /** By path: what {@link put} has stored last. */
-  readonly #written = new BoundedMap<string, { etag?: string | undefined; atMs: number }>(
-    WRITTEN_MAX_COUNT,
-  );
+  readonly #written = new BoundedMap<
+    string,
+    { etag?: string | undefined; sizeBytes: number; atMs: number }
+  >(WRITTEN_MAX_COUNT);
   #isStopped = false;
 
   constructor(options: UploadsOptions) {
@@ -123,7 +124,7 @@ export class Uploads {
     const outcome = first ?? (await store());
     const { etag } = outcome;
     this.pauses.uploaded(path, outcome);
-    this.#written.set(path, { etag, atMs: performance.now() });
+    this.#written.set(path, { etag, sizeBytes, atMs: performance.now() });
     this.#options.counters.storedFiles++;
     this.#options.counters.storedBytes += sizeBytes;
     return etag === undefined ? 'anything' : { etag };
@@ -133,6 +134,13 @@ export class Uploads {
   hasJustWritten(file: Node): boolean {
     const last = this.#written.get(file.path);
     return last?.etag === entityTagOf(file) && performance.now() - last.atMs < WRITTEN_MS;
+  }
+
+  /** What this mount has stored at the path within `--refresh`. Another host may have replaced it since. */
+  lastWritten(path: string): { readonly etag: string; readonly sizeBytes: number } | undefined {
+    const { etag, sizeBytes = 0, atMs = -Infinity } = this.#written.get(path) ?? {};
+    const isRecent = performance.now() - atMs < this.#options.settings.refreshMs;
+    return etag !== undefined && isRecent ? { etag, sizeBytes } : undefined;
   }
 
   /** For a file that has left its path. */

@@ -6,6 +6,7 @@
  * it out, after a later write that the program takes for stored.
  */
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { isRenaming } from '../../base/http/renaming.ts';
 import { KEEP_HEADER } from '../../base/http/write-headers.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -81,8 +82,13 @@ export class WriteRequests {
     try {
       const step = await prepare();
       const { settings, logger } = this.#options;
-      const send = () => this.#send(step, () => sentCount++);
-      const outcome = await retried(performance.now() + settings.timeoutMs, logger, send);
+      const deadline = { deadlineMs: performance.now() + settings.timeoutMs };
+      const send = () =>
+        this.#send(step, () => sentCount++).catch((thrown: unknown) => {
+          if (isRenaming(thrown)) deadline.deadlineMs = performance.now() + settings.timeoutMs;
+          throw thrown;
+        });
+      const outcome = await retried(deadline, logger, send);
       if (step.spooled) this.#countTaken(Math.min(step.workBytes ?? 0, PART_BYTES));
       return outcome;
     } catch (cause) {

@@ -9,6 +9,7 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
+import { entityTagOf } from '../../contract/conditions.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
@@ -31,6 +32,7 @@ import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, type NodeLocation, writes } from './drafts.ts';
 import { FileRenames } from './file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
+import { OwnRenames } from './own-renames.ts';
 import type { WritingParts } from './parts.ts';
 import { claimName, linkFile, STAGING_NAME } from './links.ts';
 
@@ -51,6 +53,7 @@ export class WrittenFolder implements Overlay {
   readonly #files: FileRenames;
   readonly #times: DirectoryTimes;
   readonly #busy: BusyDirectories;
+  readonly #ownRenames: OwnRenames;
   /** By path. */
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
@@ -60,11 +63,13 @@ export class WrittenFolder implements Overlay {
   constructor(parts: WritingParts, { drafts, renames, times, locks }: FolderParts) {
     this.#times = times;
     this.#busy = new BusyDirectories(parts, times);
+    this.#ownRenames = new OwnRenames(parts, drafts, this.#busy);
     this.#locks = locks;
     this.#renames = renames;
     this.#files = new FileRenames(parts, drafts);
     this.#parts = parts;
     this.#drafts = drafts;
+    parts.tree.emptyObjects.isKept = (path) => this.#directories.has(path);
     for (const node of parts.table.kept) this.#directories.set(node.path, node);
   }
 
@@ -74,6 +79,8 @@ export class WrittenFolder implements Overlay {
     if (busy) return { own: this.attributesOf(busy) };
     const seen = this.#drafts.findSeen(request.pid, path);
     if (seen) return { own: this.#parts.logs.inodes.shown(seen) };
+    const known = await this.#ownRenames.lookup(request.pid, { parentId: parent.id, path });
+    if (known) return { own: known === 'missing' ? undefined : this.attributesOf(known) };
     const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
     if (found instanceof Draft) return { own: found };
     if (found) return { entry: found };
@@ -179,6 +186,7 @@ export class WrittenFolder implements Overlay {
     await this.#change(request, [node.path], async () => {
       if (stored ?? (await this.#isInSnapshotOfFileSystem(node.path)))
         await uploads.delete(`${node.path}/`);
+      await this.#deleteEmptyObject(node);
       this.#directories.delete(node.path);
       this.#removed.set(node.path, true);
       table.setKept(node, false);
@@ -212,7 +220,9 @@ export class WrittenFolder implements Overlay {
       const renaming = this.#renameDirectory(request, begun, { parentId, path });
       if (await renaming.then(() => true, unlessMissing)) return;
     }
-    const source = await this.#existing(request, parent, name);
+    const source =
+      this.#ownRenames.sourceOf(request.pid, facts) ??
+      (await this.#existing(request, parent, name));
     if (source.path === path) {
       request.respond();
       return;
@@ -234,6 +244,7 @@ export class WrittenFolder implements Overlay {
       this.#moveLocks(to, () => replaced?.id);
       this.#moveLocks(from, () => this.#keyAt(to));
       this.#times.written(parentId);
+      this.#busy.renamed(parent, from.path, path);
     });
   }
 
@@ -280,9 +291,18 @@ export class WrittenFolder implements Overlay {
       if (to.parentId !== source.parentId) this.#keep(table.get(source.parentId));
     };
     const isOwn = this.#directories.has(source.path) || this.#hasOwnEntries(source);
-    await this.#change(request, [source.path, to.path], () =>
-      this.#renames.rename(request, source, to, isOwn, onMoved),
-    );
+    await this.#change(request, [source.path, to.path], async () => {
+      await this.#renames.rename(request, source, to, isOwn, onMoved);
+      await this.#deleteEmptyObject(source);
+    });
+  }
+
+  /** One that has had the name of the directory would show in its place. */
+  async #deleteEmptyObject({ path }: Node): Promise<void> {
+    const { tree, uploads } = this.#parts;
+    const version = tree.emptyObjects.versionAt(path);
+    if (version !== undefined) await uploads.delete(path, entityTagOf({ version }));
+    tree.emptyObjects.forget(path);
   }
 
   /** Whether it has names that the store may lack. */

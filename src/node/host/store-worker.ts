@@ -98,7 +98,7 @@ handleRanges(
     main.notify(calls.PAST_CACHES, bytes, true);
   },
 );
-handleByteWork(main, () => whenOpen(limited));
+handleByteWork(main, () => whenOpen(limited), clock);
 handleWrites(main, async (notices) => {
   const stores = await whenOpen(withSnapshots);
   const keeper = keeperOver(main, data.segmentSizeBytes);

@@ -141,7 +141,7 @@ export function openReadParts(context: Context): ReadParts {
   const { missedWrites, lease, catalog } = order;
   const names = openNames(context, () => files);
   const snapshots = openSnapshotParts(context);
-  const gate = new RenameGate(() => state.current.renames, clock);
+  const gate = new RenameGate(() => state.current.renames, cluster.calls, clock);
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
     clock: local.clock,

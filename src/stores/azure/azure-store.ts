@@ -86,7 +86,14 @@ export class AzureStore extends KeyStore {
     const count = headers['x-ms-tag-count'];
     const tagging = await taggingOf(this, { path, count, request }, signal);
     const version = versionOf(headers['etag'], path);
-    return { fields: propertiesIn(headers), tagging, version, attributes: attributesOf(headers) };
+    const { sizeBytes } = factsIn(headers, path);
+    return {
+      fields: propertiesIn(headers),
+      tagging,
+      version,
+      sizeBytes,
+      attributes: attributesOf(headers),
+    };
   }
 
   protected override isBucket(path: string): boolean {

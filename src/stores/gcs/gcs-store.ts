@@ -45,10 +45,11 @@ export class GcsStore extends KeyStore {
 
   async propertiesOf(path: string, signal: AbortSignal): Promise<DescribedObject> {
     const resource = await this.describe(path, signal);
-    const { version } = objectOf(path, resource);
+    const { version, sizeBytes } = objectOf(path, resource);
     return {
       ...propertiesOfResource(resource),
       version,
+      sizeBytes,
       attributes: attributesOfResource(resource),
     };
   }

@@ -96,11 +96,12 @@ export class S3UnderStore extends KeyStore {
     const request = requestFor(path, {}, '?tagging');
     const count = headers['x-amz-tagging-count'];
     const tagging = await taggingOf(this, { path, count, request }, signal);
-    const version = versionFrom(headers['etag'], factsIn(headers, path).mtimeMs);
+    const { sizeBytes, mtimeMs } = factsIn(headers, path);
     return {
       ...propertiesIn(this.mount, headers),
       tagging,
-      version,
+      version: versionFrom(headers['etag'], mtimeMs),
+      sizeBytes,
       attributes: attributesIn(headers),
     };
   }

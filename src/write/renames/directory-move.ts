@@ -249,11 +249,14 @@ export class DirectoryMove extends Move {
     for (let round = 1; ; round++) {
       signal.throwIfAborted();
       try {
-        return await request(store());
+        const result = await request(store());
+        this.isStalled = false;
+        return result;
       } catch (thrown) {
         const { retryable, code } = toRingloadError(thrown);
         const mayPass = retryable || code === 'ufs_credentials' || code === 'cancelled';
         if (!mayPass || signal.aborted || clock.nowMs() > untilMs) throw thrown;
+        this.isStalled = true;
         logger.warn('a rename waits for its store', { ...this.rename, ...errorFields(thrown) });
       }
       await sleep(clock, backoff(round, 200, 10_000), signal);
@@ -263,7 +266,10 @@ export class DirectoryMove extends Move {
 
   protected async confirm(): Promise<void> {
     const { confirm, clock, signal } = this.parts;
-    while (!(await confirm())) await sleep(clock, QUORUM_POLL_MS, signal);
+    while (!(await confirm())) {
+      this.isStalled = true;
+      await sleep(clock, QUORUM_POLL_MS, signal);
+    }
   }
 }
 

@@ -10,30 +10,40 @@
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
-import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
-import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
+import type { UnderStore } from '../../stores/under-store.ts';
+import type { CopiedFile } from './byte-work.ts';
+import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated } from './move.ts';
+import type { CheckedFile, WritableStore } from './move.ts';
 import { versionIn } from '../changes/write-results.ts';
 
-/** @returns the source. @throws ufs_* unless the rename can begin */
-export async function checkFile(store: UnderStore, rename: Rename, signal: AbortSignal) {
+/**
+ * This one look at the source serves the copy too, which takes no other version.
+ * @throws ufs_* unless the rename can begin
+ */
+export async function checkFile(
+  store: UnderStore,
+  rename: Rename,
+  signal: AbortSignal,
+): Promise<CheckedFile> {
   const { source, version } = rename;
-  const file = await store.stat(source, signal);
-  if (file.version === version) return file;
+  const described = await store.propertiesOf?.(source, signal);
+  const { version: stored, sizeBytes } = described ?? (await store.stat(source, signal));
+  if (stored === version) return { file: { path: source, version, sizeBytes }, described };
   throw new RingloadError('ufs_changed', `${source} has another version than ${version}`);
 }
 
 export class FileMove extends Move {
   async run(isFirst: boolean): Promise<void> {
     const { source, target } = this.rename;
-    if (!isFirst) throw interrupted('its peer or its quorum was lost');
+    const { checked } = this.parts;
+    if (!isFirst || !checked) throw interrupted('its peer or its quorum was lost');
     await this.noticed([source, target], async () => {
-      const [file, replaced] = await Promise.all([
-        this.ask((store) => checkFile(store, this.rename, this.parts.signal)),
-        this.stat(target),
-      ]);
+      const { file, described } = checked;
+      const replaced = await this.stat(target);
       const { over = replaced?.version } = this.parts;
       if ((over ?? undefined) !== replaced?.version) throw this.#overtaken();
-      const etag = await this.copy(file, replaced?.version).catch(async (thrown: unknown) => {
+      const facts = { over: replaced?.version, isOverSeen: true, described };
+      const etag = await this.copy(file, facts).catch(async (thrown: unknown) => {
         if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
           throw thrown;
         throw this.#overtaken();
@@ -63,11 +73,11 @@ export class FileMove extends Move {
   }
 
   /** What a write that was under way has stored moves too. A further version stays under the old name. */
-  async #delete(copied: UfsObject, etag: string, round: number): Promise<void> {
+  async #delete(copied: CopiedFile, etag: string, round: number): Promise<void> {
     if (await this.remove(copied)) return;
     const newer = round < COPY_MAX_COUNT && (await this.stat(copied.path));
     if (!newer) return;
-    const next = await this.copy(newer, versionIn(etag)).catch(unlessOutdated);
+    const next = await this.copy(newer, { over: versionIn(etag) }).catch(unlessOutdated);
     if (next !== undefined) await this.#delete(newer, next, round + 1);
   }
 }

@@ -7,15 +7,21 @@ import type { StoredWrite } from '../objects/kept-writes.ts';
 import type { Over } from '../objects/writes.ts';
 import { deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
-import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
+import type { DescribedObject, UfsObject, UnderStore } from '../../stores/under-store.ts';
 import type { WriteOrder } from '../changes/write-order.ts';
 import type { LeftFile } from '../changes/write-results.ts';
-import type { ByteWork } from './byte-work.ts';
+import type { ByteWork, CopiedFile, CopyFacts } from './byte-work.ts';
 
 /** Versions of one file whose copy is tried. */
 export const COPY_MAX_COUNT = 3;
 
 export type WritableStore = UnderStore & { readonly writer: StoreWriter };
+
+/** The source of the rename of a file, as the store has shown it. */
+export interface CheckedFile {
+  readonly file: CopiedFile;
+  readonly described?: DescribedObject | undefined;
+}
 
 export interface MoveParts {
   /** Asked for each request, because the settings of a mount may change. */
@@ -23,6 +29,8 @@ export interface MoveParts {
   readonly bytes: ByteWork;
   /** Of the target of a file. */
   readonly over: Over;
+  /** Absent for a directory, and unless this peer has just opened the rename. */
+  readonly checked: CheckedFile | undefined;
   /** The paths of the cached files below a directory, page by page. */
   readonly cachedBelow: (directory: string) => AsyncIterable<readonly string[]>;
   readonly writes: Pick<WriteOrder, 'begin'>;
@@ -43,6 +51,8 @@ export interface NewVersion {
 }
 
 export abstract class Move {
+  /** The store or the quorum has failed since the last request that has succeeded. */
+  isStalled = false;
   readonly versions: NewVersion[] = [];
   /** Those that have arrived under their new names. */
   readonly files: StoredWrite[] = [];
@@ -72,13 +82,12 @@ export abstract class Move {
   }
 
   /**
-   * @param over the version that it replaces. Undefined: none
    * @returns the ETag of the copy
    * @throws ufs_changed, ufs_not_found if one of the names has something else
    */
-  protected async copy(file: UfsObject, over?: string): Promise<string> {
+  protected async copy(file: CopiedFile, facts: CopyFacts = {}): Promise<string> {
     const [path, { bytes, signal }] = [this.moved(file.path), this.parts];
-    const etag = await this.ask(() => bytes.copy({ file, path, over }, signal));
+    const etag = await this.ask(() => bytes.copy({ file, path, ...facts }, signal));
     this.arrived(file, etag);
     return etag;
   }
@@ -107,7 +116,7 @@ export abstract class Move {
     }
   }
 
-  protected arrived({ path, version, sizeBytes }: UfsObject, etag: string): void {
+  protected arrived({ path, version, sizeBytes }: CopiedFile, etag: string): void {
     this.left.set(this.moved(path), { sizeBytes, etag });
     this.files.push({ path: this.moved(path), etag, content: { kind: 'copy', path, version } });
     if (etag !== `"${version}"`) this.versions.push({ path: this.moved(path), version, etag });

@@ -1,11 +1,12 @@
 /**
  * Keeps clients and loads from seeing half a rename of a directory, and from writing into one. They wait
- * until it has ended. A client that has waited for some seconds is told to try again. The rename of a
- * file holds up only writes to its two names.
+ * until it has ended. A client that has waited for some seconds is told to try again, and whether the rename
+ * makes progress. The rename of a file holds up only writes to its two names.
  *
  * A runner orders its first intent before it touches the store, and every current peer has applied that
  * entry and so the one that has opened the rename.
  */
+import type { Call } from '../../base/calls/peer-call.ts';
 import { type Clock, sleep } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import {
@@ -22,12 +23,18 @@ import { wrapStores, overriding } from '../../stores/wrap-stores.ts';
 const CLIENT_WAIT_MS = 2000;
 const POLL_MS = 20;
 
+interface GateCalls {
+  readonly renameAdvances: Pick<Call<number, boolean>, 'ask'>;
+}
+
 export class RenameGate {
   readonly #log: () => RenameLog;
+  readonly #calls: GateCalls;
   readonly #clock: Clock;
 
-  constructor(log: () => RenameLog, clock: Clock) {
+  constructor(log: () => RenameLog, calls: GateCalls, clock: Clock) {
     this.#log = log;
+    this.#calls = calls;
     this.#clock = clock;
   }
 
@@ -70,11 +77,17 @@ export class RenameGate {
   /** @param signal ends the wait, in place of a time */
   async #untilEnded(touches: Touches, signal?: AbortSignal): Promise<void> {
     const untilMs = signal ? Infinity : this.#clock.nowMs() + CLIENT_WAIT_MS;
-    while (openRename(this.#log(), touches)) {
+    for (let open; (open = openRename(this.#log(), touches));) {
       if (this.#clock.nowMs() > untilMs) {
-        throw new RingloadError('overloaded', 'the path is being renamed: try again');
-      }
-      await sleep(this.#clock, POLL_MS, signal);
+        const asked = this.#calls.renameAdvances.ask(open.runner.peer, open.number);
+        const details = (await asked.catch(() => false)) ? { isRenaming: true } : {};
+        // Its runner may have known of the end first.
+        await sleep(this.#clock, POLL_MS);
+        if (openRename(this.#log(), touches))
+          throw new RingloadError('overloaded', 'the path is being renamed: try again', {
+            details,
+          });
+      } else await sleep(this.#clock, POLL_MS, signal);
     }
   }
 }

@@ -36,7 +36,7 @@ import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { checkDirectory, DirectoryMove } from './directory-move.ts';
 import { checkFile, FileMove } from './file-move.ts';
-import type { MoveParts, NewVersion, WritableStore } from './move.ts';
+import type { Move, MoveParts, NewVersion, WritableStore } from './move.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 
@@ -83,8 +83,10 @@ export class Renamer {
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
   readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
-  /** Renames whose proposal is under way, each with the version that it may replace. */
-  readonly #proposing = new Map<string, Over>();
+  /** Renames whose proposal is under way, each with what the store has shown of its names. */
+  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked'>>();
+  /** By number: the attempts that this peer runs. */
+  readonly #moves = new Map<number, Move>();
   /** By number and attempt: what this peer runs, or is about to claim. */
   readonly #busy = new Map<string, AbortController>();
   /** By number. */
@@ -133,6 +135,11 @@ export class Renamer {
     }
   }
 
+  /** Whether this peer runs the rename with that number, and neither store nor quorum holds it up. */
+  advances(number: number): boolean {
+    return this.#moves.get(number)?.isStalled === false;
+  }
+
   close(): void {
     this.#unsubscribe();
     for (const each of [this.#closed, ...this.#busy.values()]) each.abort(superseded());
@@ -162,7 +169,6 @@ export class Renamer {
   async #open(rename: Rename, arrivedMs: number, reads?: MountReads): Promise<true> {
     const { commit, runner, shown, guard } = this.#options;
     const { signal } = this.#closed;
-    const check = isOfDirectory(rename) ? checkDirectory : checkFile;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
     await this.ready();
@@ -172,8 +178,12 @@ export class Renamer {
       while (openRename(this.#log, touches)) await this.#nextState(RETRY_MS);
       const after = this.#log.last;
       let over: Over;
+      let checked: MoveParts['checked'];
+      const store = this.#storeOf(rename);
       refusal = await Promise.all([
-        check(this.#storeOf(rename), rename, signal, shown),
+        isOfDirectory(rename)
+          ? checkDirectory(store, rename, signal, shown)
+          : checkFile(store, rename, signal).then((file) => (checked = file)),
         guard.admitReplace(rename.target, reads).then((version) => (over = version)),
       ]).then(
         () => undefined,
@@ -181,7 +191,7 @@ export class Renamer {
       );
       if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource(rename.source)))
         this.#mixed.set(keyOf(rename), { isMixed: true });
-      this.#proposing.set(keyOf(rename), over);
+      this.#proposing.set(keyOf(rename), { over, checked });
       try {
         if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
@@ -246,16 +256,33 @@ export class Renamer {
       return isCurrent;
     };
     const store = () => this.#storeOf(renameRecord);
-    const over = this.#proposing.get(keyOf(renameRecord));
-    const parts = { over, store, writes, bytes, cachedBelow, confirm, signal, clock, logger };
-    const [kind, Move] = isOfDirectory(renameRecord)
+    const { over, checked } = this.#proposing.get(keyOf(renameRecord)) ?? {};
+    const parts = {
+      over,
+      checked,
+      store,
+      writes,
+      bytes,
+      cachedBelow,
+      confirm,
+      signal,
+      clock,
+      logger,
+    };
+    const [kind, Mover] = isOfDirectory(renameRecord)
       ? ['directory', DirectoryMove]
       : ['file', FileMove];
-    const move = new Move({ id, source, target, version }, parts);
+    const move = new Mover({ id, source, target, version }, parts);
+    // The end of the rename aborts it too.
+    signal.addEventListener(
+      'abort',
+      () => this.#moves.get(number) === move && this.#moves.delete(number),
+    );
     // A proposal may reach the log long after its client was told of a failure.
     const isFirst =
       attempt === 1 && (isOfDirectory(renameRecord) || this.#proposing.has(keyOf(renameRecord)));
     if (!isFirst) logger.info(`ending the rename of a ${kind}`, { source, target });
+    this.#moves.set(number, move);
     const failure = await move.run(isFirst).then(() => undefined, toWireError);
     signal.throwIfAborted();
     if (failure) {

@@ -3,12 +3,13 @@ import { mkdir } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Folder, lacks, NO_FUSE } from '../../fuse/folder.ts';
-import { startProxy } from '../../fuse/proxies.ts';
+import { type Intercept, startProxy } from '../../fuse/proxies.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
 import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../../support/seaweedfs.ts';
 import { sharedByTests } from '../../support/shared.ts';
+import { startGcs } from '../../support/stores/gcs.ts';
 import { startS3 } from '../../support/stores/s3.ts';
 import type { StoreServer } from '../../support/stores/store-server.ts';
 import { type TempFolder, tempFolder } from '../../support/temp-folder.ts';
@@ -22,6 +23,8 @@ export const further = inCampaignWith(MISSING);
 export let cluster: Cluster;
 /** An S3 store that takes no writes from peers. */
 export let store: StoreServer;
+/** A store that takes writes, and in which a file and a directory can have one name. */
+export let writable: StoreServer;
 export let hub: TestHub;
 /** A `file://` store that takes writes. It is the bucket `disk` of the S3 port. */
 export let disk: TempFolder;
@@ -33,6 +36,8 @@ export let demoSettings: string;
 export const fetched: string[] = [];
 /** The method and the decoded URL of each request of the peers to {@link weed}. */
 export const requested: string[] = [];
+/** Sees each request of the peers to {@link weed} while a test sets it. */
+export const meddling: { intercept?: Intercept | undefined } = {};
 /** While it is on, {@link weed} fails every request of the peers. */
 export const outage = { isOn: false };
 
@@ -48,15 +53,17 @@ sharedByTests(
   async () => {
     if (MISSING !== undefined) return;
     store = own(await startS3('d/'));
+    writable = own(await startGcs());
     hub = own(await TestHub.start());
     disk = own(await tempFolder('fuse-store'));
     weed = own(await startSeaweedFs());
     const proxy = own(
-      await startProxy(weed.endpoint, ({ method, url = '' }) => {
+      await startProxy(weed.endpoint, (message) => {
+        const { method, url = '' } = message;
         requested.push(`${method} ${decodeURIComponent(url)}`);
         const key = /^\/demo\/([^?]+)/.exec(url)?.[1];
         if (method === 'GET' && key !== undefined) fetched.push(key);
-        return outage.isOn ? Promise.resolve(500) : undefined;
+        return outage.isOn ? Promise.resolve(500) : meddling.intercept?.(message);
       }),
     );
     proxy.prependListener('request', ({ url = '' }, response) => {
@@ -66,13 +73,14 @@ sharedByTests(
     demoSettings = `endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET`;
     const mounts = [
       store.mount,
+      `${writable.mount},writes=through`,
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
       `file://${disk.path},writes=through,bucket=disk`,
       `s3://demo,${demoSettings},writes=through`,
       `s3://demo/live,${demoSettings},writes=live`,
     ];
     const keys = { ID: weed.accessKeyId, SECRET: weed.secretAccessKey };
-    const env = { ...keys, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
+    const env = { ...keys, ...writable.env, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
     cluster = own(await Cluster.start({ peers: 2, mounts, env }));
   },
   async () => {

@@ -60,7 +60,7 @@ export function simData(options: SimDataOptions): DataPaths {
         scan: NO_SCAN,
         browse: () => undefined,
         stat: (_path, statHere) => statHere(),
-        byteWork: byteWorkIn(stores),
+        byteWork: byteWorkIn(stores, options.life.clock),
         openWrites: (parts) => writesOf(parts, options),
       };
     },

@@ -39,7 +39,7 @@ test('renames: a principal with all open renames keeps no other one out', async 
     writes: { begin: () => new Promise(() => undefined) },
     guard: { admitReplace: async () => undefined },
     stores,
-    bytes: byteWorkIn(stores),
+    bytes: byteWorkIn(stores, new ManualClock()),
     clock: new ManualClock(),
     logger: silentLogger,
   });

@@ -72,6 +72,7 @@ function openRenamer(context: Context): Renamer {
     logger,
   });
   calls.renameReady.handle((mayWait) => renamer.ready(mayWait));
+  calls.renameAdvances.handle((number) => renamer.advances(number));
   calls.rename.handle(({ rename, principal, reads }) => renamer.rename(rename, principal, reads));
   return closer.own('renames', renamer);
 }

@@ -1,4 +1,5 @@
 /** Runs the copies and comparisons of renames in the pool of store threads. */
+import type { Clock } from '../../../base/clock.ts';
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { spreadOf } from '../../objects/io/thread-writes.ts';
@@ -17,9 +18,15 @@ export function byteWorkOver(threads: ThreadCalls): ByteWork {
 }
 
 /** The half of a store thread. */
-export function handleByteWork(main: ThreadCalls, stores: () => Promise<UnderStores>): void {
-  main.handle(COPY, async (order, { signal }) => byteWorkIn(await stores()).copy(order, signal));
+export function handleByteWork(
+  main: ThreadCalls,
+  stores: () => Promise<UnderStores>,
+  clock: Clock,
+): void {
+  main.handle(COPY, async (order, { signal }) =>
+    byteWorkIn(await stores(), clock).copy(order, signal),
+  );
   main.handle(ARE_SAME, async (pair, { signal }) =>
-    byteWorkIn(await stores()).areSame(pair, signal),
+    byteWorkIn(await stores(), clock).areSame(pair, signal),
   );
 }

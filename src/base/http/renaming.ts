@@ -1,0 +1,7 @@
+/** How a peer tells a client that it is worth waiting for a rename, however long that takes. */
+import { toRingloadError } from '../errors.ts';
+
+/** Whether the request has waited for a rename that makes progress, and so has changed nothing. */
+export function isRenaming(thrown: unknown): boolean {
+  return toRingloadError(thrown).details['isRenaming'] === true;
+}
