@@ -121,18 +121,29 @@ export class JobService {
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {
     const { attempt } = start;
     const { keepMs } = spec;
-    const result = await attempt.once(() => this.#submit(spec, start));
+    let isFile = false;
+    const result = await attempt.once(() => this.#submit(spec, start, () => (isFile = true)));
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
     this.#options.onJob(spec);
     // From the leader, because this peer may not know the job yet.
-    return answerOf(this.#options, result, spec, async (id) => (await this.status({ id }))?.spec);
+    return answerOf(
+      this.#options,
+      result,
+      spec,
+      async (id) => (await this.status({ id }))?.spec,
+      isFile,
+    );
   }
 
-  async #submit(spec: JobSpec, { mayLoad, attempt, ifMissing }: Start): Promise<SubmitResult> {
+  async #submit(
+    spec: JobSpec,
+    { mayLoad, attempt, ifMissing }: Start,
+    onFile: () => void,
+  ): Promise<SubmitResult> {
     this.#options.expectLoad();
-    const checked = await this.#preflight.check(spec);
+    const checked = await this.#preflight.check(spec, onFile);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;

@@ -73,7 +73,7 @@ sharedByTests(
     demoSettings = `endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET`;
     const mounts = [
       store.mount,
-      `${writable.mount},writes=through`,
+      `${writable.mount},writes=through,bucket=google`,
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
       `file://${disk.path},writes=through,bucket=disk`,
       `s3://demo,${demoSettings},writes=through`,

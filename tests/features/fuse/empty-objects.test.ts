@@ -27,7 +27,7 @@ withFuse(
     for (const name of ['read', 'loaded', 'snapshot']) {
       const inside = (folder: Folder, script: string) => folder.sh(`cd "$M/${name}"; ${script}`);
       t.is(await inside(byName, `cat ${days.join('/part ')}/part plain`), rows, name);
-      t.is(await inside(listed, 'cat */part plain; ls | wc -l'), `${rows}41`, name);
+      t.is(await inside(listed, 'cat */part plain; ls | wc -l'), `${rows}41\n`, name);
       for (const folder of [byName, listed])
         t.is(await inside(folder, `cat ${shownName('day=2', true)}/part day=2/part`), 'rr', name);
     }
@@ -42,9 +42,9 @@ withFuse('an empty object goes when its directory is removed or renamed', async 
   }
   await using folder = await Folder.mount(peer(), `${writable.root}/marked`, ['--write']);
   const script = 'rm -r removed; mv renamed new; rm emptied/part; ls -p; rmdir emptied';
-  t.is(await folder.sh(`cd "$M"; ${script}`), 'emptied/\nnew/');
+  t.is(await folder.sh(`cd "$M"; ${script}`), 'emptied/\nnew/\n');
   await using other = await Folder.mount(peer(), `${writable.root}/marked`);
-  t.is(await other.sh('cd "$M"; find . -mindepth 1'), './new\n./new/part');
+  t.is(await other.sh('cd "$M"; find . -mindepth 1'), './new\n./new/part\n');
 });
 
 further('a directory has the name of an empty object on an earlier page', async (t) => {

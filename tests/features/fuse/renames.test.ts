@@ -34,7 +34,7 @@ for (const [kind, key] of Object.entries({ through: 'chunks', live: 'live/chunks
       await save('range(2, 14)');
       const own = requested.slice(from).filter((line) => line.includes(`${key}/c/`));
       t.true(own.length <= 8 * 12, own.join('\n'));
-      t.is(await folder.sh('cat "$M/c/13"; ls "$M/c" | wc -l'), '1314');
+      t.is(await folder.sh('cat "$M/c/13"; ls "$M/c" | wc -l'), '1314\n');
 
       // The mount has stored another version than the one that moves.
       await folder.sh('printf own > "$M/c/mine"');
@@ -52,7 +52,7 @@ withFuse(
     for (const key of ['a/tmp/weights', 'b/model.tmp']) await store.put(`slow/${key}`, key);
     await using trainer = await Folder.mount(peer(), 's3://demo/slow/a', WRITER);
     await using other = await Folder.mount(cluster.peers[1]!.restUrl, 's3://demo/slow', WRITER);
-    await using writer = await Folder.mount(peer(), 's3://demo/slow/a', WRITER);
+    await using writer = await Folder.mount(peer(), 's3://demo/slow/a/tmp', WRITER);
     let release = (): void => undefined;
     const released = new Promise<void>((resolve) => (release = resolve));
     const held = new Set<string>();
@@ -63,13 +63,13 @@ withFuse(
       return url.includes('/model') ? 500 : undefined;
     };
     t.teardown(() => (meddling.intercept = undefined));
-    await writer.sh('printf late > "$M/tmp/late"');
+    await writer.sh('printf late > "$M/late"');
     const renames = [
       trainer.try('mv "$M/tmp" "$M/step"'),
       other.try('mv "$M/b/model.tmp" "$M/b/model"'),
     ];
     await waitFor(() => held.size === 3, { what: 'the copies' });
-    const waiting = [other.try('ls "$M/a/step"'), writer.try('rm "$M/tmp/late"')];
+    const waiting = [other.try('ls "$M/a/step"'), writer.try('rm "$M/late"')];
     await delay(TIMEOUT_MS + 1000);
     release();
     const [listed, ...ended] = await Promise.all([...waiting, ...renames]);

@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { remedyOf } from './commands.ts';
-import { ABSENT, type Content } from './manual/steps.ts';
+import { ABSENT, BUCKET, type Content } from './manual/steps.ts';
 import { bytesOf, etagOf } from './shared-bucket.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN, type Refusal } from './stage.ts';
@@ -182,4 +182,23 @@ test.serial(
     scene.bucket.isDead = true;
     t.is(await scene.got('same'), 1);
   }),
+);
+
+test.serial(
+  'hidden versions: a load of directories warns once, unless the store is live',
+  inScene(async (t, scene) => {
+    const warningCountOf = async (body: object) => {
+      const { warnings = [], jobId: id } = await scene.ask(ADMIN, 'POST /v1/jobs', {}, body);
+      const status = await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' });
+      return JSON.stringify([warnings, status]).split('writes=live').length - 1;
+    };
+    scene.showsWriterWarning = true;
+    scene.store({ 'a/file': 1, 'b/file': 1 });
+    t.is(await warningCountOf({ path: ROOT }), 1);
+    t.is(await warningCountOf({ paths: [`${ROOT}/a`, `${ROOT}/b`] }), 1);
+    t.is(await warningCountOf({ path: `${ROOT}/a/file` }), 0);
+    await scene.ask(ADMIN, 'PATCH /v1/mounts', {}, { path: BUCKET, writes: 'live' });
+    await scene.sleep(3000);
+    t.is(await warningCountOf({ path: ROOT }), 0);
+  }, 1),
 );

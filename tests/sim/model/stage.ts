@@ -74,6 +74,8 @@ export class Stage extends SimCluster {
   readonly called = new Map<string, readonly string[]>();
   /** Stalled, stopping or starting. */
   readonly away = new Set<SimPeer>();
+  /** Every load of the bucket has that warning, which would pass for any other. */
+  showsWriterWarning = false;
   #requestCount = 0;
 
   constructor({ seed, hostCount, isVersioned }: Run, log?: (line: string) => void) {
@@ -167,7 +169,8 @@ export class Stage extends SimCluster {
         const names = fields.flatMap(([field, value]) => (value === undefined ? [] : field));
         this.called.set(name, [...new Set([...(this.called.get(name) ?? []), ...names])]);
         const lock = name === 'GET /v1/snapshots/export' && { lock: reply.text };
-        return { ...(reply.value as object), ...lock, isCutOff: reply.isCutOff } as never;
+        const value = this.#withoutWriterWarning(reply.value as object);
+        return { ...value, ...lock, isCutOff: reply.isCutOff } as never;
       }
       const { code, detail } = error as { code: string; detail: string };
       if (
@@ -210,6 +213,14 @@ export class Stage extends SimCluster {
   async import(caller: Caller, lock: string, load: object) {
     const { from } = await this.ask(caller, 'POST /v1/snapshots/locks', {}, lock);
     return this.ask(caller, 'POST /v1/jobs', {}, { ...load, from });
+  }
+
+  #withoutWriterWarning(value: { readonly warnings?: readonly string[] }): object {
+    const isOther = (warning: string): boolean => !warning.includes('has writes=through');
+    const { warnings: all = [], ...rest } = value;
+    if (this.showsWriterWarning || all.every(isOther)) return value;
+    const warnings = all.filter(isOther);
+    return { ...rest, ...(warnings.length > 0 && { warnings }) };
   }
 
   /** A copy of an object onto itself, which only the S3 port takes. @throws Refusal */

@@ -45,9 +45,10 @@ export class JobPreflight {
 
   /**
    * Refuses requests that can never succeed while the user still waits for the response.
+   * @param onFile is called if the store shows that the path is a single file
    * @returns the spec with the version of its index file.
    */
-  async check(spec: JobSpec): Promise<JobSpec> {
+  async check(spec: JobSpec, onFile?: () => void): Promise<JobSpec> {
     const { stores, segmentMaxBytes, clock, limits } = this.#options;
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
@@ -94,6 +95,7 @@ export class JobPreflight {
           signal,
         ),
       );
+      if (page.objects[0]?.path === spec.path) onFile?.();
       const isMount = stores.mounts.includes(spec.path);
       if (page.objects.length > 0 || page.unlisted || !page.done || isMount) return spec;
     } catch (thrown) {
