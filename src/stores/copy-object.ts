@@ -53,7 +53,7 @@ export async function copyObject(
   signal: AbortSignal,
   options: CopyOptions = {},
 ): Promise<string> {
-  const { over, described, step = (request) => request(), leastPartBytes = PART_BYTES } = options;
+  const { over, described, step = atOnce, leastPartBytes = PART_BYTES } = options;
   const { writer } = store;
   const { sizeBytes, version } = object;
   const mayCopy = !AMBIGUOUS_KEY.test(object.path.slice(object.path.indexOf('//') + 2));
@@ -202,6 +202,10 @@ export async function deleteIf(
   } catch (thrown) {
     return isGone(thrown);
   }
+}
+
+function atOnce<T>(request: () => Promise<T>): Promise<T> {
+  return request();
 }
 
 /** False for another version. @throws every other error */

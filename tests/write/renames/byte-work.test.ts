@@ -42,7 +42,7 @@ function open(faults: Record<string, ErrorCode[]> = {}, canCopy = true) {
     );
     let isOver = false;
     void Promise.allSettled(copies).then(() => (isOver = true));
-    for (await turn(); !isOver; await turn()) await clock.advance(100);
+    while (!(await turn().then(() => isOver))) clock.advance(100);
     return Promise.all(copies);
   };
   return { copy, seen };
