@@ -116,7 +116,7 @@ test('job examples: each works twice, and fails with its program', async (t) => 
 
   t.true(chosen.length > 0);
   for (const { name, lines } of chosen) {
-    const [, tag] = /,snapshot=(\w+)/.exec(lines) ?? [];
+    const [, tag] = /,snapshot=(?!current)(\w+)/.exec(lines) ?? [];
     const tagged = tag && (await publish());
     if (tag) await runInside(['snapshot', 'tag', store.root, tag, '--peer', restUrl]);
     for (const code of [0, 0, 3]) {
