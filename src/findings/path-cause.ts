@@ -28,7 +28,7 @@ import { isOnRing } from '../cluster/state/records/member.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
 import { AFTER_FAILURE, MORE_ROOM } from './check.ts';
-import { replacedPinOf } from '../load/job/report/partial-warnings.ts';
+import { replacedPinOf } from '../cluster/state/replaced-pins.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 
 export type WantedLoad = LastingFilters & { readonly path: string };

@@ -4,28 +4,7 @@
  */
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RecordedSpec } from '../../../cluster/state/records/job-record.ts';
-import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
-import { RuleBook } from '../../../cluster/state/rule-book.ts';
-import { isAtOrBelow } from '../../../stores/path.ts';
-
-type PartialLoad = Pick<RecordedSpec, 'path' | 'paths' | 'metadataOnly'>;
-
-/** The first path of the load with pinned files of which an earlier load has asked for more bytes. */
-export function replacedPinOf(state: ClusterState, spec: PartialLoad): string | undefined {
-  const book = new RuleBook(state.rules.values());
-  const sharesPin = (root: string, loaded: string): boolean =>
-    isAtOrBelow(root, loaded) ? book.pinsAnyOf(loaded) : isAtOrBelow(loaded, root);
-  return (spec.paths ?? [spec.path]).find(
-    (root) =>
-      book.pinsAnyOf(root) &&
-      recordsAround(state, root).some(
-        ({ paths, metadataOnly, part }) =>
-          !metadataOnly &&
-          (part === undefined || spec.metadataOnly === true) &&
-          paths.some((loaded) => sharesPin(root, loaded)),
-      ),
-  );
-}
+import { replacedPinOf } from '../../../cluster/state/replaced-pins.ts';
 
 export function partialLoadWarnings(state: ClusterState, spec: RecordedSpec): string[] {
   const flag = spec.metadataOnly ? '--metadata-only' : spec.fit !== undefined && '--fit';
