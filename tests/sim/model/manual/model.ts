@@ -469,6 +469,8 @@ export class Model {
       const listed = this.bucket.since(file.path, sinceMs);
       const isTaken = listed.every((it) => passes(spec, file.path, it));
       const before = only(file);
+      // A load of all files asks for none that the store has deleted.
+      if (isComplete && takesAll(spec) && !spec.metadataOnly) file.displaced = undefined;
       file.versions = new Set([
         ...this.#outcomes(pass, file),
         ...(isComplete ? [] : file.versions),
