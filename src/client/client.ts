@@ -152,7 +152,7 @@ export class RingloadClient implements AsyncDisposable {
    */
   async plan(request: SubmitRequest, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
     const plan = call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, request);
-    return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, signal });
+    return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, waitMs: withinMs, signal });
   }
 
   /**

@@ -7,6 +7,7 @@ import { evictionsOf } from '../../fault/held.ts';
 import { waitUntilInOrder } from '../../fault/members.ts';
 import { SEGMENT_BYTES } from '../../fault/stage.ts';
 import { sampled } from '../../support/depth.ts';
+import { cli } from '../../fault/commands.ts';
 import { stage } from './cluster.ts';
 import { inCampaign } from '../../support/campaign.ts';
 
@@ -48,6 +49,17 @@ test.serial(
       }
     }
     t.true((await evictedCount()) > evictedAtFirst);
+  },
+);
+
+inCampaign(
+  'plan: the command waits for one that takes longer than other requests may',
+  async (t) => {
+    const { path } = stage.addFiles({ count: 3 });
+    stage.slowListing(3000, 1);
+    const { exitCode, stdout } = await cli(stage, 'load', path, '--plan', '--max-wait', '60s');
+    t.is(exitCode, 0);
+    t.regex(stdout, /^files +\d+ listed:/m);
   },
 );
 
