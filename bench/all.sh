@@ -35,6 +35,7 @@ runs=(
   'upkeep'
   'fuse-changes --rounds 20'
   'resume'
+  'lock-files --objects 1000000'
   'load-cluster --pairs 3 --count 512'
   'idle --rounds 1 --peers 30 --seconds 10'
   'directories --seconds 5'

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from conftest import put
@@ -196,3 +197,28 @@ def test_a_hold_ends_with_its_block_or_its_process(work: str, fs: RingloadFileSy
             ringload.hold(held.path)
     finally:
         ringload.remove_snapshots(work, all=True, force=True)
+
+
+def test_a_lock_file_is_loaded_again(work: str, fs: RingloadFileSystem, tmp_path: Path) -> None:
+    lock = tmp_path / "train.lock"
+    put(f"{work}/file", b"A")
+    ringload.load(work, snapshot=True).wait(timeout=60, progress=False)
+    try:
+        assert ringload.export(work, lock)["count"] == 1
+        with pytest.raises(ringload.RingloadError, match="has no snapshot"):
+            ringload.export(work, lock, "absent")
+        assert list(tmp_path.iterdir()) == [lock]
+        put(f"{work}/file", b"BB")
+        ringload.load(work, snapshot=True).wait(timeout=60, progress=False)
+        jobs = []
+        for _ in range(2):
+            jobs.append(ringload.load(work, lock_file=lock))
+            jobs[-1].wait(timeout=60, progress=False)
+        assert jobs[0].snapshot == jobs[1].snapshot
+        assert fs.cat_file(f"{work}/.snapshot/{jobs[0].snapshot}/file") == b"A"
+        assert fs.cat_file(f"{work}/file") == b"BB"
+        lock.write_text(lock.read_text().replace('"size":1', '"size":2'))
+        with pytest.raises(ringload.RingloadError, match=r"line 2: .* was edited"):
+            ringload.load(work, lock_file=lock)
+    finally:
+        ringload.remove_snapshots(work, all=True)

@@ -74,11 +74,11 @@ def _download(peers: Peers, query: dict[str, Any], out: io.BufferedWriter) -> di
 
 
 def source_of(peers: Peers, file: str | os.PathLike[str]) -> str:
-    """The name by which the cluster knows a lock file. A local one is sent, and a peer checks it."""
+    """The name by which the cluster knows a lock file. A local one is sent to a peer."""
     if isinstance(file, str) and "://" in file:
         return full_path(file)
     packed = io.BytesIO()
-    with open(file, "rb") as source:
+    with Path(file).open("rb") as source:
         if source.peek(2).startswith(GZIP_MAGIC):
             packed.write(source.read(SENT_MAX_BYTES + 1))
         else:

@@ -1,7 +1,11 @@
 /** Lock files of a directory of the hosts. `extended/rebuild-minio.test.ts` has a bucket with versioning. */
 import { createHash } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import test from 'ava';
-import { world } from './cluster.ts';
+import { lockOf } from '../../support/lock-text.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { stage, world } from './cluster.ts';
 
 type Line = Record<string, unknown>;
 
@@ -47,3 +51,32 @@ test.serial(
     t.regex(missing.stderr, /has no snapshot '999999'/);
   },
 );
+
+test.serial(
+  'lock files: an import has the old files, and other readers keep the new',
+  async (t) => {
+    const root = world.pathOf('imported');
+    await world.put(['imported/a', 'imported/sub/b'], 'one');
+    await world.publish(root);
+    await using folder = await tempFolder('lock');
+    const file = join(folder.path, 'train.lock');
+    await writeFile(file, (await world.run(['snapshot', 'export', root])).stdout);
+    await world.put(['imported/a', 'imported/later'], 'second');
+    await world.publish(root);
+
+    const { exitCode, stdout, stderr } = await world.run(['load', root, '--from', file]);
+    t.is(exitCode, 0, stderr);
+    const textOf = async (path: string) => (await world.run(['cat', `${root}/${path}`])).stdout;
+    t.is(await textOf(`.snapshot/${stdout.trim()}/a`), 'one');
+    t.is(await textOf('a'), 'second');
+    t.is((await world.run(['load', root, '--from', file])).stdout, stdout);
+  },
+);
+
+test.serial('lock files: the peers take a local one of 100,000 entries', async (t) => {
+  const suffixes = Array.from({ length: 100_000 }, (_, at) => `/${1e6 + at}`);
+  const body = await lockOf('s3://origin/many', suffixes);
+  const { api } = stage.cluster.peers[0]!;
+  const response = await fetch(`${api.url}/v1/snapshots/locks`, { method: 'POST', body });
+  t.regex(await response.text(), /^{"from":"sent:/);
+});

@@ -119,6 +119,8 @@ function requestOf(request: Request): string {
       return `ringload fuse unmount mnt   # of the ${request.which} snapshot of ${path}`;
     case 'tag':
       return `ringload snapshot tag ${path} ${request.name} "$${request.which}"`;
+    case 'import':
+      return `[ -f lock ] || ringload snapshot export ${path} >lock; ringload snapshot remove ${path} "$(ringload load ${path} --from lock)"`;
     case 'untag':
       return `ringload snapshot untag ${path} ${request.name}`;
     case 'free':

@@ -31,7 +31,7 @@ export const OPERATIONS = {
   'POST /v1/snapshots/release': 'release',
   'POST /v1/snapshots/tag': 'tag',
   'POST /v1/snapshots/untag': 'untag',
-  'POST /v1/snapshots/locks': { excuse: 'the model has no imports' },
+  'POST /v1/snapshots/locks': 'import',
   'PUT /v1/writes': 'put',
   'POST /v1/writes/begin': 'put',
   'POST /v1/writes/complete': 'put',
@@ -93,7 +93,7 @@ export const FIELDS: {
     typeof SENT | Excuse
   >;
 } = {
-  'POST /v1/jobs': { paths: SENT, from: { excuse: 'the model has no imports' } },
+  'POST /v1/jobs': { paths: SENT, from: SENT },
   'POST /v1/jobs/lookup': { paths: BY_PATH, index: BY_PATH },
   'POST /v1/jobs/:id/stop': { id: SENT },
   'POST /v1/jobs/:id/retry': { id: SENT },

@@ -45,8 +45,8 @@ const EXCLUSIVE = [
 /** A load that repeats another one often adds one of these. */
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
-/** `draw-tags.ts` adds the others. */
-export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag'>;
+/** `draw-tags.ts` and `draw-imports.ts` add the others. */
+export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag' | 'import'>;
 
 type Draws = {
   readonly [Kind in DrawnKind]: readonly [weight: number, draw: () => Omit<StepOf<Kind>, 'kind'>];

@@ -9,8 +9,9 @@ const TAGGED_SHARE = 0.35;
 /** Above those of the other steps. */
 const FIRST_CONTENT = 5000;
 
-export function withTags(steps: readonly Step[], chance: Chance): Step[] {
-  const places = steps.flatMap((step, at) =>
+/** The loads that may make a snapshot, each with the place after it. */
+export function publications(steps: readonly Step[]) {
+  return steps.flatMap((step, at) =>
     step.kind === 'load' &&
     step.load['snapshot'] &&
     !step.isDetached &&
@@ -18,7 +19,10 @@ export function withTags(steps: readonly Step[], chance: Chance): Step[] {
       ? [[at + 1, step] as const]
       : [],
   );
-  const [place, load] = chance.pick(places) ?? [];
+}
+
+export function withTags(steps: readonly Step[], chance: Chance): Step[] {
+  const [place, load] = chance.pick(publications(steps)) ?? [];
   if (!load || !chance.hit(TAGGED_SHARE)) return [...steps];
   const { path, by } = load;
   const somebody = (): Person =>

@@ -48,6 +48,7 @@ test.serial('model: each operation is called by its step, and a seed is one run'
     { kind: 'change', contents: { [file]: 102 } },
     { ...admin, kind: 'load', load: { path, snapshot: true }, isDetached: false },
     { ...admin, kind: 'untag', name: 'paper' },
+    { ...admin, kind: 'import' },
     { ...admin, kind: 'remove', which: 'oldest', force: false },
     { ...admin, kind: 'remove', which: 'all', force: false },
     { ...admin, kind: 'put', path: file, content: 101, inParts: true },

@@ -56,18 +56,22 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
 /** The lists of jobs and snapshots, as soon as any peer could show them. */
 function tell(model: Model, { jobs, snapshots }: Stage['world']['history']['state']): void {
   const ended = model.follow(
-    [...jobs.values()].map((job) => ({
-      ...job,
-      spec: job.spec as JobSpec,
-      mostFetchedBytes: Math.max(
-        0,
-        ...Object.values(job.checkpoint?.tallies ?? {}).map(
-          (it) => it.previous.ufsBytes + it.current.ufsBytes,
+    [...jobs.values()]
+      .filter(({ spec }) => !spec.from)
+      .map((job) => ({
+        ...job,
+        spec: job.spec as JobSpec,
+        mostFetchedBytes: Math.max(
+          0,
+          ...Object.values(job.checkpoint?.tallies ?? {}).map(
+            (it) => it.previous.ufsBytes + it.current.ufsBytes,
+          ),
         ),
-      ),
-    })),
+      })),
     [...snapshots.values()].flatMap(({ root, current, snapshots: all }) =>
-      all.map(({ id, jobId }) => ({ id, root, jobId, current: id === current })),
+      all
+        .filter(({ imported }) => !imported)
+        .map(({ id, jobId }) => ({ id, root, jobId, current: id === current })),
     ),
   );
   for (const [job, pass] of ended) {

@@ -23,6 +23,7 @@ import { beforeStart } from './manual/starts.ts';
 import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from './manual/steps.ts';
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
+import { importFiles } from './import-requests.ts';
 import { tag, untag } from './tag-requests.ts';
 
 export class Requests {
@@ -89,6 +90,8 @@ export class Requests {
         return this.#hold(request);
       case 'tag':
         return tag(stage, this.#model, request);
+      case 'import':
+        return importFiles(stage, this.#model, request);
       case 'untag':
         return untag(stage, this.#model, request);
       case 'free':

@@ -130,6 +130,10 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
       limit_exceeded: mayExceedLimit(model, by, sinceMs),
     };
   },
+  import: (model, { path, by }, sinceMs) => {
+    const causes = ofLoad(model, { path }, by, sinceMs);
+    return { ...causes, conflict: ownSnapshots(model, path).length === 0 };
+  },
   untag: (model, { path, by, name }) => {
     const maker = taggedAs(model, path, name)?.tags.get(name);
     return { not_found: !maker, forbidden: maker && !isOwnerOrAdmin(by, maker) };
