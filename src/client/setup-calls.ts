@@ -126,7 +126,7 @@ function ifTooOld(what: string): (thrown: unknown) => never {
 }
 
 /** As {@link ifTooOld}, for a route that also responds with `not_found` by itself. */
-function ifNoRoute(what: string): (thrown: unknown) => never {
+export function ifNoRoute(what: string): (thrown: unknown) => never {
   return (thrown) => {
     if (!errorText(thrown).includes('there is no route for ')) throw thrown;
     return ifTooOld(what)(thrown);
