@@ -137,7 +137,7 @@ const BESIDE_CORE = ['base/tls', 'base/limits/process-limits.ts', 'stores/depend
 
 /** What the core gets injected. Only other io imports it, and `WIRING`. */
 const IO = ['**/io', 'stores/*', 'cluster/links'];
-/** The files are those that measure disks, or start and end the process of a peer. */
+/** The files are those that measure disks, read a lock file, or start and end the process of a peer. */
 const WIRING = [
   'node',
   'client',
@@ -145,6 +145,7 @@ const WIRING = [
   'admin/config/disk-shares.ts',
   'cli/commands/server.ts',
   'cli/commands/fuse.ts',
+  'cli/commands/loads/lock-source.ts',
   'cli/run/cache.ts',
   'cli/run/own-peer.ts',
   'cli/run/workspace.ts',
