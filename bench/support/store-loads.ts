@@ -5,7 +5,7 @@
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Child, cleanEnvironment } from '../../tests/support/child.ts';
 import { waitFor } from '../../tests/support/wait-for.ts';
 import type { LoadBenchmark } from './load.ts';
@@ -19,7 +19,15 @@ const WHOLE = ',segments=1';
 
 /** The rows of `--store all`. */
 function allRows({ sizeBytes, segmentSizeBytes }: LoadBenchmark): readonly string[] {
-  const rows = ['s3', 'gcs', 'azure', 'http', 'hub,responseChecksums=ignore', 'hub'];
+  const rows = [
+    's3',
+    's3 with CRC64',
+    'gcs',
+    'azure',
+    'http',
+    'hub,responseChecksums=ignore',
+    'hub',
+  ];
   if (sizeBytes <= segmentSizeBytes) return rows;
   return [...rows, `s3 with MD5,responseChecksums=thorough${WHOLE}`, 'azure with MD5'];
 }
@@ -29,7 +37,8 @@ export async function runStoreLoads(
   benchmark: LoadBenchmark,
   stores: readonly string[],
 ): Promise<void> {
-  const { name, count, sizeBytes, segmentSizeBytes, pairs, profileFolder, json } = benchmark;
+  const { name, count, sizeBytes, segmentSizeBytes, pairs, profileFolder, json, against } =
+    benchmark;
   const folder = await mkdtemp(join(tmpdir(), 'ringload-bench-'));
   const children: Child[] = [];
   try {
@@ -55,6 +64,11 @@ export async function runStoreLoads(
       };
       const cut = { segmentSizeBytes: store.includes(WHOLE) ? sizeBytes : segmentSizeBytes };
       peers.push(peerContender({ name: store, origin, folder, ...cut, profileFolder }));
+      if (against === undefined) continue;
+      const program = join(resolve(against), 'cli/main.js');
+      rivals.push(
+        peerContender({ name: `${store} of ${against}`, origin, folder, ...cut, program }),
+      );
     }
     const [subject, yardstick, ...others] = [...peers, ...rivals];
     if (!subject || !yardstick) throw new Error('name two stores, or install rclone');

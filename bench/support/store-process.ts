@@ -17,6 +17,7 @@ const starts = new Map<string, () => Promise<StoreServer>>([
   ...SERVERS.map((suite) => [suite.name, () => suite.start()] as const),
   ['azure', () => startAzure({ hasMd5: Number(sizeBytes) <= SINGLE_PUT_MAX_BYTES })],
   ['azure with MD5', () => startAzure()],
+  ['s3 with CRC64', () => startS3('', 'crc64nvme')],
   ['s3 with MD5', () => startS3('', 'md5')],
 ]);
 const start = starts.get(name ?? '');

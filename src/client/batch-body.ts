@@ -2,6 +2,7 @@
  * Reads the body of a batch as it arrives, and copies each file into its memory: the frames of `FRAMES`,
  * inside the chunks of HTTP/1.1 if the body has no length. No I/O.
  */
+import { copyInto } from '../base/collections/copy-into.ts';
 import { invalidArgument } from '../base/errors.ts';
 import { FRAME_LENGTHS_BYTES } from '../contract/batch-formats.ts';
 
@@ -16,11 +17,6 @@ export interface WantedFile {
 const HEAD_MAX_BYTES = 64 * 1024;
 const LINE_MAX_BYTES = 1024;
 const LINE_FEED = 10;
-
-/** `copy` and `set` move unaligned bytes into shared memory one by one, seven times slower. */
-export function copyInto(target: Buffer, at: number, bytes: Buffer): void {
-  if (bytes.length > 0) target.fill(bytes, at, at + bytes.length);
-}
 
 export class BatchBody {
   /** The last byte of the body has arrived. */

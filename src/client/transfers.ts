@@ -1,8 +1,9 @@
 /** Sends the requests of one thread to peers, and receives their bytes into the caller's memory. */
+import { copyInto } from '../base/collections/copy-into.ts';
 import { errorText, RingloadError } from '../base/errors.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
 import type { HttpResponse } from '../base/net/io/http-connection.ts';
-import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
+import { BatchBody, type WantedFile } from './batch-body.ts';
 import { problemOf, transportError } from './exchange.ts';
 import { PeerConnections, type Limits, type Turn } from './peer-connections.ts';
 

@@ -3,7 +3,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { crc32c } from '@node-rs/crc32';
 import { formatSum, type SumAlgorithm } from '../checksums/crc-combine.ts';
-import { Crc64Nvme } from '../checksums/crc64nvme.ts';
+import { Crc64Nvme } from '../checksums/io/crc64nvme.ts';
 
 export class ExtraSum {
   readonly algorithm: SumAlgorithm;

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { COMBINABLE_SUMS, carrySum, formatSum } from '../../../src/base/checksums/crc-combine.ts';
-import { Crc64Nvme } from '../../../src/base/checksums/crc64nvme.ts';
+import { Crc64Nvme } from '../../../src/base/checksums/io/crc64nvme.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { ExtraSum } from '../../../src/base/io/running-sum.ts';
 import { seedOf } from '../../support/seed.ts';

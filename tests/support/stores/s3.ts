@@ -1,6 +1,5 @@
-/** The sample store as a {@link StoreServer}, with a CRC32C of each object. */
-import { createHash } from 'node:crypto';
-import { crc32c } from '@node-rs/crc32';
+/** The sample store as a {@link StoreServer}, with a checksum of each object. */
+import { ExtraSum } from '../../../src/base/io/running-sum.ts';
 import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
 import { errorReply } from '../../../src/cli/sample/s3-response.ts';
 import { startSampleStore, type SampleStoreOptions } from '../../../src/cli/sample/sample-store.ts';
@@ -13,7 +12,7 @@ import type { StoreServer } from './store-server.ts';
  */
 export async function startS3(
   prefix: string,
-  sumKind: 'crc32c' | 'md5' = 'crc32c',
+  sumKind: 'crc32c' | 'crc64nvme' | 'md5' = 'crc32c',
 ): Promise<StoreServer> {
   const objects = new ObjectSet();
   const contents = new Map<string, { readonly bytes: Buffer; readonly sum: string }>();
@@ -29,9 +28,9 @@ export async function startS3(
       sentBytes += length;
       return [contents.get(key)!.bytes.subarray(offset, offset + length)];
     },
-    ...(sumKind === 'crc32c' && {
+    ...(sumKind !== 'md5' && {
       checksums: ({ key }) => ({
-        algorithm: 'crc32c',
+        algorithm: sumKind,
         type: 'FULL_OBJECT',
         value: contents.get(key)!.sum,
       }),
@@ -58,11 +57,11 @@ export async function startS3(
     root: `s3://bucket/${prefix}`.slice(0, -1),
     put: async (key, given) => {
       const bytes = Buffer.from(given);
-      const sum = Buffer.alloc(4);
-      sum.writeUInt32BE(crc32c(bytes));
-      contents.set(prefix + key, { bytes, sum: sum.toString('base64') });
-      const etag = sumKind === 'md5' ? createHash('md5').update(bytes).digest('hex') : undefined;
-      objects.put(prefix + key, bytes.length, etag);
+      const running = new ExtraSum(sumKind);
+      running.update(bytes);
+      const sum = running.result();
+      contents.set(prefix + key, { bytes, sum: Buffer.from(sum, 'hex').toString('base64') });
+      objects.put(prefix + key, bytes.length, sumKind === 'md5' ? sum : undefined);
     },
     delete: async (key) => void objects.delete(prefix + key),
     stop: () => server.close(),

@@ -14,22 +14,23 @@
  */
 import { crc32c } from '@node-rs/crc32';
 import { combineCrc32c } from '../../../base/checksums/crc-combine.ts';
+import {
+  ADD,
+  compile,
+  constant,
+  instantiate,
+  loadVector,
+  local,
+  loopUntil,
+  setLocal,
+  storeVector,
+  VECTOR_BYTES,
+  WASM_PAGE_BYTES,
+  XOR_VECTORS,
+} from '../../../base/checksums/wasm-code.ts';
 import { addressSpaceLimit } from '../../../base/limits/process-limits.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../segment-cache.ts';
 
-/** The part of WebAssembly that is used here. Node's type definitions lack it. */
-declare const WebAssembly: {
-  Memory: new (descriptor: Record<string, number | boolean>) => { readonly buffer: ArrayBuffer };
-  Module: new (bytes: Uint8Array) => object;
-  Instance: new (
-    module: object,
-    imports: Readonly<Record<string, Readonly<Record<string, object>>>>,
-  ) => { readonly exports: { readonly fold: (address: number, from: number) => void } };
-};
-
-const WASM_PAGE_BYTES = 64 * 1024;
-const WASM_MAX_PAGES = 65_536;
-const VECTOR_BYTES = 16;
 /**
  * Vectors per turn of the main loop. A turn must be shorter than the smallest distance, so that no
  * vector of it depends on another one.
@@ -82,14 +83,9 @@ export function foldingMemory(byteCount: number, isShared = false): Buffer {
     return Buffer.from(new Memory(byteCount, { maxByteLength: byteCount }), 0, byteCount);
   }
   const pageCount = (SCRATCH_BYTES + byteCount) / WASM_PAGE_BYTES;
-  const memory = new WebAssembly.Memory({
-    initial: pageCount,
-    ...(isShared && { maximum: pageCount, shared: true }),
-  });
-  const { buffer } = memory;
-  const module = modules.get(isShared) ?? new WebAssembly.Module(foldModule(isShared));
+  const module = modules.get(isShared) ?? compile(foldCode(), isShared);
   modules.set(isShared, module);
-  const { fold } = new WebAssembly.Instance(module, { memory: { memory } }).exports;
+  const { buffer, run: fold } = instantiate(module, pageCount, isShared);
   const scratch = new Uint32Array(buffer, 0, SCRATCH_BYTES / 4);
   const scratchBytes = new Uint8Array(buffer, 0, SCRATCH_BYTES);
   const rest = Buffer.from(buffer, REST_AT, REST_BYTES);
@@ -141,93 +137,48 @@ export function spareFoldingMemory(byteCount: number): Buffer | undefined {
   }
 }
 
-/**
- * A WebAssembly module that exports `fold(address, from)`: folds the block there, without its first
- * `from` bytes, into the bytes at `REST_AT`.
- */
-function foldModule(isShared: boolean): Uint8Array {
+/** `fold(address, from)`: folds the block there, without its first `from` bytes, into those at `REST_AT`. */
+function foldCode(): number[] {
   const [near, middle, far] = DISTANCES_BYTES;
-  const code = [
+  return [
     ...loop(FOLDED_BYTES, UNROLLED_COUNT, (at) => [
       ...[...DONE_LOCAL, ...loadBlock(at)],
-      ...[near, middle, far].flatMap((distance) => [...load(FOLDED_AT - distance + at), ...XOR]),
-      ...store(FOLDED_AT + at),
+      ...[near, middle, far].flatMap((distance) => [
+        ...load(FOLDED_AT - distance + at),
+        ...XOR_VECTORS,
+      ]),
+      ...storeVector(FOLDED_AT + at),
     ]),
     ...loop(REST_BYTES, 1, () => [
       ...[...DONE_LOCAL, ...loadBlock(FOLDED_BYTES)],
-      ...store(REST_AT),
+      ...storeVector(REST_AT),
     ]),
     ...DISTANCES_BYTES.flatMap((distance) =>
       loop(distance, 1, () => [
         ...[...DONE_LOCAL, ...load(REST_AT)],
-        ...[...load(FOLDED_AT + FOLDED_BYTES - distance), ...XOR],
-        ...store(REST_AT),
+        ...[...load(FOLDED_AT + FOLDED_BYTES - distance), ...XOR_VECTORS],
+        ...storeVector(REST_AT),
       ]),
     ),
-    END,
   ];
-  const body = [0, ...code];
-  const limits = isShared ? [3, 1, ...unsigned(WASM_MAX_PAGES)] : [0, 1];
-  return Uint8Array.from([
-    ...[0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    // Type: (i32, i32) -> (). Import: memory.memory. One function, exported as `fold`.
-    ...section(1, [1, 0x60, 2, I32, I32, 0]),
-    ...section(2, [1, ...name('memory'), ...name('memory'), 2, ...limits]),
-    ...section(3, [1, 0]),
-    ...section(7, [1, ...name('fold'), 0, 0]),
-    ...section(10, [1, ...unsigned(body.length), ...body]),
-  ]);
 }
 
-// Instructions. Local 0 is the address of the block, local 1 the loop's offset.
-const I32 = 0x7f;
-const END = 0x0b;
-const XOR = [0xfd, 0x51];
-const BLOCK_LOCAL = [0x20, 0];
-const DONE_LOCAL = [0x20, 1];
-const ADD = 0x6a;
+/** The address of the block, and the offset of the loop. */
+const [BLOCK_LOCAL, DONE_LOCAL] = [local(0), local(1)];
 
 function load(offset: number): number[] {
-  return [...DONE_LOCAL, 0xfd, 0x00, 0, ...unsigned(offset)];
+  return [...DONE_LOCAL, ...loadVector(offset)];
 }
 
 function loadBlock(offset: number): number[] {
-  return [...DONE_LOCAL, ...BLOCK_LOCAL, ADD, 0xfd, 0x00, 0, ...unsigned(offset)];
-}
-
-function store(offset: number): number[] {
-  return [0xfd, 0x0b, 0, ...unsigned(offset)];
+  return [...DONE_LOCAL, ...BLOCK_LOCAL, ADD, ...loadVector(offset)];
 }
 
 /** Loops from the offset to at least `byteCount`, `count` vectors per turn. The offset is 0 afterwards. */
 function loop(byteCount: number, count: number, step: (at: number) => number[]): number[] {
   const steps = Array.from({ length: count }, (_, index) => step(index * VECTOR_BYTES)).flat();
-  return [
-    ...[0x03, 0x40, ...steps],
-    ...[...DONE_LOCAL, 0x41, ...signed(count * VECTOR_BYTES), ADD, 0x22, 1],
-    ...[0x41, ...signed(byteCount), 0x49, 0x0d, 0, END],
-    ...[0x41, 0, 0x21, 1],
-  ];
-}
-
-function section(id: number, content: readonly number[]): number[] {
-  return [id, ...unsigned(content.length), ...content];
-}
-
-function name(text: string): number[] {
-  return [text.length, ...Buffer.from(text, 'latin1')];
-}
-
-/** LEB128. */
-function unsigned(value: number): number[] {
-  const low = value & 0x7f;
-  return value < 0x80 ? [low] : [low | 0x80, ...unsigned(value >>> 7)];
-}
-
-/** Signed LEB128 of a value that is not negative. */
-function signed(value: number): number[] {
-  const low = value & 0x7f;
-  return value < 0x40 ? [low] : [low | 0x80, ...signed(value >>> 7)];
+  const turns = loopUntil(constant(byteCount), count * VECTOR_BYTES, steps);
+  return [...turns, ...constant(0), ...setLocal(1)];
 }
 
 function inVectors(byteCount: number): number {

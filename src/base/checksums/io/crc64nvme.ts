@@ -1,8 +1,8 @@
 /**
- * CRC-64/NVME. Each step takes eight bytes through eight tables and works on pairs of 32-bit words,
- * because JavaScript has no fast 64-bit integers and no dependency computes this checksum in native
- * code.
+ * CRC-64/NVME. Long pieces are first shortened by `crc64-folding.ts`. What remains goes through eight
+ * tables, eight bytes at a time, as pairs of 32-bit words: JavaScript has no fast 64-bit integers.
  */
+import { crc64Folding, FOLD_MAX_BYTES, FOLD_MIN_BYTES } from './crc64-folding.ts';
 
 /** Reflected polynomial, low and high word. */
 const POLYNOMIAL_LOW = 0xac4bc9b5;
@@ -17,6 +17,15 @@ export class Crc64Nvme {
   #high = 0xffff_ffff;
 
   update(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; at += FOLD_MAX_BYTES) {
+      const piece = bytes.subarray(at, at + FOLD_MAX_BYTES);
+      const rest = piece.length >= FOLD_MIN_BYTES && crc64Folding()?.(piece, this.#low, this.#high);
+      if (rest) this.#low = this.#high = 0;
+      this.#lookUp(rest || piece);
+    }
+  }
+
+  #lookUp(bytes: Uint8Array): void {
     let low = this.#low;
     let high = this.#high;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
