@@ -3,6 +3,7 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   loadedPathsOf,
   type PathRecord,
+  recordsThatMayCover,
   takesAllFiles,
   fewPathsAbove,
 } from '../../cluster/state/records/loaded-paths.ts';
@@ -69,9 +70,23 @@ export function watchedLoadsOf(state: ClusterState): WatchedPath[] {
     const own = paths.filter((it) => isPinned(it) && !othersAt(state, it)?.ids.includes(jobId));
     if (own.length === paths.length) return [watched('kept', paths)];
     const parts = [...own, ...pinned.filter(covers)];
-    const part = parts.length > 0 ? [{ ...watched('part', parts), isPart: true as const }] : [];
-    return [watched('plain', paths), ...part];
+    if (parts.length === 0 || isMadeGood(state, load)) return [watched('plain', paths)];
+    return [watched('plain', paths), { ...watched('part', parts), isPart: true }];
   });
+}
+
+/** Whether the load has FAILED, and later ones have brought all files of its paths. These stand for it. */
+function isMadeGood(state: ClusterState, load: PathRecord): boolean {
+  const isLoadedLater = (path: string): boolean => {
+    const above = recordsThatMayCover(state, path);
+    const later = above.slice(above.indexOf(load) + 1);
+    return later.some((it) => isFull(it) && RootSet.of(it.paths).covers(path));
+  };
+  return load.state === 'FAILED' && load.paths.every(isLoadedLater);
+}
+
+function isFull(load: PathRecord): boolean {
+  return load.proof !== undefined && takesAllFiles(load) && !load.metadataOnly;
 }
 
 export function watchedSnapshotOf(root: string, snapshot: SnapshotRecord): WatchedPath {
@@ -96,8 +111,7 @@ export function pathWith({ paths, path }: WatchedPath, file = ''): string {
 export function mainLoadsAmong(loads: readonly PathRecord[]): PathRecord[] {
   const lastAt = new Map<string, number>();
   for (const [at, load] of loads.entries())
-    if (load.proof && takesAllFiles(load) && !load.metadataOnly)
-      for (const path of load.paths) lastAt.set(path, at);
+    if (isFull(load)) for (const path of load.paths) lastAt.set(path, at);
   return loads.filter(({ paths, fileCount }, at) => {
     const isCovered = (path: string): boolean =>
       pathsUpwards(path).some((above) => {

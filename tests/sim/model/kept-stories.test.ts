@@ -378,6 +378,13 @@ test.serial("model: a team's pinned path is short if it lacks an admin's reload"
   t.regex(await remediesAfter(t, 3, steps), /is short: .* no file that another principal has/);
 });
 
+test.serial('model: a full load ends the doubt of a failed one at a pin below it', async (t) => {
+  const quota = (size: string): Step => ({ ...admin, kind: 'rule', change: { quota: size } });
+  const failed = [quota('8KiB'), load({ replicas: 'all' }), quota('1024KiB')];
+  const steps = [...failed, load({ replicas: 1 }), load({ path: `${path}/x`, keep: '3600s' })];
+  t.regex(await remediesAfter(t, 1, steps), /job\.finish \S+ FAILED/);
+});
+
 for (const [name, { hostCount, steps }] of Object.entries(STORIES)) {
   test.serial(`model: ${name}`, async (t) => {
     t.timeout(300_000);
