@@ -60,9 +60,14 @@ export class ClusterService {
     calls.transferLeadership.handle(async ({ to }) => {
       // Why the request is not forwarded: two peers that each believe the other is the leader would
       // forward it forever.
-      const { raftId } = this.#memberOf(to);
+      const { raftId, address } = this.#memberOf(to);
       if (leader() !== self) throw new RingloadError('not_leader', 'this peer does not lead');
-      if (to !== self) await consensus.transferLeadership(raftId, COMMIT_DEADLINE_MS);
+      if (to === self) return;
+      if (!consensus.status().voters.includes(raftId)) {
+        const message = `${address} cannot lead, because it has no vote; 'ringload cluster status' shows the voters`;
+        throw new RingloadError('conflict', message);
+      }
+      await consensus.transferLeadership(raftId, COMMIT_DEADLINE_MS);
     });
   }
 

@@ -171,12 +171,21 @@ test('view: is stale while this peer lags, without a leader, and in a minority',
 test('transfer: is done by the leader, whoever is asked', async (t) => {
   const { net, a, b } = await world();
   await net.settle(a.service.transferLeadership(idOf('a')));
-  await net.settle(b.service.transferLeadership(idOf('c')));
+  await net.settle(b.service.transferLeadership(idOf('a')));
   await net.settle(a.service.transferLeadership(idOf('b')));
-  t.deepEqual(b.consensus.transfers, [numberOf('a'), numberOf('c')]);
+  t.deepEqual(b.consensus.transfers, [numberOf('a'), numberOf('a')]);
   t.deepEqual(a.consensus.transfers, []);
   const unknown = a.service.transferLeadership(idOf('x'));
   t.is((await errorOf(net.settle(unknown))).code, 'not_found');
+  await net.close();
+});
+
+test('transfer: a member without a vote is refused by its address', async (t) => {
+  const { net, a, b } = await world();
+  const { code, message } = await errorOf(net.settle(a.service.transferLeadership(idOf('c'))));
+  t.is(code, 'conflict');
+  t.true(message.includes(`${memberOf('c').address} cannot lead, because it has no vote`), message);
+  t.deepEqual(b.consensus.transfers, []);
   await net.close();
 });
 
