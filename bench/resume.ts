@@ -1,7 +1,4 @@
-/**
- * A restarted job lists a loaded checkpoint and reads all its files, in a new mount with `--write` and at the S3 port.
- * The store is SeaweedFS behind a proxy, which counts the requests and delays each by `--delay-ms`.
- */
+/** Resuming a checkpoint of many files with each value of `writes`. bench/README.md has the method. */
 import { randomBytes } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
