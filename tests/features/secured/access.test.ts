@@ -171,7 +171,9 @@ async function pathsInSource(): Promise<Set<string>> {
   const files = names.filter((name) => name.endsWith('.ts'));
   const texts = await Promise.all(files.map((name) => readFile(join('src', name), 'utf8')));
   const literals = texts.flatMap((text) => [...text.matchAll(/'(?:[A-Z]+ )?(\/[\w.:*/-]*)'/g)]);
-  return new Set(literals.map(([, path = '']) => path.replace(/[:*]\w+/g, '1')));
+  const filled = literals.map(([, path = '']) => path.replace(/[:*]\w+/g, '1'));
+  // As a client sends them: without the parts `.` and `..`.
+  return new Set(filled.map((path) => new URL(`http://peer${path}`).pathname));
 }
 
 /** Whether the table of roles has a route for the path that wants no token. */
