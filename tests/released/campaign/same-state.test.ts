@@ -1,0 +1,45 @@
+/** In the cluster format of the previous release, both versions make the same state of each command. */
+import { isDeepStrictEqual } from 'node:util';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
+import { PREVIOUS_RELEASE } from '../../../src/cluster/state/cluster-format.ts';
+import { replaced } from '../../sim/cluster/planted-bugs.ts';
+import { drawRun } from '../../sim/model/draw.ts';
+import { play } from '../../sim/model/play.ts';
+import { requires } from '../../support/requires.ts';
+import { seeds } from '../../support/seed.ts';
+import { missingFor, PREVIOUS, previousParts } from '../releases.ts';
+
+/** These steps would begin the next format. */
+const NEW_KINDS = ['tag', 'untag', 'import', 'switch'];
+
+requires(missingFor(PREVIOUS))(
+  'same state: the previous release agrees on every command of drawn runs of a shared cluster',
+  async (t) => {
+    t.timeout(1_800_000);
+    const parts = await previousParts();
+    const released = new parts.ReplicatedState(parts.OLD_RULES);
+    const differences: [own: unknown, released: unknown][] = [];
+    let comparedCount = 0;
+    const undo = replaced(ReplicatedState.prototype, 'apply', (apply) => {
+      return function (this: ReplicatedState, text, index) {
+        const before = this.serialize();
+        const result = apply.call(this, text, index);
+        if (this.current.format > PREVIOUS_RELEASE.format) return result;
+        released.restore(before);
+        const { ok } = released.apply(text);
+        const own = { text, ok: result.ok, state: JSON.parse(this.serialize()) as unknown };
+        const theirs = { text, ok, state: JSON.parse(released.serialize()) as unknown };
+        if (!isDeepStrictEqual(own, theirs)) differences.push([own, theirs]);
+        comparedCount++;
+        return result;
+      };
+    })();
+    t.teardown(undo);
+    for (const seed of seeds(20)) {
+      const run = drawRun(seed);
+      await play({ ...run, steps: run.steps.filter(({ kind }) => !NEW_KINDS.includes(kind)) });
+      for (const [own, theirs] of differences.slice(0, 1)) t.deepEqual(own, theirs, `seed ${seed}`);
+    }
+    t.true(comparedCount > 1000, `${comparedCount} commands were compared`);
+  },
+);
