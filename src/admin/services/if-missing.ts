@@ -11,8 +11,10 @@ import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { rivalOf } from '../../cluster/state/apply/apply-submit.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
+import { markerOf, markersAround, whyAwaited } from '../../cluster/state/markers.ts';
 import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';
 import {
   brings,
@@ -30,11 +32,13 @@ import {
 import { missedBy } from '../../cluster/state/records/holdings.ts';
 import {
   recordsAround,
+  recordsThatMayCover,
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import { currentOf, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
 import type { Submitted } from '../../contract/values.ts';
 import { filtersText } from '../../load/job/report/warnings.ts';
@@ -51,6 +55,7 @@ import {
 export interface IfMissingOptions extends CatchUpOptions, MissingFilesOptions {
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
+  readonly rules: { readonly live: { has(path: string): boolean } };
 }
 
 /** Submits the load. @throws pending if `apply` finds that something else than that load is called for */
@@ -63,6 +68,8 @@ type Lack = Extract<Presence, { readonly kind: 'missing' }> & {
   readonly path: string;
   /** Present if a plain load would meet cached files. */
   readonly compared?: Comparison | undefined;
+  /** Says that the load may take in half an upload. */
+  readonly caution?: string | undefined;
 };
 
 interface Look {
@@ -111,8 +118,13 @@ export class IfMissing {
       };
       const wanted = lacks.flatMap(pathsToLoad);
       if (wanted.length === 0) return withoutLoad();
+      const spec = loadOf(asked, pathsOfOneJob(wanted), lacks);
+      const rival = asked.snapshot && rivalOf(state, spec);
+      if (rival) {
+        const message = `job ${rival.id} is loading ${rival.spec.path}, and has to end first, because it places files in another way`;
+        throw new RingloadError('pending', message);
+      }
       try {
-        const spec = loadOf(asked, pathsOfOneJob(wanted), lacks);
         const isAfterRemoval = recordsAround(state, spec.path).some((it) => it.wasSnapshot);
         const answer = await load(spec, {
           lackingUpTo: state.changes.last,
@@ -147,10 +159,14 @@ export class IfMissing {
       case 'planned':
         throw awaited(found.schedule, asked, path);
       case 'missing': {
+        const isOfJob = asked.snapshot ?? (this.#options.rules.live.has(path) && !asked.fit);
+        const fitted = isOfJob ? fittedAt(state, asked, path) : undefined;
+        if (fitted) return fitted;
+        const lack = asked.snapshot ? withMarkers(look, { ...found, path }) : { ...found, path };
         const isPlain = !asked.snapshot || found.whyPlain;
         const mayReplace = isPlain && recordsAround(state, path).length > 0;
         const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
-        return { ...found, path, compared };
+        return { ...lack, compared };
       }
     }
   }
@@ -245,6 +261,45 @@ export class IfMissing {
   }
 }
 
+/** Whoever has loaded a part on purpose has decided what is cached, and a full load would have no room. */
+function fittedAt(state: ClusterState, asked: JobSpec, path: string): Submitted | undefined {
+  const last = recordsThatMayCover(state, path).findLast(
+    (it) =>
+      it.state === 'SUCCEEDED' &&
+      !it.isScattered &&
+      !it.metadataOnly &&
+      RootSet.of(it.paths).covers(path),
+  );
+  if (last?.part === undefined) return undefined;
+  const reason = 'it is loaded with --fit: what is not cached comes from the store';
+  return {
+    jobId: last.jobId,
+    outcome: 'present',
+    warnings: asked.snapshot ? [plainWarning(reason)] : [],
+  };
+}
+
+/** A snapshot takes the marker of the path's last load. @throws pending while an upload around it may be incomplete */
+function withMarkers({ state, asked }: Look, lack: Lack): Lack {
+  const { path, whyPlain } = lack;
+  const markers = markersAround(state, path);
+  const reason = whyAwaited(markers, path, !whyPlain);
+  if (reason !== undefined) throw new RingloadError('pending', reason);
+  if (asked.when !== undefined && !whyPlain) return lack;
+  const own = whyPlain ? undefined : markers.jobs.find(({ spec }) => spec.path === path);
+  if (own) return { ...lack, unfinished: own };
+  const [other] = markers.jobs;
+  const removed = recordsAround(state, path).find((it) => it.wasSnapshot);
+  const earlier = other
+    ? `job ${other.id} waited for ${markerOf(other)}`
+    : removed &&
+      !state.jobs.has(removed.jobId) &&
+      `the removed snapshots of ${removed.paths.join()} may have had one`;
+  if (!earlier) return lack;
+  const caution = `this load waits for no marker, although ${earlier}, so it may get half an upload`;
+  return { ...lack, caution };
+}
+
 /** Whether the load has files beside the path, and the path has all its names. */
 function mayLackOnlyElsewhere(state: ClusterState, load: PathRecord, path: string): boolean {
   const givenUp = load.held?.givenUp.map((it) => it.path.replace(/\/$/, '')) ?? [];
@@ -269,9 +324,11 @@ function inJob({ id, spec }: JobRecord, asked: JobSpec, path: string): Submitted
       `job ${id} is loading ${path}${although(gapsOf(spec, asked))}`,
     );
   const plain = asked.snapshot && !spec.snapshot;
+  // To wait for the publisher's marker is what the request is for.
+  const { when: _when, ...unmarked } = spec;
   const warnings = [
     ...(plain ? [plainWarning('its files are loaded without snapshots')] : []),
-    ...lessOf(`job ${id}`, gapsOf(spec, asked)),
+    ...lessOf(`job ${id}`, gapsOf(asked.when === undefined ? unmarked : spec, asked)),
   ];
   return { jobId: id, outcome: 'already-running', warnings };
 }
@@ -331,18 +388,19 @@ function plainWarning(reason: string): string {
 
 function warningsOf(source: Source): readonly string[] {
   if (!('kind' in source)) return source.warnings ?? [];
-  const { whyPlain, unfinished, path, compared } = source;
+  const { whyPlain, unfinished, path, compared, caution } = source;
   if (!unfinished) {
     const count = compared?.endangeredCount ?? 0;
     const kept = `the store has changed ${String(count)} of the cached files of ${path}, which stay as they were loaded`;
     return [
       ...(whyPlain === undefined ? [] : [plainWarning(whyPlain)]),
       ...(count > 0 ? [kept] : []),
+      ...(caution === undefined ? [] : [caution]),
     ];
   }
   const { id, spec, state } = unfinished;
   return [
-    `job ${id} is ${state} and had the marker ${spec.when}, so this load waits for that marker too`,
+    `job ${id} ${state === 'SUCCEEDED' ? '' : `is ${state} and `}had the marker ${spec.when}, so this load waits for that marker too`,
   ];
 }
 

@@ -72,7 +72,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const { submit } = await parseOwnLoad(
     new CommandInput(paths, {
       ...Object.fromEntries(input.entries()),
-      ...(!isCluster && { segmented: true }),
+      segmented: true,
     }),
   );
   checkSnapshots(ownLoads, ownWrites, submit.snapshot === true);

@@ -24,7 +24,7 @@ export type Presence =
   | {
       readonly kind: 'missing';
       readonly whyPlain: string | undefined;
-      /** A load of the path that has ended without its snapshot, and whose marker the request has to take. */
+      /** An ended load of the path whose marker the request has to take. */
       readonly unfinished: JobRecord | undefined;
     };
 

@@ -243,3 +243,69 @@ test('if missing: after the removal of all snapshots, a start makes one again', 
   await story.succeeded(jobId);
   t.like(await start(), { outcome: 'present', jobId, snapshot: current() ?? 'none' });
 });
+
+const MARKED = { ...SNAPSHOT, when: '_SUCCESS' } as const;
+
+test('if missing: no start around a stopped publisher skips its marker', async (t) => {
+  const { story, fleet, start, refusal } = await open(t);
+  const { jobs } = story.leader.services!;
+  story.ufs.put(`${SUB}/val/file`, Buffer.from('half'));
+  const { jobId } = await start({ ...MARKED, path: SUB });
+  t.regex(await refusal(), /^pending: .*sub gets its first snapshot from job /);
+  await fleet.settle('a stop', jobs.stop({ id: jobId }));
+  const waits = new RegExp(`^pending: .*sub/_SUCCESS.*ringload job retry ${jobId}`);
+  for (const path of [`${SUB}/val`, ROOT]) t.regex(await refusal({ ...SNAPSHOT, path }), waits);
+  // A volume asks for no snapshot.
+  await story.succeeded((await start({ path: `${SUB}/val` })).jobId);
+  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), waits);
+  t.like(story.state.jobs.get(jobId), { state: 'STOPPED', spec: MARKED });
+
+  story.ufs.put(`${SUB}/_SUCCESS`, Buffer.from('done'));
+  await story.load({ ...MARKED, path: SUB });
+  t.like(await start(), { outcome: 'created' });
+});
+
+test('if missing: a start waits for a load that places its files in another way', async (t) => {
+  const { story, start, refusal } = await open(t);
+  await story.load({ ...SNAPSHOT, path: SUB });
+  const spec = { ...JOB_DEFAULTS, ...MARKED, path: SUB, segmented: false };
+  await story.fleet.settle('a load', story.leader.services!.jobs.submit(spec));
+  t.regex(await refusal(), /^pending: job \S+ is loading .*sub, and has to end first/);
+  await t.throwsAsync(start({}), { code: 'conflict' });
+});
+
+test('if missing: to wait for the marker of the publisher is worth no warning', async (t) => {
+  const { start } = await open(t);
+  await start(MARKED);
+  t.like(await start(), { outcome: 'already-running', warnings: undefined });
+});
+
+test('if missing: the marker of removed snapshots still holds', async (t) => {
+  const { story, fleet, start, snapshots, schedule, current } = await open(t);
+  story.ufs.put(`${ROOT}/_SUCCESS`, Buffer.from('done'));
+  await story.succeeded((await schedule(MARKED)).jobId);
+  story.ufs.delete(`${ROOT}/_SUCCESS`);
+  await fleet.settle('the removal', snapshots.remove(ROOT, undefined, false));
+  const below = await start({ ...SNAPSHOT, path: SUB });
+  t.regex(String(below.warnings), /waits for no marker, although job \S+ waited for .*_SUCCESS/);
+  await story.succeeded(below.jobId);
+  await fleet.settle('the removal', snapshots.remove(SUB, undefined, false));
+  const { jobId, warnings } = await start();
+  t.regex(String(warnings), /waits for that marker too/);
+  await fleet.pass(20_000);
+  t.like(story.state.jobs.get(jobId), { state: 'RUNNING', spec: { when: '_SUCCESS' } });
+  t.is(current(), undefined);
+});
+
+test('if missing: a job starts on a path that was loaded with fit, and loads nothing', async (t) => {
+  const { story, start } = await open(t);
+  await story.load({ fit: 0.5 });
+  const { requestCount, state } = story;
+  for (const path of [ROOT, SUB]) {
+    const answer = await start({ ...SNAPSHOT, path });
+    t.like(answer, { outcome: 'present', snapshot: undefined });
+    t.regex(String(answer.warnings), /gets no snapshot, because it is loaded with --fit/);
+  }
+  t.deepEqual([story.requestCount, story.state.jobs], [requestCount, state.jobs]);
+  t.like(await start({}), { outcome: 'created' });
+});

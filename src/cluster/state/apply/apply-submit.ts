@@ -205,7 +205,7 @@ function refuseSubmission(
  * together: a file has one record, so each job would replace the records that the other one needs for
  * its verdict, in every pass.
  */
-function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | undefined {
+export function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | undefined {
   // The state does not hold the paths of a load by index file, so they may be any of its principal.
   const reachOf = (load: RecordedSpec): readonly string[] | undefined => {
     if (load.index === undefined) return rootsOf(load);

@@ -44,7 +44,10 @@ export function beforeStart(
         const mayLack = [...held.map(([, it]) => it), ...(before ? [] : model.filesIn(path))].some(
           (it) => isAtRisk(it) || !model.isCalm(sinceMs - 60_000),
         );
-        const isAwaited = isBusy || planned.some(({ spec }) => spec.when);
+        const isUnfinished = ({ spec, state }: Model['jobs'][number]): boolean =>
+          !!load['snapshot'] && !!spec.when && state !== 'SUCCEEDED' && overlaps(spec.path, path);
+        const isAwaited =
+          isBusy || planned.some(({ spec }) => spec.when) || model.jobs.some(isUnfinished);
         if (result === 'pending')
           require(mayLack || (!before && isAwaited), 'waits only for a reason', result);
         else if (result === 'forbidden' && PEOPLE[by].role === 'read')
@@ -70,7 +73,7 @@ export function beforeStart(
       require(!load.keep || !!started || warnings.length > 0, 'warns if it pins nothing', result);
       if (outcome !== 'present') return;
       const counts = ({ fit, metadataOnly }: Spec): boolean =>
-        !fit && (!metadataOnly || !!load['metadataOnly']);
+        (!fit || !!load['snapshot'] || model.rules.isLive) && (!metadataOnly || !!load['metadataOnly']);
       const wasLoaded = model.touches.some(
         (it) => it.pass && counts(it.pass.spec) && isWithin(it.path, path),
       );
