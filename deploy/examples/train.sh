@@ -3,8 +3,13 @@
 # cluster does not have it, so it changes nothing for other jobs. New versions come from the
 # publisher's command: ringload load PATH --snapshot --replicas 2
 # With DATA_DIR, PATH is mounted at that directory, and stays on one snapshot while COMMAND runs.
-# COMMAND finds the id of that snapshot in RINGLOAD_SNAPSHOT.
+# COMMAND finds the id of that snapshot in RINGLOAD_SNAPSHOT, and its path in RINGLOAD_SNAPSHOT_PATH.
 # RINGLOAD_PEER names peers of the cluster, RINGLOAD_TOKEN is for clusters with an access file.
 set -euo pipefail
+
+if (($# < 2)); then
+  echo 'usage: train.sh PATH COMMAND…' >&2
+  exit 2
+fi
 
 exec ringload run --cluster --load "$1" ${DATA_DIR:+--mount "$DATA_DIR"} -- "${@:2}"

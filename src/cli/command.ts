@@ -34,6 +34,8 @@ export interface CommandSpec {
    * True for a command that does not contact a peer; the options to choose a peer are then hidden.
    */
   readonly local?: boolean;
+  /** The flag without which the command is local. */
+  readonly contactsPeerWith?: string;
   /** True for a command whose result is the bytes of a file, so that `--json` is not possible. */
   readonly bytesOnly?: boolean;
   /** True if the arguments are another command line, which belongs after `--`. */

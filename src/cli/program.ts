@@ -14,8 +14,8 @@ import { commonOptions, helpText } from './help.ts';
 import { openStandardOutput, Terminal, type TerminalOptions } from './terminal.ts';
 
 const USAGE_EXIT_CODE = 2;
-const NO_PEER_ADVICE =
-  ": check --peer or RINGLOAD_PEER, start a peer with 'ringload serve', or use 'ringload run', which needs no cluster";
+const PEER_ADVICE = ': check --peer or RINGLOAD_PEER';
+const NO_PEER_ADVICE = `${PEER_ADVICE}, start a peer with 'ringload serve', or use 'ringload run', which needs no cluster`;
 
 /** As {@link runCli}, with the streams, the environment and the exit code of this process. */
 export async function runInProcess(tree: CommandSpec, words: readonly string[]): Promise<void> {
@@ -58,6 +58,7 @@ class Run {
   readonly #columns: number;
   #context: CliContext | undefined;
   #usageExitCode = USAGE_EXIT_CODE;
+  #noPeerAdvice = NO_PEER_ADVICE;
   /** Text from the parser: a help text or the version. */
   #parserText = '';
 
@@ -141,7 +142,9 @@ class Run {
         : toRingloadError(thrown);
     const exitCode = this.#exitCodeOf(error);
     const wantsJson = this.#context?.json ?? words.includes('--json');
-    this.#terminal.error(wantsJson ? jsonError(error, exitCode) : textError(error));
+    this.#terminal.error(
+      wantsJson ? jsonError(error, exitCode) : textError(error, this.#noPeerAdvice),
+    );
     return exitCode;
   }
 
@@ -159,6 +162,10 @@ class Run {
       throw invalidArgument(
         `unexpected argument '${excess}': ${spec.name} takes ${names || 'no arguments'}`,
       );
+    }
+    if (spec.contactsPeerWith !== undefined) {
+      refusePeerOptions(command, spec.contactsPeerWith);
+      this.#noPeerAdvice = PEER_ADVICE;
     }
     const values = withUnits(givenValues(command), [...options, ...PEER_OPTIONS], this.#terminal);
     const input = new CommandInput(command.args, values);
@@ -202,13 +209,13 @@ function jsonError(error: RingloadError, exitCode: number): string {
 }
 
 /** Adds the request id only to internal errors, for which it helps to find the log lines. */
-function textError(error: RingloadError): string {
+function textError(error: RingloadError, noPeerAdvice: string): string {
   const { requestId } = error.details;
   const request =
     error.code === 'internal' && requestId !== undefined ? ` (request ${String(requestId)})` : '';
   const lines = error.message.split('\n').map(printable);
   const isAlone = error.code === 'peer_unreachable' && /^no peer answers .*\)$/.test(error.message);
-  return `ringload: ${lines.join('\n')}${request}${isAlone ? NO_PEER_ADVICE : ''}`;
+  return `ringload: ${lines.join('\n')}${request}${isAlone ? noPeerAdvice : ''}`;
 }
 
 /**
@@ -245,6 +252,15 @@ async function optionsOf(
   if (typeof options !== 'function') return options;
   const isNamed = names.slice(1).every((name) => words.includes(name));
   return isNamed ? options() : [];
+}
+
+/** Unless the command has the flag. Those before its name pass, as for any local command. */
+function refusePeerOptions(command: Command, flag: string): void {
+  if (command.getOptionValue(flag) === true) return;
+  const given = PEER_OPTIONS.map(({ flags }) => new Option(flags)).find(
+    (option) => command.getOptionValue(option.attributeName()) !== undefined,
+  );
+  if (given) throw invalidArgument(`--${given.name()} needs --${flag}`);
 }
 
 /** Returns the options given to a command, including those before its name. */

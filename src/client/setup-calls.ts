@@ -88,9 +88,7 @@ export const snapshotCalls = (caller: PeerCaller) => ({
   },
   /** Takes or renews a hold. */
   hold: sender(caller, 'POST /v1/snapshots/hold', snapshots.snapshot),
-  release: async (body: Routes['POST /v1/snapshots/release']['body']) => {
-    await send(caller, call('POST /v1/snapshots/release', snapshots.snapshotReleased, {}, body));
-  },
+  release: sender(caller, 'POST /v1/snapshots/release', snapshots.snapshotReleased),
 });
 
 export const setupCalls = (caller: PeerCaller) => ({

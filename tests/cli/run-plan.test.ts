@@ -144,6 +144,10 @@ test('run: --cluster refuses what would change the cluster, or needs a cache of 
     ['--cluster --load s3://b/d,snapshot=', /name a snapshot/],
     ['--cluster --load s3://b/d --keep-written', /needs --write-mount/],
     ['--load s3://b/d --max-wait 1s', /--max-wait needs --cluster/],
+    ['--load s3://b/d --peer 127.0.0.1:1', /--peer needs --cluster/],
+    ['--load s3://b/d --timeout 1s', /--timeout needs --cluster/],
+    ['--load s3://b/d --token-file t', /--token-file needs --cluster/],
+    ['--load s3://b/d --ca-file c', /--ca-file needs --cluster/],
   ];
   for (const [flags, message] of refusals) {
     const { exitCode, stderr } = await runInside(['run', ...flags.split(' '), '--', 'true']);
@@ -163,4 +167,14 @@ test('run: only --cluster makes it use RINGLOAD_PEER', async (t) => {
   ]);
   t.deepEqual([plan.stores, plan.cluster?.peers], [[], ['http://127.0.0.1:1']]);
   t.notRegex(termsOf(plan, 'tasks'), /secret/);
+  t.not(plan.load.segmented, false);
+});
+
+test('run: it warns of a chosen snapshot that nothing mounts, and of --peer before its name', async (t) => {
+  const logsOf = async (line: string) =>
+    (await runInside([...line.split(' '), '--', './missing'])).stderr;
+  const chosen = 'run --cluster --load s3://b/d,snapshot=paper';
+  t.regex(await logsOf(chosen), /warning: .*RINGLOAD_SNAPSHOT_PATH/);
+  t.notRegex(await logsOf(`${chosen} --mount mnt`), /warning/);
+  t.regex(await logsOf('--peer 127.0.0.1:1 run --load s3://b/d'), /warning: --peer.*\n.*not found/);
 });

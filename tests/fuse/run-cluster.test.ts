@@ -140,6 +140,12 @@ further('run --cluster: it loads what is missing, and publishes over nothing', a
   await world.publish('four');
   const byTag = ['--load', `${path},snapshot=paper`, '--mount', 'mnt-a/data'];
   t.like(await world.run('a', byTag), { code: 0, saw: `[${id}] two` });
+  const file = ['--load', `${path}/version,snapshot=paper`];
+  const unmounted = await world.run('a', file, 'echo "saw $RINGLOAD_SNAPSHOT_PATH"');
+  t.is(unmounted.saw, `${path}/.snapshot/${id}/version`);
+  t.notRegex(unmounted.logs, /waited|did not use/);
+  const untrusted = await world.run('a', ['--timeout', '1s'], SEE, { RINGLOAD_CA_FILE: '' });
+  t.regex(untrusted.logs, /unknown CA.*check --peer or RINGLOAD_PEER$/m);
   await world.publish('three');
   const unknown = await world.run('a', ['--load', `${path},snapshot=99`]);
   t.regex(unknown.logs, /has no snapshot .99.: it has/);
@@ -160,7 +166,7 @@ further('run --cluster: it loads what is missing, and publishes over nothing', a
   // Without a mount and a store, and with options in place of the variables.
   await site.store[Symbol.asyncDispose]();
   const flags = ['--peer', access.RINGLOAD_PEER, '--ca-file', access.RINGLOAD_CA_FILE];
-  const cat = `${RUN.slice(0, 2).join(' ')} cat "${path}/.snapshot/$RINGLOAD_SNAPSHOT/version"`;
+  const cat = `${RUN.slice(0, 2).join(' ')} cat "$RINGLOAD_SNAPSHOT_PATH/version"`;
   const job = await world.start(
     'a',
     [...flags, '--token-file', 'token', '--load', path],
@@ -233,4 +239,36 @@ further('run --cluster: a late host stays with its job, also after a rollback', 
     (await site.leftovers()).filter((it) => it.endsWith('/data')),
     [],
   );
+});
+
+further('run --cluster: a retry stays on one snapshot, and a lone host warns', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const old = await world.publish('old');
+  const failed = await world.run('a', hostOfList('a'), `${SEE}; exit 1`);
+  t.regex(failed.logs, /warning: .*which 1 of the job's 2 hosts did not get/);
+  await world.publish('new');
+  for (const host of ['b', 'a']) {
+    const retried = await world.run(host, hostOfList(host));
+    t.like(retried, { code: 0, saw: old });
+    t.notRegex(retried.logs, /warning/);
+  }
+  t.deepEqual(await world.holders(), []);
+});
+
+further('run --cluster: hosts wait for a leader, say so, and keep to their limits', async (t) => {
+  t.timeout(300_000);
+  await using site = await openSite();
+  await using cluster = await Cluster.start({ peers: 2, mounts: [site.store.mount] });
+  const env = { RINGLOAD_PEER: `127.0.0.1:${cluster.peers[0]!.restPort}` };
+  await site.store.put('version', Buffer.from('one'));
+  await runInside(['load', site.store.root, '--snapshot', '--replicas', '2'], { env });
+  await cluster.peers[1]!.kill();
+  const ended = ['--max-wait', '--start-timeout'].map(async (limit, at) => {
+    const flags = [...hostOfList('ab'[at]!), limit, '1s', '--load', site.store.root];
+    const job = await site.launch([...RUN, '--cluster', ...flags, '--', 'true'], env);
+    t.is((await job.exited).code, 6, job.logs());
+    t.regex(job.logs(), new RegExp(`${limit} is over: the cluster has no leader`));
+  });
+  await Promise.all(ended);
 });

@@ -247,19 +247,22 @@ further(
   },
 );
 
-further('run: a mount that takes writes ends with its steward', async (t) => {
-  await using site = await openSite();
-  await mkdir(site.at('saved'));
-  const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
-  const job = await site.start('1', flags, `${STARTED}; ${after('go')}`);
-  await said(job, /^started/m);
-  const named = (pattern: RegExp) => site.processes().filter(({ words }) => pattern.test(words));
-  site.signal('SIGKILL', named(/ run-steward/));
-  await waitFor(() => named(/ fuse | serve /).length === 0, { what: 'peer and mounts to end' });
-  await site.touch('go');
-  t.is((await job.exited).code, 0, job.logs());
-  await site.untilClean();
-});
+further(
+  'run: the command and a mount that takes writes end with the steward, and the job fails',
+  async (t) => {
+    await using site = await openSite();
+    await mkdir(site.at('saved'));
+    const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
+    const job = await site.start('1', flags, `trap 'exit 0' TERM; ${STARTED}; ${after('never')}`);
+    await said(job, /^started/m);
+    const named = (pattern: RegExp) => site.processes().filter(({ words }) => pattern.test(words));
+    site.signal('SIGKILL', named(/ run-steward/));
+    await waitFor(() => named(/ fuse | serve /).length === 0, { what: 'peer and mounts to end' });
+    t.is((await job.exited).code, 1, job.logs());
+    t.regex(job.logs(), /run-steward' has died/);
+    await site.untilClean();
+  },
+);
 
 further(
   'run: a host whose command fails leaves its part of a snapshot to the others',

@@ -11,7 +11,7 @@ import {
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
-import type { JobHoldResult } from '../../cluster/state/apply/apply-job-hold.ts';
+import { absentHostsOf, type JobHoldResult } from '../../cluster/state/apply/apply-job-hold.ts';
 import type { Command, CommandOf, StepCommand } from '../../cluster/state/commands.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
 import { namesOf } from '../../base/model/load-filters.ts';
@@ -211,9 +211,14 @@ export class SnapshotService {
     return (await attempt.commit(proposer, command)) as JobHoldResult;
   }
 
+  /** The hosts of a training job that have not got the snapshot of this start. */
+  absentHosts(root: string, holder: Holder, start: string): number[] {
+    return absentHostsOf(this.#options.state.current, root, holder, start);
+  }
+
   async release(
     { root, id }: SnapshotStatus,
-    holder: Holder & { readonly start?: string },
+    holder: Holder & { readonly start?: string; readonly hasFailed?: boolean },
     attempt = NO_CLIENT,
   ): Promise<void> {
     await attempt.commit(this.#options.proposer, { kind: 'snapshot.release', root, id, ...holder });

@@ -60,10 +60,21 @@ export function checkClusterOptions(input: CommandInput): void {
   }
 }
 
-/** These are no errors, because an alias of `ringload` may give them to every command. */
-export function idleOptionWarnings(input: CommandInput): string[] {
-  if (input.flag('cluster') || input.text('peer') === undefined) return [];
-  return ['--peer has no effect without --cluster: the job gets a cache of its own'];
+/** Of options that may not do what the user expects. */
+export function idleOptionWarnings(
+  input: CommandInput,
+  { cluster }: { readonly cluster?: ClusterPlan },
+): string[] {
+  // Before `run` it is no error, because an alias of `ringload` may give it to every command.
+  if (!cluster && input.text('peer') !== undefined)
+    return ['--peer has no effect without --cluster: the job gets a cache of its own'];
+  if (!cluster || input.list('mount').length > 0) return [];
+  return cluster.paths
+    .filter(({ snapshot = 'current', from }) => snapshot !== 'current' || from !== undefined)
+    .map(
+      ({ path }) =>
+        `the job has no --mount, and ${path} does not show the snapshot that it has chosen: let the program read from $RINGLOAD_SNAPSHOT_PATH`,
+    );
 }
 
 /** @throws invalid_argument */

@@ -23,7 +23,8 @@ export class JobHold {
   readonly #holder: string;
   readonly #leaseMs: number;
   readonly #start = randomBytes(6).toString('base64url');
-  readonly #paths: string[] = [];
+  /** With the id of the job's snapshot, once that is known. */
+  readonly #paths = new Map<string, string | undefined>();
 
   constructor(context: WaitContext, client: RingloadClient, plan: Plan, cluster: ClusterPlan) {
     this.#context = context;
@@ -41,16 +42,16 @@ export class JobHold {
    */
   async join(path: string, current: string): Promise<string> {
     const waiting = { wait: true, waitMaxMs: this.#cluster.waitMaxMs };
-    // Before the request, whose response may never come.
-    this.#paths.push(path);
-    const id = await whilePending(this.#context, waiting, () => this.#ask(path, 'current')).catch(
+    const untilMs = performance.now() + this.#plan.startMaxMs;
+    const id = await whilePending(this.#context, waiting, () => this.#take(path, untilMs)).catch(
       (thrown: unknown) => {
         if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
-        this.#paths.pop();
+        this.#paths.delete(path);
         const message = `the hosts of a job cannot agree on a snapshot until all peers and guests are upgraded: give each host --load ${path},snapshot=${current}`;
         throw new RingloadError('conflict', message, { cause: thrown });
       },
     );
+    this.#paths.set(path, id);
     if (id !== current) {
       this.#context.terminal.message(`this host takes snapshot ${id}, as the job's other hosts do`);
     }
@@ -59,10 +60,34 @@ export class JobHold {
     return id;
   }
 
-  /** Never rejects. */
-  async leave(client: RingloadClient): Promise<void> {
-    const own = { id: 'current', holder: this.#holder, start: this.#start };
-    await Promise.allSettled(this.#paths.map((path) => client.snapshots.release({ path, ...own })));
+  /**
+   * Never rejects. A name may come again, so the cluster cannot tell a host that has missed the hold from the first
+   * host of the next job. Either way such a host ends without the others, and says so.
+   */
+  async leave(client: RingloadClient, hasFailed: boolean): Promise<void> {
+    const own = { id: 'current', holder: this.#holder, start: this.#start, hasFailed };
+    const leaving = [...this.#paths].map(async ([path, id]) => {
+      const { absentCount } = await client.snapshots.release({ path, ...own });
+      if (!absentCount || id === undefined) return;
+      const hosts = `${absentCount} of the job's ${this.#plan.place.hostCount} hosts`;
+      const text = `this host has ended on snapshot ${id}, which ${hosts} did not get. A host that has ended earlier, or starts after --start-timeout, may have another one. To be sure, give all hosts --load ${path},snapshot=${id}`;
+      printWarnings(this.#context.terminal, text);
+    });
+    await Promise.allSettled(leaving);
+  }
+
+  /** @param untilMs the end of the wait for a leader @throws pending, deadline_exceeded */
+  async #take(path: string, untilMs: number): Promise<string> {
+    // A request for the hold would go on in silence.
+    if ((await this.#client.snapshots.list(path)).stale) {
+      const text = `the cluster has no leader, which the hosts of a job need to agree on a snapshot; --load ${path},snapshot=ID needs none`;
+      throw performance.now() < untilMs
+        ? new RingloadError('pending', text)
+        : new RingloadError('deadline_exceeded', `--start-timeout is over: ${text}`);
+    }
+    // Before the request, whose response may never come.
+    this.#paths.set(path, undefined);
+    return this.#ask(path, 'current');
   }
 
   async #renew(path: string, id: string): Promise<void> {

@@ -4,7 +4,7 @@ import { since } from '../../base/waits/activity.ts';
 import { byUrgency, isWaiting } from '../../base/waits/reader-rows.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { FuseReport } from '../../contract/requests.ts';
-import type { Folder } from './plan.ts';
+import type { Folder, Plan } from './plan.ts';
 import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
 
 /** A serving thread reports so soon after its last client has left. */
@@ -20,15 +20,16 @@ export async function reportsOf(folders: readonly Folder[]): Promise<FuseReport[
 }
 
 /**
- * Of the FUSE mount that has waited longest. If the command has used none, of the clients of the peer.
+ * Of the FUSE mount that has waited longest. If the command has used none, of the clients of the job's own peer.
+ * A standing cluster does not tell the job's requests from those of others.
  * @param before from the start of the command: `run` itself has looked into the mounts
  */
 export async function lastLineOf(
   client: RingloadClient,
-  folders: readonly Folder[],
+  { folders, cluster }: Plan,
   before: readonly FuseReport[],
   runMs: number,
-): Promise<string> {
+): Promise<string | undefined> {
   const judged = (await reportsOf(folders)).map(async (report) => {
     const { name } = report;
     const total = since(before.find((it) => it.name === name)?.total, report.total);
@@ -39,10 +40,11 @@ export async function lastLineOf(
   });
   const [mount] = (await Promise.all(judged)).sort(byUrgency);
   if (mount && mount.cause !== 'idle') return mount.sentence;
+  const directory = folders.find(({ isWritten }) => !isWritten)?.mountpoint;
+  if (cluster) return directory && `the command read no file from ${directory}`;
   await delay(REPORT_MS);
   const peer = await client.readers.explain({ runMs });
   if (peer.cause !== 'idle') return peer.sentence;
-  const directory = folders.find(({ isWritten }) => !isWritten)?.mountpoint;
   const how = directory ? `Let it read from ${directory}` : 'Add --mount DIR and let it read there';
   return `the command did not use the cache on this host: it read no file from it. ${how}, or through the Python package; an S3 client goes straight to the store.`;
 }

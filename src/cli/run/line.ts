@@ -12,6 +12,8 @@ export interface FromTask {
   readonly command?: CommandProcess;
   /** `now`: the host shall not stay for the other hosts. It may follow `together`. */
   readonly end?: 'together' | 'now';
+  /** With `end`: the command has not succeeded. */
+  readonly hasFailed?: boolean;
 }
 
 /** The steward ends the line when the task may exit. */
@@ -20,6 +22,8 @@ export interface FromSteward {
   readonly env?: Readonly<Record<string, string>>;
   /** Before `env`: the start has failed. After `end`: output of the commands is lost. */
   readonly error?: WireError;
+  /** The last message. A line that ends without it means that the steward has died. */
+  readonly mayExit?: true;
 }
 
 export class Line<In, Out> {

@@ -97,11 +97,11 @@ export class Mounts {
   }
 
   /** Never rejects, and does not hold up the end of the job for long. */
-  async lastLine(runMs: number): Promise<string> {
+  async lastLine(runMs: number): Promise<string | undefined> {
     const signal = AbortSignal.timeout(LAST_LINE_MAX_MS);
     await using client = this.#peers.connect(signal);
     return await unlessAborted(
-      lastLineOf(client, this.#services.options.plan.folders, this.#before, runMs),
+      lastLineOf(client, this.#services.options.plan, this.#before, runMs),
       signal,
     ).catch(() => 'it is not known whether the command waited for data');
   }

@@ -1,6 +1,7 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
 import { invalidArgument } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
+import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -89,10 +90,24 @@ export class StandingCluster implements Peers {
     return ids;
   }
 
+  /** For each `--load`, the path at which any client reads what the mount shows. */
+  async pathsOf(ids: readonly (string | undefined)[]): Promise<string[]> {
+    const paths = this.#cluster.paths.map(async ({ path }, at) => {
+      const id = ids[at];
+      if (id === undefined) return path;
+      const [{ root } = { root: path }] = (await this.#client.snapshots.list(path)).snapshots;
+      return snapshotPathOf(root, id) + path.slice(root.length);
+    });
+    return Promise.all(paths);
+  }
+
   /** Never rejects: a hold that is not released ends with its lease. */
-  async leave(): Promise<void> {
+  async leave(hasFailed: boolean): Promise<void> {
     await using client = this.connect(AbortSignal.timeout(LEAVE_MAX_MS));
-    await Promise.all([this.#jobHold.leave(client), ...this.#releases.map((each) => each())]);
+    await Promise.all([
+      this.#jobHold.leave(client, hasFailed),
+      ...this.#releases.map((each) => each()),
+    ]);
     await this.#client.close();
   }
 

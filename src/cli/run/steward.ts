@@ -89,7 +89,7 @@ class Steward {
       if (failure === undefined) await this.#stayForOthers();
     } finally {
       await this.#services?.endAll(this.#mounts);
-      await this.#cluster?.leave();
+      await this.#cluster?.leave(failure !== undefined || this.#tasks.hasFailed);
       if (this.#workspace !== undefined) await removeWorkspace(this.#workspace, this.#traces);
       if (lastLine !== undefined) this.#terminal.message(printable(`ringload: ${lastLine}`));
     }
@@ -153,7 +153,11 @@ class Steward {
     const ids = await cluster.takeSnapshots();
     const read = plan.folders.filter(({ isWritten }) => !isWritten);
     for (const [at, folder] of read.entries()) await this.#mount(workspace, folder, ids[at]);
-    return { ...cluster.accessVariables, RINGLOAD_SNAPSHOT: ids.join(',') };
+    return {
+      ...cluster.accessVariables,
+      RINGLOAD_SNAPSHOT: ids.join(','),
+      RINGLOAD_SNAPSHOT_PATH: (await cluster.pathsOf(ids)).join(','),
+    };
   }
 
   async #meet(workspace: string, signal: AbortSignal): Promise<Meeting> {

@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { getSystemErrorMap } from 'node:util';
 import { checkAddressSpace } from '../../base/limits/process-limits.ts';
-import { fromWireError, RingloadError } from '../../base/errors.ts';
+import { fromWireError, RingloadError, toWireError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
@@ -20,6 +20,7 @@ import { idleOptionWarnings } from './cluster-plan.ts';
 import {
   type StartedCommand,
   endLeftovers,
+  endProcess,
   exitCodeOf,
   mayExist,
   startCommand,
@@ -41,7 +42,7 @@ export async function runTask(context: CliContext, input: CommandInput): Promise
   // They stay until the process ends: SIGUSR1 must never open the debugger of Node.
   for (const signal of JOB_SIGNALS) process.on(signal, () => task.onSignal(signal));
   const plan = await planOf(input, context.env);
-  printWarnings(context.terminal, idleOptionWarnings(input));
+  printWarnings(context.terminal, idleOptionWarnings(input, plan));
   if (mayExist(input.argument(0), context.env, plan)) return task.run(plan, input.args);
   context.terminal.error(`ringload: ${printable(input.argument(0))}: command not found`);
   return EXIT_NOT_FOUND;
@@ -74,9 +75,9 @@ class Task {
     if (!line) return stopCode();
     line.send({ plan });
     const stopped = stop.aborted ? Promise.resolve() : once(stop, 'abort');
-    void stopped.then(() => line.send({ end: 'now' }));
+    void stopped.then(() => line.send({ end: 'now', hasFailed: true }));
     let exitCode: number | undefined;
-    let lost = undefined as FromSteward['error'];
+    let told: FromSteward = {};
     try {
       const { env, error } = await new Promise<FromSteward>((done) => {
         line.onMessage = done;
@@ -85,18 +86,19 @@ class Task {
       if (stop.aborted) return stopCode();
       if (error) throw fromWireError(error);
       if (!env) throw new RingloadError('internal', 'the steward of the job has ended early');
-      line.onMessage = (message) => (lost = message.error);
+      line.onMessage = (message) => (told = { ...told, ...message });
       exitCode = await this.#runCommand(line, words, env);
     } finally {
       // After SIGTERM another host may be saving a checkpoint, whose rename needs a quorum.
       const stays = this.#wasTerminated
         ? exitCode !== undefined && hasWrites(plan)
         : exitCode === 0;
-      line.send({ end: stays ? 'together' : 'now' });
+      line.send({ end: stays ? 'together' : 'now', hasFailed: exitCode !== 0 });
       await line.closed;
       // The steward itself may have been killed.
       await removeAbandoned();
     }
+    const lost = told.mayExit ? told.error : toWireError(stewardLoss(plan));
     if (!lost) return exitCode;
     if (exitCode === 0) throw fromWireError(lost);
     this.#context.terminal.error(printable(`ringload: ${lost.message}`));
@@ -105,9 +107,9 @@ class Task {
 
   async #runCommand(line: TaskLine, words: readonly string[], own: object): Promise<number> {
     const { env, terminal } = this.#context;
-    void line.closed.then(() => {
-      if (this.#command)
-        terminal.error('ringload: the steward was killed: peer and FUSE mounts have ended');
+    // Without its mounts it would read empty directories, and save to the local disk.
+    void line.closed.then(async () => {
+      if (this.#command?.process) await endProcess(this.#command.process);
     });
     try {
       this.#command = startCommand(words, { ...env, ...own });
@@ -125,6 +127,12 @@ class Task {
       this.#command = undefined;
     }
   }
+}
+
+function stewardLoss({ cluster }: Plan): RingloadError {
+  const gone = cluster ? 'mounts and its holds on snapshots' : 'peer and its mounts';
+  const message = `the job has failed, because its process 'ringload run-steward' has died. The job's ${gone} have ended with it, so the last output may be missing. Start the job again.`;
+  return new RingloadError('internal', message);
 }
 
 async function lineOf({ place, startMaxMs }: Plan, signal: AbortSignal): Promise<TaskLine> {

@@ -7,6 +7,8 @@ import type { Plan } from './plan.ts';
 export class Tasks {
   /** That of the first task; undefined if it was killed before it had told it. */
   readonly plan: Promise<Plan | undefined>;
+  /** A task was killed, or its command has not succeeded. */
+  hasFailed = false;
   readonly #sockets = new Set<Socket>();
   readonly #arrived = new Map<number, Plan>();
   readonly #working = new Set<StewardLine>();
@@ -46,6 +48,7 @@ export class Tasks {
 
   /** Lets the last task exit. */
   close(): void {
+    this.tellLast({ mayExit: true });
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -60,7 +63,10 @@ export class Tasks {
         isLast = this.#working.size === 0;
         // The last one stays: when it exits, Slurm kills what is left of the step on this host.
         if (isLast) this.#last = line;
-        else line.close();
+        else {
+          line.send({ mayExit: true });
+          line.close();
+        }
       }
       if (isLast && isHurried) this.#hurry.abort();
       if (isLast) this.#ended.abort();
@@ -68,10 +74,12 @@ export class Tasks {
     line.onMessage = (message) => {
       if (message.plan) this.#arrive(line, message.plan);
       command = message.command;
+      if (message.hasFailed) this.hasFailed = true;
       if (message.end) end(message.end === 'now');
     };
     void line.closed.then(async () => {
       this.#sockets.delete(socket);
+      if (this.#working.has(line)) this.hasFailed = true;
       if (command) await endProcess(command);
       end(true);
     });

@@ -20,7 +20,7 @@ export const run: CommandSpec = {
     {
       flags: '--cluster',
       description:
-        'start no peer: use the cluster of --peer, load only what it lacks, and stay on one snapshot (RINGLOAD_SNAPSHOT)',
+        'start no peer: use the cluster of --peer, load only what it lacks, and hold one snapshot, which --mount and the path in RINGLOAD_SNAPSHOT_PATH show',
     },
     {
       flags: '--load <path>',
@@ -106,6 +106,7 @@ export const run: CommandSpec = {
     { flags: '--alone', description: 'under srun: do not wait for the other tasks of the step' },
   ],
   takesCommand: true,
+  contactsPeerWith: 'cluster',
   bytesOnly: true,
   run: async (context, input) => (await import('../run/task.ts')).runTask(context, input),
 };

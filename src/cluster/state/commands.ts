@@ -239,6 +239,8 @@ type Change =
       readonly renewedAtMs?: number;
       /** Only this start of a host leaves the hold of its job. From format 11 on. */
       readonly start?: string;
+      /** With `start`: its command has not succeeded. */
+      readonly hasFailed?: boolean;
     }
   | {
       readonly kind: 'snapshot.tag';

@@ -81,7 +81,10 @@ export const lockReceived = named('LockReceived', {
   from: described(text, 'what a load names as `from`, within ten minutes'),
 });
 
-export const snapshotReleased = named('SnapshotReleased', { released: flag });
+export const snapshotReleased = named('SnapshotReleased', {
+  released: flag,
+  absentCount: optional(count, 'with `start`: so many hosts of the job have not got its snapshot'),
+});
 
 export const diffEvent = object({
   offset: optional(

@@ -296,16 +296,3 @@ test('if missing: the marker of removed snapshots still holds', async (t) => {
   t.like(story.state.jobs.get(jobId), { state: 'RUNNING', spec: { when: '_SUCCESS' } });
   t.is(current(), undefined);
 });
-
-test('if missing: a job starts on a path that was loaded with fit, and loads nothing', async (t) => {
-  const { story, start } = await open(t);
-  await story.load({ fit: 0.5 });
-  const { requestCount, state } = story;
-  for (const path of [ROOT, SUB]) {
-    const answer = await start({ ...SNAPSHOT, path });
-    t.like(answer, { outcome: 'present', snapshot: undefined });
-    t.regex(String(answer.warnings), /gets no snapshot, because it is loaded with --fit/);
-  }
-  t.deepEqual([story.requestCount, story.state.jobs], [requestCount, state.jobs]);
-  t.like(await start({}), { outcome: 'created' });
-});

@@ -36,6 +36,7 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   remove: () => Promise.resolve(),
   hold: () => Promise.resolve(),
   holdForJob: () => Promise.resolve({}),
+  absentHosts: () => [],
   release: () => Promise.resolve(),
   tag: ({ id }) => Promise.resolve(id),
   untag: () => Promise.resolve(),

@@ -111,7 +111,7 @@ export const FIELDS: {
   'POST /v1/snapshots/rollback': { id: SENT },
   'POST /v1/snapshots/remove': { id: SENT, all: SENT, force: SENT },
   'POST /v1/snapshots/hold': { id: SENT, holder: SENT, lease: SENT, job: ONE_HOST },
-  'POST /v1/snapshots/release': { id: SENT, holder: SENT, start: ONE_HOST },
+  'POST /v1/snapshots/release': { id: SENT, holder: SENT, start: ONE_HOST, hasFailed: ONE_HOST },
   'POST /v1/snapshots/tag': { id: SENT, tag: SENT },
   'POST /v1/snapshots/untag': { tag: SENT },
   'PUT /v1/writes': { upload: SENT, part: SENT, crc32c: { excuse: 'no link damages bytes' } },

@@ -127,3 +127,17 @@ test.serial(
     t.like(paths, { length: 1, 0: { path: `${ROOT}/a`, owner: 'admin', pins: [] } });
   }),
 );
+
+test.serial(
+  'starts: a job on a path that was loaded with fit loads nothing, and needs only the role read',
+  inScene(async (t, scene) => {
+    scene.store({ 'a/x': 1, b: 1, c: 1 });
+    const { id: jobId } = await scene.publish({ snapshot: false, fit: '1KiB' });
+    for (const path of [ROOT, `${ROOT}/a`]) {
+      const answer = await start(scene, { path }, READER);
+      t.like(answer, { jobId, outcome: 'present', snapshot: undefined });
+      t.regex(String(answer.warnings), /gets no snapshot, because it is loaded with --fit/);
+    }
+    t.like(await start(scene, { snapshot: false }), { outcome: 'created' });
+  }),
+);

@@ -91,6 +91,8 @@ export const OTHER_ENV_NAMES: Readonly<Record<string, string>> = {
   RINGLOAD_CA_FILE:
     'File with the CA certificates that the client commands trust for `https://` peers, like `--ca-file`.',
   RINGLOAD_SNAPSHOT: '`ringload run --cluster` sets it for its command: the id of the snapshot.',
+  RINGLOAD_SNAPSHOT_PATH:
+    '`ringload run --cluster` sets it for its command: the versioned path of `--load`, or its ordinary path if it has no snapshot.',
   RINGLOAD_FUSE_RESEND: '`off`: a FUSE mount behaves as it does on a kernel before Linux 6.9.',
 };
 

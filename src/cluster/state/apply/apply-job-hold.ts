@@ -12,6 +12,9 @@
  *
  * The third row waits because a host that has crashed still counts as running. The hold ends when all hosts have
  * come and ended, and otherwise with its lease.
+ *
+ * A host that comes after another has failed may belong to the next attempt. So the failed host then counts as late
+ * again, unless the last host to end fails too.
  */
 import { done, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
@@ -52,8 +55,10 @@ export function holdForJob(
     }
     if (!job.isRolledBack && (isLate || others.length > 0)) {
       // The others may be about to start again too.
-      const arrived = isLate ? [...job.arrived, host] : [host];
-      return take(state, { ...command, id }, { ...job, arrived, running: [...others, own] });
+      const kept = isLate ? job.arrived.filter((it) => !job.failed?.includes(it)) : [];
+      const failed = job.failed?.filter((it) => it !== host) ?? [];
+      const next = { ...job, arrived: [...kept, host], failed, running: [...others, own] };
+      return take(state, { ...command, id }, next);
     }
   }
   const job = { hostCount, arrived: [host], running: [own], ...(isUnique && { isUnique }) };
@@ -81,13 +86,32 @@ export function leaveJob(
   const held = heldBy(state, command.root, command);
   const own = held?.job.running.find((each) => each.start === start);
   if (!held || !own) return done(state, null);
-  const running = withoutHost(held.job.running, own.host);
-  const arrived = [...new Set([...held.job.arrived, own.host])];
-  const next =
-    running.length === 0 && arrived.length >= held.job.hostCount
-      ? without(state, command.root, held)
-      : withJob(state, command.root, held, { ...held.job, running, arrived });
-  return done(next, null);
+  const { job } = held;
+  const running = withoutHost(job.running, own.host);
+  const arrived = [...new Set([...job.arrived, own.host])];
+  const isComplete = command.hasFailed
+    ? absentFrom(job).length === 0
+    : arrived.length >= job.hostCount;
+  if (running.length === 0 && isComplete) return done(without(state, command.root, held), null);
+  const mayComeAgain = command.hasFailed && !isComplete && !job.isUnique;
+  const failed = mayComeAgain && { failed: [...new Set([...(job.failed ?? []), own.host])] };
+  return done(withJob(state, command.root, held, { ...job, running, arrived, ...failed }), null);
+}
+
+/** The hosts that have not got the snapshot of this start. Empty if it has no share in the hold. */
+export function absentHostsOf(
+  state: ClusterState,
+  root: string,
+  holder: Pick<SnapshotHolder, 'name' | 'by'>,
+  start: string,
+): number[] {
+  const job = heldBy(state, root, holder)?.job;
+  return job?.running.some((each) => each.start === start) ? absentFrom(job) : [];
+}
+
+function absentFrom({ hostCount, arrived, failed = [], running }: JobHold): number[] {
+  const seen = new Set([...arrived, ...failed, ...running.map(({ host }) => host)]);
+  return Array.from({ length: hostCount }, (_, host) => host).filter((host) => !seen.has(host));
 }
 
 function take(state: ClusterState, command: Hold, job: JobHold): Applied {

@@ -21,6 +21,8 @@ export interface JobHold {
   /** The hosts that have got the snapshot. The hold waits for the others. */
   readonly arrived: readonly number[];
   readonly running: readonly HostStart[];
+  /** Hosts that have failed before all had come, and have not started again. */
+  readonly failed?: readonly number[];
   /** Late hosts that wait for a renewal after a rollback. */
   readonly asking?: readonly HostStart[];
   /** No later job has its name, so a rollback does not concern it. */

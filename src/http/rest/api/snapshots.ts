@@ -210,18 +210,25 @@ export const SNAPSHOT_ROUTES = [
       start: omissible(start).describe(
         'only this start of a host leaves the hold of a training job, which ends with its last host',
       ),
+      hasFailed: omissible(flag).describe(
+        'with `start`: the host has failed, so it may be started again',
+      ),
     }),
     output: { 200: json(schemas.snapshotReleased, 'whether there was such a hold') },
-    run: async ({ body: { path, id, holder: name, start } }, call) => {
+    run: async ({ body: { path, id, holder: name, start, hasFailed } }, call) => {
       const by = call.caller.name;
+      const own = { name, by, ...(start !== undefined && present({ start, hasFailed })) };
+      let absentCount = 0;
       const released = await call.attempt.once(async () => {
         const { snapshot } = named(call, await confirmed(call, path), path, id);
         const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
+        if (start !== undefined)
+          absentCount = call.services.snapshots.absentHosts(snapshot.root, own, start).length;
         return call.attempt.responding(isHeld, (attempt) =>
-          call.services.snapshots.release(snapshot, { name, by, ...present({ start }) }, attempt),
+          call.services.snapshots.release(snapshot, own, attempt),
         );
       });
-      return { released };
+      return { released, ...(absentCount > 0 && { absentCount }) };
     },
   }),
 ] satisfies readonly Route[];

@@ -73,7 +73,8 @@ export function beforeStart(
       require(!load.keep || !!started || warnings.length > 0, 'warns if it pins nothing', result);
       if (outcome !== 'present') return;
       const counts = ({ fit, metadataOnly }: Spec): boolean =>
-        (!fit || !!load['snapshot'] || model.rules.isLive) && (!metadataOnly || !!load['metadataOnly']);
+        (!fit || !!load['snapshot'] || model.rules.isLive) &&
+        (!metadataOnly || !!load['metadataOnly']);
       const wasLoaded = model.touches.some(
         (it) => it.pass && counts(it.pass.spec) && isWithin(it.path, path),
       );
