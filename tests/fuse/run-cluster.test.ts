@@ -259,11 +259,11 @@ further('run --cluster: a retry stays on one snapshot, and a lone host warns', a
 further('run --cluster: hosts wait for a leader, say so, and keep to their limits', async (t) => {
   t.timeout(300_000);
   await using site = await openSite();
-  await using cluster = await Cluster.start({ peers: 2, mounts: [site.store.mount] });
+  await using cluster = await Cluster.start({ peers: 3, mounts: [site.store.mount] });
   const env = { RINGLOAD_PEER: `127.0.0.1:${cluster.peers[0]!.restPort}` };
   await site.store.put('version', Buffer.from('one'));
-  await runInside(['load', site.store.root, '--snapshot', '--replicas', '2'], { env });
-  await cluster.peers[1]!.kill();
+  await runInside(['load', site.store.root, '--snapshot', '--replicas', '3'], { env });
+  await Promise.all(cluster.peers.slice(1).map((peer) => peer.kill()));
   const ended = ['--max-wait', '--start-timeout'].map(async (limit, at) => {
     const flags = [...hostOfList('ab'[at]!), limit, '1s', '--load', site.store.root];
     const job = await site.launch([...RUN, '--cluster', ...flags, '--', 'true'], env);

@@ -258,7 +258,7 @@ further(
     const named = (pattern: RegExp) => site.processes().filter(({ words }) => pattern.test(words));
     site.signal('SIGKILL', named(/ run-steward/));
     await waitFor(() => named(/ fuse | serve /).length === 0, { what: 'peer and mounts to end' });
-    t.is((await job.exited).code, 1, job.logs());
+    t.is((await job.exited).code, 70, job.logs());
     t.regex(job.logs(), /run-steward' has died/);
     await site.untilClean();
   },
