@@ -79,7 +79,10 @@ export async function endProcess(command: CommandProcess): Promise<void> {
   if (!(await endsWithin(command, END_MAX_MS))) send(command, 'SIGKILL');
 }
 
-async function endsWithin(command: CommandProcess, maxMs: number): Promise<boolean> {
+export async function endsWithin(
+  command: Pick<CommandProcess, 'target'>,
+  maxMs: number,
+): Promise<boolean> {
   for (const untilMs = performance.now() + maxMs; send(command, 0);) {
     if (performance.now() > untilMs) return false;
     await delay(20);
@@ -88,7 +91,7 @@ async function endsWithin(command: CommandProcess, maxMs: number): Promise<boole
 }
 
 /** @returns false if no process is left */
-function send({ target }: CommandProcess, signal: NodeJS.Signals | 0): boolean {
+function send({ target }: Pick<CommandProcess, 'target'>, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(target, signal);
   } catch {

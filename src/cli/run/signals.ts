@@ -7,3 +7,6 @@ export const JOB_SIGNALS = [...ENDING_SIGNALS, 'SIGUSR1', 'SIGUSR2', 'SIGALRM'] 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
 /** Keeps these signals from the processes that `run` starts for itself. */
 export const TETHER = new URL(`./tether.${extension}`, import.meta.url);
+
+/** For a process that does not stop, and has no parent to kill it. An orderly stop may take 10 s. */
+export const STOP_MAX_MS = 15_000;

@@ -21,6 +21,7 @@ import {
   type StartedCommand,
   endLeftovers,
   endProcess,
+  endsWithin,
   exitCodeOf,
   mayExist,
   startCommand,
@@ -28,7 +29,7 @@ import {
 import { type FromSteward, Line, type TaskLine } from './line.ts';
 import { hasWrites, type Plan, planOf } from './plan.ts';
 import { poll } from './poll.ts';
-import { ENDING_SIGNALS, JOB_SIGNALS, TETHER } from './signals.ts';
+import { ENDING_SIGNALS, JOB_SIGNALS, STOP_MAX_MS, TETHER } from './signals.ts';
 import { reachSteward, removeAbandoned, workspaceOf } from './workspace.ts';
 
 /** As in a shell. */
@@ -69,10 +70,11 @@ class Task {
   async run(plan: Plan, words: readonly string[]): Promise<number> {
     const stop = this.#stop.signal;
     const stopCode = (): number => exitCodeOf(stop.reason as NodeJS.Signals);
-    const line = await lineOf(plan, stop).catch((thrown: unknown) => {
+    const steward = await stewardOf(plan, stop).catch((thrown: unknown) => {
       if (!stop.aborted) throw thrown;
     });
-    if (!line) return stopCode();
+    if (!steward) return stopCode();
+    const { line, pid } = steward;
     line.send({ plan });
     const stopped = stop.aborted ? Promise.resolve() : once(stop, 'abort');
     void stopped.then(() => line.send({ end: 'now', hasFailed: true }));
@@ -95,8 +97,10 @@ class Task {
         : exitCode === 0;
       line.send({ end: stays ? 'together' : 'now', hasFailed: exitCode !== 0 });
       await line.closed;
-      // The steward itself may have been killed.
-      await removeAbandoned();
+      // The peer and the mounts of a dead steward are in its group, and have to end before their files go.
+      const hasDied = exitCode !== undefined && !told.mayExit;
+      if (hasDied && pid !== undefined) await endsWithin({ target: -pid }, STOP_MAX_MS);
+      if (!hasDied || pid !== undefined) await removeAbandoned();
     }
     const lost = told.mayExit ? told.error : toWireError(stewardLoss(plan));
     if (!lost) return exitCode;
@@ -135,17 +139,21 @@ function stewardLoss({ cluster }: Plan): RingloadError {
   return new RingloadError('internal', message);
 }
 
-async function lineOf({ place, startMaxMs }: Plan, signal: AbortSignal): Promise<TaskLine> {
+/** Only the first task, which starts it, knows its `pid`. */
+async function stewardOf(
+  { place, startMaxMs }: Plan,
+  signal: AbortSignal,
+): Promise<{ readonly line: TaskLine; readonly pid?: number | undefined }> {
   if (place.taskIndex > 0) {
     const what = (): string =>
       'the first task on this host; if it does not run ringload, use --alone';
     const limit = { maxMs: startMaxMs, what };
-    return new Line(await poll(() => reachSteward(workspaceOf(place)), signal, limit));
+    return { line: new Line(await poll(() => reachSteward(workspaceOf(place)), signal, limit)) };
   }
   const steward = spawn(process.execPath, wordsOfNode(['run-steward'], TETHER), {
     detached: true,
     stdio: ['ignore', 'ignore', 'inherit', 'pipe'],
   });
   steward.unref();
-  return new Line(steward.stdio[3] as Socket);
+  return { line: new Line(steward.stdio[3] as Socket), pid: steward.pid };
 }

@@ -8,10 +8,7 @@
  */
 import { fstatSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
-import { JOB_SIGNALS } from './signals.ts';
-
-/** For a process that does not stop, and has no parent to kill it. An orderly stop may take 10 s. */
-const STOP_MAX_MS = 15_000;
+import { JOB_SIGNALS, STOP_MAX_MS } from './signals.ts';
 
 if (isMainThread) {
   const emit = process.emit.bind(process) as (name: string, ...values: unknown[]) => boolean;
