@@ -41,9 +41,13 @@ export class JobHold {
    * @returns the id of the job's snapshot @throws conflict while a peer of 0.7.0 runs
    */
   async join(path: string, current: string): Promise<string> {
-    const waiting = { wait: true, waitMaxMs: this.#cluster.waitMaxMs };
-    const untilMs = performance.now() + this.#plan.startMaxMs;
-    const id = await whilePending(this.#context, waiting, () => this.#take(path, untilMs)).catch(
+    const { waitMaxMs = Infinity } = this.#cluster;
+    const untilMs = performance.now() + waitMaxMs;
+    await this.#untilLeader(path);
+    const waiting = { wait: true, waitMaxMs: untilMs - performance.now() };
+    // Before the request, whose response may never come.
+    this.#paths.set(path, undefined);
+    const id = await whilePending(this.#context, waiting, () => this.#ask(path, 'current')).catch(
       (thrown: unknown) => {
         if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
         this.#paths.delete(path);
@@ -76,18 +80,16 @@ export class JobHold {
     await Promise.allSettled(leaving);
   }
 
-  /** @param untilMs the end of the wait for a leader @throws pending, deadline_exceeded */
-  async #take(path: string, untilMs: number): Promise<string> {
-    // A request for the hold would go on in silence.
-    if ((await this.#client.snapshots.list(path)).stale) {
+  /** A request for the hold would wait for it in silence. @throws deadline_exceeded */
+  #untilLeader(path: string): Promise<void> {
+    const [{ waitMaxMs = Infinity }, { startMaxMs }] = [this.#cluster, this.#plan];
+    const limit =
+      waitMaxMs < startMaxMs ? { waitMaxMs } : { waitMaxMs: startMaxMs, flag: '--start-timeout' };
+    return whilePending(this.#context, { wait: true, ...limit }, async () => {
+      if (!(await this.#client.snapshots.list(path)).stale) return;
       const text = `the cluster has no leader, which the hosts of a job need to agree on a snapshot; --load ${path},snapshot=ID needs none`;
-      throw performance.now() < untilMs
-        ? new RingloadError('pending', text)
-        : new RingloadError('deadline_exceeded', `--start-timeout is over: ${text}`);
-    }
-    // Before the request, whose response may never come.
-    this.#paths.set(path, undefined);
-    return this.#ask(path, 'current');
+      throw new RingloadError('pending', text);
+    });
   }
 
   async #renew(path: string, id: string): Promise<void> {

@@ -89,10 +89,14 @@ export function submitIfMissing(
   return whilePending(context, request, () => client.submit(request.submit));
 }
 
-/** @throws deadline_exceeded after `--max-wait` */
+/** @throws deadline_exceeded after `waitMaxMs`, naming the flag that has set it */
 export async function whilePending<Response>(
   context: WaitContext,
-  { wait, waitMaxMs = Infinity }: Pick<Start, 'wait' | 'waitMaxMs'>,
+  {
+    wait,
+    waitMaxMs = Infinity,
+    flag = '--max-wait',
+  }: Pick<Start, 'wait' | 'waitMaxMs'> & { readonly flag?: string },
   send: () => Promise<Response>,
 ): Promise<Response> {
   const untilMs = performance.now() + waitMaxMs;
@@ -111,7 +115,7 @@ export async function whilePending<Response>(
       else throw thrown;
     }
     const leftMs = untilMs - performance.now();
-    if (leftMs <= 0) throw new RingloadError('deadline_exceeded', `--max-wait is over: ${reason}`);
+    if (leftMs <= 0) throw new RingloadError('deadline_exceeded', `${flag} is over: ${reason}`);
     await pause(Math.min(PENDING_PAUSE_MS, leftMs), context.interrupt());
   }
 }
