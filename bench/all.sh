@@ -37,6 +37,7 @@ runs=(
   'resume'
   'lock-files --objects 1000000'
   "load-large --count 4 --size-mib 256 --pairs 3 --store 's3 with CRC64' --store 's3 with CRC64,responseChecksums=ignore'"
+  'load-large --tls --count 4 --size-mib 256'
   'load-cluster --pairs 3 --count 512'
   'idle --rounds 1 --peers 30 --seconds 10'
   'directories --seconds 5'

@@ -7,7 +7,7 @@ import {
   readPlainRequest,
 } from '../../src/read/server/io/threads/http/plain-request.ts';
 import { HEAD_MAX_BYTES } from '../../src/base/net/http-head.ts';
-import type { SocketReader } from '../../src/base/net/io/client-socket.ts';
+import type { SocketReader } from '../../src/base/net/io/socket-reader.ts';
 import {
   ConnectionError,
   HttpConnection,

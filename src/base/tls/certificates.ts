@@ -19,6 +19,8 @@ export interface Certificates {
   readonly context: SecureContext;
   /** The certificate of this peer. */
   readonly own: X509Certificate;
+  /** When it expires, or an intermediate certificate if that is earlier. */
+  readonly validUntilMs: number;
 }
 
 type Setting = keyof TlsFiles;
@@ -43,7 +45,8 @@ export function readCertificates(files: TlsFiles): Certificates {
     }
   }
   const context = createSecureContext({ cert, key, ...trust });
-  return { cert, key, ...trust, context, own };
+  const validUntilMs = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)));
+  return { cert, key, ...trust, context, own, validUntilMs };
 }
 
 function read(files: TlsFiles, setting: Setting): string {

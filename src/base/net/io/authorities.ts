@@ -39,14 +39,13 @@ function isReadable(certificate: string): boolean {
 
 const contexts = new Map<string, tls.SecureContext>();
 
-/** For `tls.connect`, read once per thread. Empty if there are no files: Node's own authorities. */
-export function trustIn(files: readonly string[]): { readonly secureContext?: tls.SecureContext } {
-  if (files.length === 0) return {};
+/** For `tls.connect`, made once per thread. Without files it has Node's own authorities. */
+export function trustIn(files: readonly string[]): { readonly secureContext: tls.SecureContext } {
   const key = files.join('\0');
   let secureContext = contexts.get(key);
   if (!secureContext) {
-    const ca = [...usualAuthorities(), ...files.flatMap(certificatesIn)];
-    contexts.set(key, (secureContext = tls.createSecureContext({ ca })));
+    const ca = files.length > 0 && [...usualAuthorities(), ...files.flatMap(certificatesIn)];
+    contexts.set(key, (secureContext = tls.createSecureContext(ca ? { ca } : {})));
   }
   return { secureContext };
 }

@@ -15,10 +15,16 @@
  * its owner closes it when a timeout passes.
  */
 import { HEAD_MAX_BYTES, headLength, parseHead, type ResponseHead } from '../http-head.ts';
-import type { ClientSocket, SocketReader } from './client-socket.ts';
+import type { ClientSocket } from './client-socket.ts';
+import type { SocketReader } from './socket-reader.ts';
 
 /** Receives a streamed body. */
 export interface BodyTaker {
+  /**
+   * Its buffers serve no other connection, so they may hold bytes for a turn of the event loop before
+   * `took` is called: see {@link SocketReader.gathers}.
+   */
+  readonly gathers?: boolean;
   /** The buffer for the next bytes; called after each read. Undefined: the scratch buffer. */
   room(): Buffer | undefined;
   /** `bytes` of the body arrived, in that buffer or in the scratch buffer. False: pause receiving. */
@@ -112,6 +118,8 @@ export class HttpConnection {
   #requestCount = 0;
   #isConnected = false;
   #isPaused = false;
+  /** Of the last target. The scratch buffer never gathers, since it may be shared. */
+  #isGathering = false;
   #isClosed = false;
   #keepAlive = true;
 
@@ -129,7 +137,7 @@ export class HttpConnection {
     this.#socket = connect({
       target: () => this.#nextTarget(),
       read: (bytes) => this.#read(bytes),
-      gathers: () => this.#taker !== undefined,
+      gathers: () => this.#isGathering,
       connected: () => {
         this.#isConnected = true;
         if (this.#unsent !== undefined) this.#send(this.#unsent);
@@ -238,6 +246,7 @@ export class HttpConnection {
 
   #nextTarget(): Buffer {
     const room = this.#taker?.room();
+    this.#isGathering = room !== undefined && this.#taker?.gathers === true;
     if (room) return room;
     const begin = this.#handler ? this.#usedBytes : ROOM_BYTES;
     if (this.#collected || this.#handler?.isWhole === true) return this.#scratch.subarray(begin);

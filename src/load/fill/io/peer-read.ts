@@ -64,6 +64,7 @@ const SPLICE_MIN_BYTES = 128 * 1024;
 const BURST_HEAD_BYTES = 4096;
 
 export class PeerRead implements BodyTaker {
+  readonly gathers = true;
   readonly lengthBytes: number;
   readonly crc32c: number;
   readonly #endpoint: string;

@@ -52,6 +52,7 @@ export const LANE_SCRATCH: ScratchSizes = {
 };
 
 export class Exchange implements ResponseHandler, BodyTaker {
+  readonly gathers = true;
   readonly order: LaneOrder;
   /** Resolves with the report. No write to the target is under way then. */
   readonly report: Promise<LaneReport>;

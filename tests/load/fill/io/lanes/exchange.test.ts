@@ -18,7 +18,8 @@ import { DemandCount } from '../../../../../src/load/fill/limits/demand-count.ts
 import { DemandPause } from '../../../../../src/load/fill/io/lanes/demand-pause.ts';
 import { HEAD_MAX_BYTES } from '../../../../../src/base/net/http-head.ts';
 import { TargetFiles } from '../../../../../src/load/fill/io/lanes/target-files.ts';
-import type { ClientSocket, SocketReader } from '../../../../../src/base/net/io/client-socket.ts';
+import type { ClientSocket } from '../../../../../src/base/net/io/client-socket.ts';
+import type { SocketReader } from '../../../../../src/base/net/io/socket-reader.ts';
 import { HttpConnection } from '../../../../../src/base/net/io/http-connection.ts';
 import { tempFolder } from '../../../../support/temp-folder.ts';
 import { sampleOf } from '../../../../support/depth.ts';
