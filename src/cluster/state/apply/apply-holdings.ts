@@ -170,7 +170,11 @@ export function afterLostVersions(
   );
 }
 
-/** The files stay loaded when the last snapshot of their directory goes. */
+/**
+ * The files stay loaded when the last snapshot of their directory goes. Their record has no count and no sure witnesses
+ * until the leader has counted them, some seconds later. If a member goes before that, even by a drain, the path is
+ * `unproved` until it is loaded again.
+ */
 export function withFormerSnapshots(
   records: Records,
   { root, snapshots }: SnapshotSet,
