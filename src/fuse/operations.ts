@@ -32,7 +32,7 @@ import {
   STATUS_NAME,
   WAITS_NAME,
 } from './settings.ts';
-import { compareKeys, type Entry, type Tree } from './nodes/tree.ts';
+import { compareKeys, type Entry, type Page, type Tree } from './nodes/tree.ts';
 import { LISTING } from '../base/waits/activity.ts';
 import type { ReadPool } from './pool/read-pool.ts';
 
@@ -54,8 +54,8 @@ export interface ReadingParts {
 /** The names that a mount with `--write` has besides those of the store. */
 export interface Overlay {
   lookup(request: FuseRequest, parent: Node, name: string): Promise<Found>;
-  /** What a listing that the peers gave at that time may lack. These take the place of its entries. */
-  namesIn(directory: Node, sinceMs: number): readonly Node[];
+  /** What the listing of that page may lack. These take the place of its entries. */
+  namesIn(directory: Node, page: Page): readonly Node[];
   /** What the kernel gets with the name of a node. */
   attributesOf(node: Node): Attributes;
 }
@@ -106,6 +106,11 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       const parent = table.get(request.nodeId);
+      const proved = await tree.live.find(parent, name, request.pid);
+      if (proved) {
+        request.respond(entryResponse(shown(parts, { node: proved }), settings, 0));
+        return;
+      }
       const stamp = tree.stamp();
       const { entry, own }: Found = await lookingUp(request, async (): Promise<Found> =>
         overlay
@@ -177,7 +182,7 @@ async function list(
   const { page, index } = await tree.list(directory, after, request.deadlineMs);
   const stored = page.entries.slice(index);
   const last = page.next === undefined ? undefined : stored.at(-1)?.node;
-  const all = overlay?.namesIn(directory, page.stamp.atMs) ?? [];
+  const all = overlay?.namesIn(directory, page) ?? [];
   const own = all.filter(
     (node) => (!after || compareKeys(node, after) > 0) && (!last || compareKeys(node, last) <= 0),
   );

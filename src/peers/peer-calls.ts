@@ -56,8 +56,7 @@ import type { RepairStatus } from '../repair/repairer.ts';
 import type { KeptReply, KeptRequest } from '../repair/spares/spare-judge.ts';
 import type { Restored } from '../repair/verify/verify-network.ts';
 import { MEMBER_CALLS } from '../cluster/membership/member-calls.ts';
-import type { Rename } from '../cluster/state/records/renames.ts';
-import type { RenameProgress } from '../write/renames/renamer.ts';
+import type { RenameOrder, RenameProgress } from '../write/renames/renamer.ts';
 import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
@@ -182,7 +181,7 @@ export const PEER_CALLS = {
   /** A guest has a member run its renames. */
   renameReady: call<boolean>('rename.ready', 10_000),
   rename: call<
-    { rename: Rename; principal: string | undefined; reads?: MountReads | undefined },
+    { rename: RenameOrder; principal: string | undefined; reads?: MountReads | undefined },
     RenameProgress
   >('rename.run', 10_000),
   /** Whether the rename with that number makes progress at its runner. */

@@ -23,11 +23,12 @@ const PF_EXITING = 4;
 /** Fields of `stat`, counted from the one behind the name. */
 const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
 
-/** The numbers of `rename` and `renameat`, and that of `renameat2`, whose fifth argument has flags. */
-const RENAMES = new Map([
-  ['x64', { plain: ['82', '264'], flagged: '316' }],
-  ['arm64', { plain: ['38'], flagged: '276' }],
+/** The numbers of system calls. `renames` are `rename` and `renameat`, which have no flags. */
+const CALLS = new Map([
+  ['x64', { renames: ['82', '264'], renameat2: '316', openat: '257' }],
+  ['arm64', { renames: ['38'], renameat2: '276', openat: '56' }],
 ]).get(process.arch);
+const O_PATH = 0o1000_0000;
 const LOOK_MAX_COUNT = 3;
 
 const KILL = maskOf('SIGKILL');
@@ -56,15 +57,26 @@ export function isBeingKilled(threadId: number): boolean {
 }
 
 /** Whether the thread waits in a rename without flags. False if the daemon may not trace it. */
-export async function isInRename(threadId: number, lookCount = 1): Promise<boolean> {
+export async function isInRename(threadId: number): Promise<boolean> {
+  const [number = '', ...given] = await callOf(threadId);
+  return CALLS?.renames.includes(number) || (number === CALLS?.renameat2 && given[4] === '0x0');
+}
+
+/** Whether the thread waits in an open that does not ask for a directory. False if the daemon may not trace it. */
+export async function isOpeningFile(threadId: number): Promise<boolean> {
+  const [number = '', ...given] = await callOf(threadId);
+  return number === CALLS?.openat && (Number(given[2]) & (constants.O_DIRECTORY | O_PATH)) === 0;
+}
+
+/** The number of the system call in which the thread waits, and its arguments. */
+async function callOf(threadId: number, lookCount = 1): Promise<string[]> {
   if (threadId === 0 || !orElse(false, () => readlinkSync('/proc/self') === String(process.pid)))
-    return false;
+    return [];
   const call = await readFile(`/proc/${threadId}/syscall`, 'latin1').catch(() => '');
   // It has sent its request, and does not sleep yet.
   if (call.startsWith('running') && lookCount < LOOK_MAX_COUNT)
-    return delay(lookCount).then(() => isInRename(threadId, lookCount + 1));
-  const [number = '', ...given] = call.split(' ');
-  return RENAMES?.plain.includes(number) || (number === RENAMES?.flagged && given[4] === '0x0');
+    return delay(lookCount).then(() => callOf(threadId, lookCount + 1));
+  return call.split(' ');
 }
 
 function maskOf(...names: readonly NodeJS.Signals[]): bigint {

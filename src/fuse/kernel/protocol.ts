@@ -29,7 +29,10 @@ export const OP = {
   IOCTL: 39,
   BATCH_FORGET: 42,
   READDIRPLUS: 44,
+  RENAME2: 45,
 } as const;
+
+export const RENAME_NOREPLACE = 1;
 
 /** Requests that get no response. */
 export const WITHOUT_RESPONSE: ReadonlySet<number> = new Set([

@@ -10,6 +10,7 @@
  * | of a loaded file, or of a directory       | until a peer reports a change            |
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
+ * | of a directory in a live store            | not at all: see `live-directories.ts`    |
  *
  * A listing of loaded files is valid like their entries, unless `--refresh` was given, or another listing has
  * shown that the store has changed the names of their loaded path.
@@ -42,6 +43,7 @@ import {
   type ListedFile,
   type LoadedNamesOptions,
 } from './loaded-names.ts';
+import { LiveDirectories } from './live-directories.ts';
 import { PAGE_COUNT } from './name-pager.ts';
 import { findName, MISSING } from './name-search.ts';
 import { WalkAhead } from './walk-ahead.ts';
@@ -95,6 +97,7 @@ export class Tree {
   readonly names: LoadedNames;
   readonly walked: WalkedNames;
   readonly emptyObjects: EmptyObjects;
+  readonly live: LiveDirectories;
   readonly #options: TreeOptions;
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
@@ -115,6 +118,7 @@ export class Tree {
     this.#options = options;
     this.refetched = new Refetched(options.table);
     this.emptyObjects = new EmptyObjects(options.client);
+    this.live = new LiveDirectories(this, options.table, options.settings.refreshMs);
     this.names = new LoadedNames(this, options);
     this.walked = new WalkedNames(this, options);
     this.#walks = new WalkAhead(options.table, async (directory) => {
@@ -198,7 +202,7 @@ export class Tree {
   mayListFrom(directory: string, stamp: AskedAt): boolean {
     const { settings, isCurrent } = this.#options;
     const isRecent = performance.now() < stamp.atMs + settings.refreshMs;
-    return isCurrent() && isRecent && !this.#hasChanged(directory, stamp);
+    return isCurrent() && isRecent && !this.hasChanged(directory, stamp);
   }
 
   /** Undefined: there is no such name. @throws what peers and connections report */
@@ -233,6 +237,7 @@ export class Tree {
       // A listing has shown a file of that name.
       if (found === 'directory' && table.find(directoryFacts(parent.id, path, true, 0)))
         found = (await this.#stat(path)) ?? found;
+      if (found !== 'directory') this.live.lost(path);
       if (!found) return undefined;
       if (found !== 'directory') {
         const isLoaded = found.source === 'catalog' && !this.isBounded(path);
@@ -245,6 +250,7 @@ export class Tree {
           : this.fileEntry(parent, found, found.source === 'catalog', found);
       table.flush();
       this.names.lookedUp(entry, stamp);
+      this.live.shown(entry.node, stamp);
       return entry;
     });
   }
@@ -289,18 +295,18 @@ export class Tree {
     page.following.catch(() => (page.following = undefined));
   }
 
-  #hasChanged(path: string, { changeCount }: AskedAt): boolean {
+  hasChanged(path: string, { changeCount }: AskedAt): boolean {
     const newCount = this.#options.changed.count - changeCount;
     if (newCount > this.#changes.length) return true;
     return newCount > 0 && touchesAny(this.#changes.slice(-newCount), path);
   }
 
   #validMs(path: string, isLoaded: boolean | 'directory', stamp: AskedAt): number {
-    if (this.#hasChanged(path, stamp)) return 0;
+    if (this.hasChanged(path, stamp)) return 0;
     const isBounded = this.isBounded(path);
     // The peer's response may be as old as the rule allows, so nothing is left for the kernel. The name of
     // a directory has no version, and its lookup would cost each open two requests to the store.
-    if (isBounded && isLoaded !== 'directory') return 0;
+    if (isBounded && (isLoaded !== 'directory' || this.isAlwaysChecked(path))) return 0;
     if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;
     return stamp.atMs + this.#options.settings.refreshMs - performance.now();
   }
@@ -399,7 +405,9 @@ export class Tree {
       this.names.listed(entry, stamp);
     }
     logCaveats(this.#options.logger, directory.path, listed);
-    this.#options.onListed?.(entries.map(({ node }) => node));
+    const nodes = entries.map(({ node }) => node);
+    this.live.listed(directory, nodes, stamp, after === undefined);
+    this.#options.onListed?.(nodes);
     const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
     const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
     this.#pages.set(page, page);

@@ -20,6 +20,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
 import type { Uploaded } from '../appends/append-notes.ts';
+import { ERRNO, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { FuseSettings } from '../settings.ts';
@@ -44,7 +45,11 @@ export interface ContentParts {
 export type FindStored = () => Promise<Node | undefined>;
 
 /** Gives that version the new name, and returns its ETag there. */
-export type RenameStored = (stored: Node) => Promise<string>;
+export interface Renaming {
+  readonly rename: (stored: Node) => Promise<string>;
+  /** It must replace no file. */
+  readonly isExclusive: boolean;
+}
 
 /** An upload of a range of the spool, which would be at `at` in the object. */
 interface Attempt {
@@ -215,14 +220,18 @@ export class Content {
   async move(
     from: string,
     to: string,
-    { findStored, rename }: { readonly findStored: FindStored; readonly rename: RenameStored },
+    { findStored, rename, isExclusive }: Renaming & { readonly findStored: FindStored },
     mayFollow: boolean,
   ): Promise<void> {
     const file = await this.#spooled();
     const isNew = this.#expected === 'nothing' && this.#doubted.length === 0 && !this.#isBehind;
     // Parts that have gone ahead belong to the old name, and a copy in the store costs less than sending them again.
     if (isNew && !this.#ahead) {
-      this.#expected = await this.#parts.uploads.put(to, file, 'anything');
+      const put = this.#parts.uploads.put(to, file, isExclusive ? 'nothing' : 'anything');
+      this.#expected = await put.catch((thrown: unknown) => {
+        const isTaken = isExclusive && toRingloadError(thrown).code === 'ufs_changed';
+        throw isTaken ? new Refusal(ERRNO.EEXIST) : thrown;
+      });
       this.#storedBytes = file.sizeBytes;
       this.#changedFrom = Infinity;
       return;

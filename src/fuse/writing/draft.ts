@@ -24,7 +24,7 @@ import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../
 import type { Logger } from '../../base/logger.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { type Attributes, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
-import { Content, type ContentParts, type RenameStored } from './content.ts';
+import { Content, type ContentParts, type Renaming } from './content.ts';
 import {
   type ProcessFate,
   fateOf,
@@ -266,11 +266,11 @@ export class Draft implements Attributes {
     });
   }
 
-  move(parentId: number, path: string, rename: RenameStored): Promise<void> {
+  move(parentId: number, path: string, renaming: Renaming): Promise<void> {
     const findStored = () => this.#owner.findStored(this);
     return this.alone(async () => {
       if (this.#failure) throw this.#failure;
-      await this.content.move(this.path, path, { findStored, rename }, this.#isOutput);
+      await this.content.move(this.path, path, { ...renaming, findStored }, this.#isOutput);
       this.parentId = parentId;
       this.path = path;
       this.#authors.clear();

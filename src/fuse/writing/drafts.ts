@@ -18,7 +18,7 @@ import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import { directoryFacts, type Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { Entry } from '../nodes/tree.ts';
-import type { RenameStored } from './content.ts';
+import type { Renaming } from './content.ts';
 import type { DirectoryTimes } from './directory-times.ts';
 import { Draft, type DraftOwner, type DraftParts } from './draft.ts';
 import { processOf } from '../kernel/processes.ts';
@@ -204,11 +204,11 @@ export class Drafts implements DraftOwner {
     if (late?.isIdle === true) this.#named.delete(path);
   }
 
-  async move(draft: Draft, { parentId, path }: NodeLocation, rename: RenameStored): Promise<void> {
+  async move(draft: Draft, { parentId, path }: NodeLocation, renaming: Renaming): Promise<void> {
     const from = draft.path;
     this.#hold(draft, 1);
     try {
-      await this.remove(path, () => draft.move(parentId, path, rename));
+      await this.remove(path, () => draft.move(parentId, path, renaming));
       this.#named.delete(from);
       this.#uploads.delete(from);
       this.#named.set(path, draft);

@@ -21,7 +21,7 @@ import {
   writeResponse,
 } from '../kernel/protocol.ts';
 import { STOP_MAX_MS } from '../settings.ts';
-import { DirectoryRenames } from './directory-renames.ts';
+import { DirectoryRenames } from './renames/directory-renames.ts';
 import { DirectoryTimes } from './directory-times.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts, writes } from './drafts.ts';
@@ -51,12 +51,11 @@ const FATTR_SIZE = 1 << 3;
 const WRITE_CACHE = 1 << 0;
 const [F_WRLCK, F_UNLCK] = [1, 2];
 const RELEASE_FLOCK_UNLOCK = 1 << 1;
+const NAMING = [OP.CREATE, OP.MKDIR, OP.UNLINK, OP.RENAME, OP.RENAME2, OP.LINK];
 /** The operations that use the path of a node of the table. */
-const BY_PATH: readonly number[] = (
-  ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME', 'LINK'] as const
-).map((name) => OP[name]);
+const BY_PATH: readonly number[] = [OP.LOOKUP, OP.READDIRPLUS, OP.READ, OP.RMDIR, ...NAMING];
 /** In these a writer may wait for the store. */
-const TIMED = [OP.WRITE, OP.FSYNC, OP.FLUSH, OP.CREATE, OP.RENAME, OP.LINK, OP.UNLINK, OP.MKDIR];
+const TIMED = [OP.WRITE, OP.FSYNC, OP.FLUSH, ...NAMING];
 
 /** @param locksFd undefined: the kernel keeps the locks */
 export function startWriting(
@@ -210,6 +209,7 @@ export function startWriting(
     [OP.RMDIR]: (request, body) => folder.removeDirectory(request, readName(body)),
     [OP.UNLINK]: (request, body) => folder.unlink(request, readName(body)),
     [OP.RENAME]: writable((request, body) => folder.rename(request, body)),
+    [OP.RENAME2]: writable((request, body) => folder.rename(request, body)),
     [OP.LINK]: writable((request, body) => folder.link(request, body)),
     [OP.SYMLINK]: refuse,
     [OP.MKNOD]: refuse,

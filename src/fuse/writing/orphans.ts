@@ -17,6 +17,7 @@ const NAME_AT: Partial<Record<number, number>> = {
   [OP.RMDIR]: 0,
   [OP.MKDIR]: 8,
   [OP.RENAME]: 8,
+  [OP.RENAME2]: 16,
   [OP.LINK]: 8,
   [OP.CREATE]: 16,
 };
@@ -80,7 +81,8 @@ export class Orphans {
       `${this.#parts.table.get(parentId).path}/${readName(body, at)}`;
     const nameAt = NAME_AT[opcode];
     const paths = nameAt === undefined ? [] : [pathOf(nodeId, nameAt)];
-    if (opcode === OP.RENAME) paths.push(pathOf(readU64(body, 0), body.indexOf(0, nameAt) + 1));
+    if (opcode === OP.RENAME || opcode === OP.RENAME2)
+      paths.push(pathOf(readU64(body, 0), body.indexOf(0, nameAt) + 1));
     return { opcode, draft: this.#drafts.get(nodeId), paths };
   }
 }

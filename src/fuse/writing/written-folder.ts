@@ -4,7 +4,7 @@
  *
  * A store has no directories, so `mkdir` stores an empty object whose key ends with a slash. A directory
  * without one would go with its last file. If that happens through this mount, it is marked in the table
- * and stays.
+ * and stays, until a file of the store takes its name.
  */
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -15,29 +15,34 @@ import { kindOf } from '../../stores/table.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import { shownName } from '../nodes/names.ts';
 import { directoryFacts, nameOf, type Node, type NodeFacts } from '../nodes/node-table.ts';
+import type { Page } from '../nodes/tree.ts';
 import type { Found, Overlay } from '../operations.ts';
 import {
   type Attributes,
   entryResponse,
+  OP,
   OPEN_FLAG,
   openResponse,
   readName,
   readU64,
+  RENAME_NOREPLACE,
   ROOT_ID,
 } from '../kernel/protocol.ts';
 import { BusyDirectories } from './busy-directories.ts';
-import { type DirectoryRenames, isResent } from './directory-renames.ts';
+import { type DirectoryRenames, isResent } from './renames/directory-renames.ts';
 import type { DirectoryTimes } from './directory-times.ts';
 import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, type NodeLocation, writes } from './drafts.ts';
-import { FileRenames } from './file-renames.ts';
+import { FileRenames } from './renames/file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
-import { OwnRenames } from './own-renames.ts';
+import { OwnRenames } from './renames/own-renames.ts';
 import type { WritingParts } from './parts.ts';
-import { claimName, linkFile, STAGING_NAME } from './links.ts';
+import { claimName, linkFile, STAGING_NAME } from './renames/links.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
+/** So long after a removal below it, a directory keeps its name against a file: `rm -r` may come to it next. */
+const EMPTYING_MS = 1000;
 
 interface FolderParts {
   readonly drafts: Drafts;
@@ -56,6 +61,8 @@ export class WrittenFolder implements Overlay {
   readonly #ownRenames: OwnRenames;
   /** By path. */
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
+  /** By path, when each of these was last kept. */
+  readonly #keptMs = new BoundedMap<string, number>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
   readonly #removed = new BoundedMap<string, true>(REMEMBERED_MAX_COUNT);
   readonly #locks: Locks | undefined;
@@ -81,10 +88,14 @@ export class WrittenFolder implements Overlay {
     if (seen) return { own: this.#parts.logs.inodes.shown(seen) };
     const known = await this.#ownRenames.lookup(request.pid, { parentId: parent.id, path });
     if (known) return { own: known === 'missing' ? undefined : this.attributesOf(known) };
+    const askedAtMs = performance.now();
     const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
     if (found instanceof Draft) return { own: found };
-    if (found) return { entry: found };
     const own = this.#directories.get(path);
+    if (found && (found.node.isDirectory || !this.#isBeingEmptied(path))) {
+      this.#giveWay(found.node, askedAtMs);
+      return { entry: found };
+    }
     if (!own) this.#drafts.endReopen(request.pid);
     return { own: own && this.attributesOf(own) };
   }
@@ -93,10 +104,11 @@ export class WrittenFolder implements Overlay {
     return node.isDirectory ? this.#times.known(node) : this.#parts.logs.attributesOf(node);
   }
 
-  namesIn(directory: Node, sinceMs: number): Node[] {
+  namesIn(directory: Node, { entries, stamp }: Page): Node[] {
     const { table } = this.#parts;
+    for (const { node } of entries) this.#giveWay(node, stamp.atMs);
     // A listing goes on behind the id of a node, so such a name needs one. The kernel never gets it.
-    const files = [...this.#drafts.pathsIn(directory, sinceMs)].map((path) =>
+    const files = [...this.#drafts.pathsIn(directory, stamp.atMs)].map((path) =>
       table.intern(nameFacts({ parentId: directory.id, path })),
     );
     table.flush();
@@ -169,7 +181,8 @@ export class WrittenFolder implements Overlay {
     this.#removed.delete(path);
     this.#times.written(node.id);
     this.#busy.made(node);
-    const validMs = tree.limitedMs(node, settings.refreshMs);
+    tree.live.shown(node, tree.stamp());
+    const validMs = tree.isAlwaysChecked(path) ? 0 : tree.limitedMs(node, settings.refreshMs);
     request.respond(entryResponse(this.attributesOf(node), settings, validMs));
   }
 
@@ -177,7 +190,10 @@ export class WrittenFolder implements Overlay {
     const { table, tree, uploads } = this.#parts;
     const parent = table.get(request.nodeId);
     const stored = (await tree.lookup(parent, name, request.deadlineMs))?.node;
-    const node = stored ?? this.#directories.get(`${parent.path}/${name}`);
+    const path = `${parent.path}/${name}`;
+    const kept = this.#directories.get(path);
+    const node = stored?.isDirectory === false ? (kept ?? stored) : (stored ?? kept);
+    if (stored?.isDirectory === false) tree.emptyObjects.forget(path);
     if (!node) throw new Refusal(ERRNO.ENOENT);
     if (!node.isDirectory) throw new Refusal(ERRNO.ENOTDIR);
     const isUsed =
@@ -207,15 +223,19 @@ export class WrittenFolder implements Overlay {
     });
   }
 
+  /** After EINVAL for a flag, `mv` looks for the target by itself, and renames without flags. */
   async rename(request: FuseRequest, body: Buffer): Promise<void> {
     const { table } = this.#parts;
     const parent = table.get(request.nodeId);
-    const name = readName(body, 8);
+    const isExclusive = request.opcode === OP.RENAME2;
+    if (isExclusive && body.readUInt32LE(8) !== RENAME_NOREPLACE) throw new Refusal(ERRNO.EINVAL);
+    const nameAt = isExclusive ? 16 : 8;
+    const name = readName(body, nameAt);
     const parentId = readU64(body, 0);
-    const path = newPath(table.get(parentId), body, body.indexOf(0, 8) + 1);
+    const path = newPath(table.get(parentId), body, body.indexOf(0, nameAt) + 1);
     // The store may have the directory under its new name already.
     const facts = directoryFacts(parent.id, `${parent.path}/${name}`, false, 0);
-    const begun = isResent(request) ? table.find(facts) : undefined;
+    const begun = isResent(request) && !isExclusive ? table.find(facts) : undefined;
     if (begun) {
       const renaming = this.#renameDirectory(request, begun, { parentId, path });
       if (await renaming.then(() => true, unlessMissing)) return;
@@ -228,6 +248,8 @@ export class WrittenFolder implements Overlay {
       return;
     }
     if (!(source instanceof Draft) && source.isDirectory) {
+      // It may take the place of an empty directory, and of nothing else.
+      if (isExclusive) throw new Refusal(ERRNO.EINVAL);
       return this.#renameDirectory(request, source, { parentId, path });
     }
     if (!path.startsWith(`${parent.path}/`)) this.#keep(parent);
@@ -237,9 +259,9 @@ export class WrittenFolder implements Overlay {
     ];
     await this.#change(request, [from.path, path], async () => {
       const replaced = this.#drafts.at(path);
-      const rename = (stored: Node) => this.#files.rename(stored, to);
+      const rename = (stored: Node) => this.#files.rename(stored, { ...to, isExclusive });
       await (source instanceof Draft
-        ? this.#drafts.move(source, to, rename)
+        ? this.#drafts.move(source, to, { rename, isExclusive })
         : this.#drafts.remove(path, () => this.#drafts.remove(from.path, () => rename(source))));
       this.#moveLocks(to, () => replaced?.id);
       this.#moveLocks(from, () => this.#keyAt(to));
@@ -366,9 +388,23 @@ export class WrittenFolder implements Overlay {
     return [...this.#directories.values()].filter(({ parentId }) => parentId === id);
   }
 
+  #isBeingEmptied(path: string): boolean {
+    const keptMs = this.#keptMs.get(path) ?? -Infinity;
+    return this.#directories.has(path) && performance.now() - keptMs < EMPTYING_MS;
+  }
+
+  /** A directory has no name of its own any more if the store has since shown a file of that name. */
+  #giveWay({ path, isDirectory }: Node, shownAtMs: number): void {
+    const kept = isDirectory ? undefined : this.#directories.get(path);
+    if (!kept || (this.#keptMs.get(path) ?? -Infinity) >= shownAtMs) return;
+    this.#directories.delete(path);
+    this.#parts.table.setKept(kept, false);
+  }
+
   /** A directory, and those above it, exist here even if the store has no file below them. */
   #keep(directory: Node): void {
     for (let node = directory; node.id !== ROOT_ID; node = this.#parts.table.get(node.parentId)) {
+      this.#keptMs.set(node.path, performance.now());
       if (this.#directories.has(node.path) || !node.path.endsWith(`/${nameOf(node)}`)) continue;
       this.#directories.set(node.path, node);
       this.#parts.table.setKept(node, true);

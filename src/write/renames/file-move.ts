@@ -69,6 +69,7 @@ export class FileMove extends Move {
   #overtaken(): RingloadError {
     const { target } = this.rename;
     if (this.parts.over !== undefined) this.untouched.add(target);
+    if (this.parts.isExclusive) return new RingloadError('conflict', `${target} exists`);
     return interrupted(`${target} was written or deleted meanwhile`);
   }
 

@@ -29,6 +29,8 @@ export interface MoveParts {
   readonly bytes: ByteWork;
   /** Of the target of a file. */
   readonly over: Over;
+  /** A target that exists ends the rename of a file for good. */
+  readonly isExclusive?: boolean | undefined;
   /** Absent for a directory, and unless this peer has just opened the rename. */
   readonly checked: CheckedFile | undefined;
   /** The paths of the cached files below a directory, page by page. */

@@ -59,6 +59,11 @@ export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'ca
   readonly logger: Logger;
 }
 
+export interface RenameOrder extends Rename {
+  /** A file replaces none. The log does not have this, since only the peer that opens such a rename runs it. */
+  readonly isExclusive?: boolean;
+}
+
 export interface RenameProgress {
   readonly isDone: boolean;
   /** Only the runner knows them, and only of the files that it has copied. */
@@ -84,7 +89,7 @@ export class Renamer {
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
   readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
   /** Renames whose proposal is under way, each with what the store has shown of its names. */
-  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked'>>();
+  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked' | 'isExclusive'>>();
   /** By number: the attempts that this peer runs. */
   readonly #moves = new Map<number, Move>();
   /** By number and attempt: what this peer runs, or is about to claim. */
@@ -114,7 +119,11 @@ export class Renamer {
    * @param reads of the target
    * @throws why it has failed
    */
-  async rename(rename: Rename, principal?: string, reads?: MountReads): Promise<RenameProgress> {
+  async rename(
+    rename: RenameOrder,
+    principal?: string,
+    reads?: MountReads,
+  ): Promise<RenameProgress> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
@@ -150,7 +159,11 @@ export class Renamer {
   }
 
   /** A rename counts toward the share of its principal until it has ended. */
-  #openInTurn(rename: Rename, principal: string | undefined, reads?: MountReads): Promise<true> {
+  #openInTurn(
+    rename: RenameOrder,
+    principal: string | undefined,
+    reads?: MountReads,
+  ): Promise<true> {
     const arrivedMs = this.#options.clock.nowMs();
     if (!isPrincipal(principal) || recordOf(this.#log, rename))
       return this.#open(rename, arrivedMs, reads);
@@ -166,7 +179,8 @@ export class Renamer {
   }
 
   /** Resolves when the state has the rename. */
-  async #open(rename: Rename, arrivedMs: number, reads?: MountReads): Promise<true> {
+  async #open(order: RenameOrder, arrivedMs: number, reads?: MountReads): Promise<true> {
+    const { isExclusive = false, ...rename } = order;
     const { commit, runner, shown, guard } = this.#options;
     const { signal } = this.#closed;
     const touches = overlapping(rename.source, rename.target);
@@ -184,14 +198,16 @@ export class Renamer {
         isOfDirectory(rename)
           ? checkDirectory(store, rename, signal, shown)
           : checkFile(store, rename, signal).then((file) => (checked = file)),
-        guard.admitReplace(rename.target, reads).then((version) => (over = version)),
+        isExclusive
+          ? (over = null)
+          : guard.admitReplace(rename.target, reads).then((version) => (over = version)),
       ]).then(
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
       if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource(rename.source)))
         this.#mixed.set(keyOf(rename), { isMixed: true });
-      this.#proposing.set(keyOf(rename), { over, checked });
+      this.#proposing.set(keyOf(rename), { over, checked, isExclusive });
       try {
         if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
@@ -256,10 +272,11 @@ export class Renamer {
       return isCurrent;
     };
     const store = () => this.#storeOf(renameRecord);
-    const { over, checked } = this.#proposing.get(keyOf(renameRecord)) ?? {};
+    const { over, checked, isExclusive } = this.#proposing.get(keyOf(renameRecord)) ?? {};
     const parts = {
       over,
       checked,
+      isExclusive,
       store,
       writes,
       bytes,

@@ -54,3 +54,16 @@ further('a directory has the name of an empty object on an earlier page', async 
   await using folder = await Folder.mount(peer(), `${store.root}/marked-pages`);
   t.is(await folder.sh('ls -f "$M" | wc -l; cat "$M"/*/inner "$M/a/inner"'), '1203\nrr');
 });
+
+withFuse(
+  'empty objects: a directory is removed whole after its object has got content',
+  async (t) => {
+    await writable.put('filled/hid', EMPTY);
+    await writable.put('filled/hid/x', Buffer.from('x'));
+    await using folder = await Folder.mount(peer(), `${writable.root}/filled`, ['--write']);
+    await folder.sh('ls "$M" "$M/hid"');
+    await writable.put('filled/hid', Buffer.from('colleague'));
+    await folder.sh(`python3 -c 'import shutil, sys; shutil.rmtree(sys.argv[1])' "$M/hid"`);
+    t.is(await folder.sh('ls "$M"; cat "$M/hid"'), 'hid\ncolleague');
+  },
+);

@@ -124,7 +124,12 @@ export const FIELDS: {
     match: { excuse: 'the model has no conditional copies' },
     exclusive: { excuse: 'the model has no conditional copies' },
   },
-  'POST /v1/writes/rename': { source: SENT, version: SENT, id: SENT },
+  'POST /v1/writes/rename': {
+    source: SENT,
+    version: SENT,
+    id: SENT,
+    exclusive: { excuse: 'it is a rename to a free name, or changes nothing' },
+  },
   'DELETE /v1/writes': { upload: { excuse: 'it aborts an upload, which no reader has seen' } },
   'POST /v1/cache/free': { evenPinned: SENT },
   'POST /v1/cluster/transfer': { to: SENT },

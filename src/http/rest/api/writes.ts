@@ -255,13 +255,14 @@ export const WRITE_ROUTES = [
         .max(1024, 'must have at most 1024 characters')
         .optional()
         .describe('the source is a file, which must have this version'),
+      exclusive: boolean(false).describe('`true`: 409 if the store has a file under the new name'),
       id: z
         .string()
         .regex(/^[!-~]{1,64}$/, 'must be 1 to 64 visible characters of ASCII')
         .describe('new for each rename, and the same in its repetitions'),
     },
     output: { 200: json(renamed, 'the rename has not failed') },
-    run: async ({ id, version, ...typed }, call) => {
+    run: async ({ id, version, exclusive, ...typed }, call) => {
       const named = (path: string) => (version === undefined ? canonicalRoot(path) : path);
       const [source, target] = [named(typed.source), named(typed.path)];
       const { services, links } = call;
@@ -269,7 +270,7 @@ export const WRITE_ROUTES = [
         await check(call, path);
         await links.require({ path });
       }
-      const rename = { id, source, target, version };
+      const rename = { id, source, target, version, ...(exclusive && { isExclusive: true }) };
       return services.renames.rename(rename, call.caller.name, mountReadsOf(call.ctx));
     },
   }),

@@ -11,19 +11,30 @@
  * host has written again meanwhile. If that host has removed the target too, the rename fails.
  */
 import { randomUUID } from 'node:crypto';
-import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { retried } from '../../client/retried.ts';
-import { entityTagOf } from '../../contract/conditions.ts';
-import { ERRNO, Refusal } from '../kernel/channel.ts';
-import type { Node } from '../nodes/node-table.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { retried } from '../../../client/retried.ts';
+import { entityTagOf } from '../../../contract/conditions.ts';
+import { ERRNO, Refusal } from '../../kernel/channel.ts';
+import type { Node } from '../../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
-import type { Drafts, NodeLocation } from './drafts.ts';
-import type { WritingParts } from './parts.ts';
+import type { Drafts, NodeLocation } from '../drafts.ts';
+import type { WritingParts } from '../parts.ts';
 
 /** `not_found`: the peer lacks the route. */
 const UNABLE: readonly ErrorCode[] = ['not_found', 'method_not_allowed'];
+/** `invalid_argument`: the peer lacks the parameter, or the file is too large for one copy. */
+const ERRNO_IF_EXCLUSIVE: Partial<Record<ErrorCode, number>> = {
+  conflict: ERRNO.EEXIST,
+  invalid_argument: ERRNO.EINVAL,
+  method_not_allowed: ERRNO.EINVAL,
+};
 /** An ETag of S3 that is made of hashes of the bytes. */
 const VERSION_OF_BYTES = /^[0-9a-f]{32}(?:-\d+)?$/i;
+
+interface Target extends NodeLocation {
+  /** The store must have no file there, whatever this mount shows. */
+  readonly isExclusive: boolean;
+}
 
 export class FileRenames {
   readonly #parts: WritingParts;
@@ -36,9 +47,10 @@ export class FileRenames {
 
   /**
    * @returns the ETag that this version has under the new name
-   * @throws ufs_changed if the store has another version; ENOENT if it has none
+   * @throws ufs_changed if the store has another version; ENOENT if it has none. If the rename is exclusive: EEXIST,
+   *   and EINVAL if the peer or the store cannot make it so
    */
-  async rename(source: Node, to: NodeLocation): Promise<string> {
+  async rename(source: Node, to: Target): Promise<string> {
     const { uploads, table, settings } = this.#parts;
     const wasToLoad = uploads.loads.take(source.path);
     try {
@@ -50,7 +62,8 @@ export class FileRenames {
       if (etag === undefined) throw new Refusal(ERRNO.EXDEV);
       uploads.forgetWritten(source.path);
       // Its readers go on in the copy.
-      table.move([{ ...source, ...to, version: etag.replace(/^"(.*)"$/, '$1'), replicaCount: 0 }]);
+      const version = etag.replace(/^"(.*)"$/, '$1');
+      table.move([{ ...source, parentId: to.parentId, path: to.path, version, replicaCount: 0 }]);
       if (settings.write?.keepsWritten === true) uploads.loads.stored(to.path);
       return etag;
     } catch (thrown) {
@@ -59,16 +72,13 @@ export class FileRenames {
       if (code === 'ufs_changed' || code === 'ufs_not_found') uploads.forgetWritten(source.path);
       if (code === 'ufs_not_found') throw new Refusal(ERRNO.ENOENT);
       if (wasToLoad) uploads.loads.add(source.path);
-      throw thrown;
+      const errno = to.isExclusive ? ERRNO_IF_EXCLUSIVE[code] : undefined;
+      throw errno === undefined ? thrown : new Refusal(errno);
     }
   }
 
   /** Undefined: the cluster cannot do it. @param ask `once`: it does not wait for a quorum */
-  async #inOrder(
-    source: Node,
-    to: NodeLocation,
-    ask: { once?: 'true' },
-  ): Promise<string | undefined> {
+  async #inOrder(source: Node, to: Target, ask: { once?: 'true' }): Promise<string | undefined> {
     const { renames } = this.#parts.client;
     if (!(await renames.ready(ask).catch(unlessUnable))) return undefined;
     const { settings, logger } = this.#parts;
@@ -85,10 +95,16 @@ export class FileRenames {
   }
 
   /** The cluster gives up a rename that is interrupted, which may leave the file under either name or both. */
-  async #attempt(source: Node, to: NodeLocation, isRepeated: boolean): Promise<string> {
+  async #attempt(source: Node, to: Target, isRepeated: boolean): Promise<string> {
     const { path, version, sizeBytes } = source;
     try {
-      const ask = { id: randomUUID(), source: path, path: to.path, version };
+      const ask = {
+        id: randomUUID(),
+        source: path,
+        path: to.path,
+        version,
+        ...(to.isExclusive && { exclusive: 'true' }),
+      };
       const versions = await untilRenamed(this.#parts, ask);
       return versions.find((it) => it.version === version)?.etag ?? entityTagOf(source);
     } catch (cause) {
@@ -100,17 +116,19 @@ export class FileRenames {
   }
 
   /** Undefined: both names have what they had, because the target keeps its version under a copy. */
-  async #byCopy(source: Node, to: NodeLocation): Promise<string | undefined> {
+  async #byCopy(source: Node, to: Target): Promise<string | undefined> {
     const { uploads, logger } = this.#parts;
     const etagAt = (place: NodeLocation) =>
       this.#drafts.findStored(place).then((it) => it && entityTagOf(it));
     const own = entityTagOf(source);
     const names = { path: source.path, target: to.path };
     const isOfBytes = VERSION_OF_BYTES.test(source.version);
-    const replaced = isOfBytes ? await etagAt(to) : undefined;
+    const replaced = isOfBytes && !to.isExclusive ? await etagAt(to) : undefined;
     const mayBeCopy = !uploads.hasJustWritten(source);
     if (mayBeCopy && replaced === own) return undefined;
-    const etag = (await uploads.copy(source, to.path, { isInParts: replaced === own })) ?? own;
+    const etag = to.isExclusive
+      ? await uploads.copyToNew(source, to.path)
+      : ((await uploads.copy(source, to.path, { isInParts: replaced === own })) ?? own);
     // The ETag also depends on how the bytes are cut into parts.
     if (mayBeCopy && replaced === etag) return undefined;
     const [atSource, atTarget] = await Promise.all([etagAt(source), etagAt(to)]);

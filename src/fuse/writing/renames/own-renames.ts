@@ -4,12 +4,12 @@
  *
  * The kernel looks up the source and then the target, and says nothing of the call. So `/proc` has to tell.
  */
-import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { isInRename } from '../kernel/processes.ts';
-import type { Node } from '../nodes/node-table.ts';
-import type { BusyDirectories } from './busy-directories.ts';
-import type { Drafts, NodeLocation } from './drafts.ts';
-import type { WritingParts } from './parts.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import { isInRename } from '../../kernel/processes.ts';
+import type { Node } from '../../nodes/node-table.ts';
+import type { BusyDirectories } from '../busy-directories.ts';
+import type { Drafts, NodeLocation } from '../drafts.ts';
+import type { WritingParts } from '../parts.ts';
 
 const THREAD_MAX_COUNT = 1024;
 

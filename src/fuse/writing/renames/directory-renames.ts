@@ -7,23 +7,24 @@
  */
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type ErrorCode, errorFields, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../contract/conditions.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
-import { ERRNO, type FuseRequest, type Operation, Refusal } from '../kernel/channel.ts';
-import type { Node } from '../nodes/node-table.ts';
-import { OP, readU64 } from '../kernel/protocol.ts';
-import { retried } from '../../client/retried.ts';
-import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type NodeLocation } from './drafts.ts';
-import { runAfter } from './orphans.ts';
-import type { WritingParts } from './parts.ts';
-import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
+import { type ErrorCode, errorFields, toRingloadError } from '../../../base/errors.ts';
+import { entityTagOf } from '../../../contract/conditions.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import { ERRNO, type FuseRequest, type Operation, Refusal } from '../../kernel/channel.ts';
+import type { Node } from '../../nodes/node-table.ts';
+import { OP, readU64 } from '../../kernel/protocol.ts';
+import { retried } from '../../../client/retried.ts';
+import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type NodeLocation } from '../drafts.ts';
+import { runAfter } from '../orphans.ts';
+import type { WritingParts } from '../parts.ts';
+import { MIXED_SOURCE } from '../../../base/http/mixed-source.ts';
 
 type Ask = WritingParts['client']['renames']['ask'];
 type Versions = Awaited<ReturnType<Ask>>['versions'];
 
 /** The kernel sets it in the number of a request that an earlier daemon has taken. */
 const RESENT = 1n << 63n;
+const OF_TWO_NODES: readonly number[] = [OP.RENAME, OP.RENAME2, OP.LINK];
 /** After EXDEV, `mv` and `shutil.move` copy file by file. `not_found`: the peer lacks the route. */
 const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
   not_found: ERRNO.EXDEV,
@@ -67,7 +68,7 @@ export class DirectoryRenames {
   /** For an operation that uses the path of its node. */
   guard(operation: Operation): Operation {
     const guarded: Operation = (request, body) => {
-      const hasTwo = request.opcode === OP.RENAME || request.opcode === OP.LINK;
+      const hasTwo = OF_TWO_NODES.includes(request.opcode);
       const ids = [request.nodeId, ...(hasTwo ? [readU64(body, 0)] : [])];
       for (const [source, ended] of this.#open) {
         if (!this.#isIn(source, ids)) continue;

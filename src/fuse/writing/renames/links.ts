@@ -2,12 +2,17 @@
  * Serves `link` as a copy that fails if the name exists. Zarr, Lance and delta-rs commit in that way, and rely on
  * only one of several hosts getting the name. So a peer refuses the copy unless the store itself decides that.
  */
-import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
-import type { Node } from '../nodes/node-table.ts';
+import {
+  type ErrorCode,
+  errorFields,
+  RingloadError,
+  toRingloadError,
+} from '../../../base/errors.ts';
+import { ERRNO, type FuseRequest, Refusal } from '../../kernel/channel.ts';
+import type { Node } from '../../nodes/node-table.ts';
 import { isResent } from './directory-renames.ts';
-import { DRAFT_END_ID, DRAFT_FIRST_ID, type Drafts, type NodeLocation } from './drafts.ts';
-import type { WritingParts } from './parts.ts';
+import { DRAFT_END_ID, DRAFT_FIRST_ID, type Drafts, type NodeLocation } from '../drafts.ts';
+import type { WritingParts } from '../parts.ts';
 
 /** `invalid_argument`: the file is too large. */
 const UNABLE: readonly ErrorCode[] = ['method_not_allowed', 'invalid_argument'];
