@@ -1,12 +1,14 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from threading import Thread
 
 import pytest
 
+from ringload.errors import RingloadError
 from ringload.peers import Peers
 from ringload.ring import Member, Ring
 
@@ -98,3 +100,27 @@ def test_a_late_answer_brings_the_ring_without_slow_members(
         after = peers.all()
         server.shutdown()
     assert (before, after) == (["http://a:1", "http://b:1"], ["http://b:1"])
+
+
+@pytest.mark.parametrize("is_renaming", [True, False])
+def test_a_request_outwaits_its_patience_only_for_a_rename(
+    monkeypatch: pytest.MonkeyPatch, is_renaming: bool
+) -> None:
+    details = {"isRenaming": True} if is_renaming else {}
+    refusals = [{"code": "overloaded", "detail": "busy", "details": details}] * 4
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            is_refused = self.path.startswith("/v1/files") and refusals
+            self.send_response(503 if is_refused else 200)
+            self.end_headers()
+            self.wfile.write(json.dumps(refusals.pop() if is_refused else {"members": []}).encode())
+
+    # It ends during the first pause.
+    monkeypatch.setattr("ringload.patience.PATIENCE_S", 0.001)
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        with nullcontext() if is_renaming else pytest.raises(RingloadError, match="busy"):
+            Peers(f"127.0.0.1:{server.server_port}").call("GET", "/v1/files")
+        server.shutdown()
+    assert bool(refusals) is not is_renaming
