@@ -170,7 +170,7 @@ test('writes need the role, the path and writes=through, and right bytes', async
   const attempt = async (name: string, token: string, flag = '--write'): Promise<string> =>
     (await refused.tryMount(cluster.peers[0]!.restUrl, rootOf(name), [flag], env(token))).stderr;
   t.regex(await attempt('open', 'reader'), /needs the role load/);
-  t.regex(await attempt('closed', 'admin'), /writes=through/);
+  t.regex(await attempt('closed', 'admin'), /refuses writes.*writes=live/);
   t.regex(await attempt('open', 'trainer'), /cannot write: [^~]+$/);
   t.regex(await attempt('open', 'admin', '--keep-written'), /need --write/);
   const [own, other] = ['open/own/rest', 'open/rest'].map((name) => `path=${rootOf(name)}`);

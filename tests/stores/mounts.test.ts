@@ -107,11 +107,14 @@ test('mounts: an address of the hub or of Hadoop leads to the path that works', 
   }
 });
 
-test('mounts: writes=through is advised only for a kind that has it', (t) => {
+test('mounts: a nested live store is advised only for a kind that has it', (t) => {
   for (const path of ['hf://org', 'https://host', 'webhdfs://node']) {
     t.regex(readOnly(path).message, /is read only\.$/);
   }
   for (const path of ['s3://b', 'file:///d', 'gs://b', 'az://account/data']) {
-    t.regex(readOnly(path).message, /writes=through\.$/);
+    t.true(readOnly(path).message.includes(`mount add ${path}/PREFIX writes=live`));
+    const { message } = readOnly(path, `${path}/out/file`);
+    t.true(message.includes(`mount add ${path}/out writes=live`));
+    t.notRegex(message, /mount set/);
   }
 });

@@ -25,7 +25,8 @@ export function writerFor(stores: UnderStores, path: string, principal: Principa
     throw new RingloadError('forbidden', 'The path of a snapshot is read only.');
   }
   const { writer } = stores.storeOf(path);
-  if (!writer) throw readOnly(mountOf(path, stores.mounts) ?? path);
+  if (!writer)
+    throw readOnly(mountOf(path, stores.mounts) ?? path, path, writableIn(stores, path, principal));
   requireWriter(principal);
   return writer;
 }
@@ -58,13 +59,32 @@ export function requireWriter({ name, role }: Principal): void {
   throw new RingloadError('forbidden', `${name} has the role ${role}: writes need the role load.`);
 }
 
-export function readOnly(mount: string): RingloadError {
+/**
+ * The store may have published data sets, so the advice is a store for the prefix alone.
+ * @param path what was to be written
+ * @param writable a store inside this one that takes writes
+ */
+export function readOnly(mount: string, path = mount, writable?: string): RingloadError {
+  const refused = (advice: string): RingloadError =>
+    new RingloadError('method_not_allowed', `The store ${mount} refuses writes. ${advice}`);
   const kind = kindOf(mount);
-  const advice =
-    kind && !('writes' in kind.settings)
-      ? `This kind of store (${kind.title}) is read only.`
-      : `To pass writes on to the under store, set its option writes=through, or writes=live if programs have to see the store as it is: --mount ${mount},writes=through, or for a store of the cluster: ringload mount set ${mount} writes=through.`;
-  return new RingloadError('method_not_allowed', `The store ${mount} refuses writes. ${advice}`);
+  if (kind && !('writes' in kind.settings))
+    return refused(`This kind of store (${kind.title}) is read only.`);
+  const directory = path.slice(0, path.lastIndexOf('/'));
+  const isBelow = directory.startsWith(`${mount}/`);
+  const prefix = isBelow ? directory : `${mount}/PREFIX`;
+  const nested = `give the prefix that programs write a store of its own, with the same endpoint and credentials: ringload mount add ${prefix} writes=live, or --mount ${prefix},writes=live.`;
+  if (writable !== undefined) return refused(`Write below ${writable}, or ${nested}`);
+  const whole = ` If the store has no published data sets, it can take writes itself: ringload mount set ${mount} writes=live.`;
+  return refused(`To allow them, ${nested}${!isBelow && isPrefix(mount) ? whole : ''}`);
+}
+
+/** A store inside that of the path, in which the principal may write. */
+function writableIn(stores: UnderStores, path: string, principal: Principal): string | undefined {
+  const outer = mountOf(path, stores.mounts) ?? path;
+  return stores.mounts
+    .filter((mount) => isAtOrBelow(outer, mount) && stores.storeOf(mount).writer)
+    .flatMap((mount) => partsOf(principal, mount))[0];
 }
 
 /** Whether the mount is only a part of its bucket or container. */

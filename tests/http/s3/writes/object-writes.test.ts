@@ -63,7 +63,7 @@ test('writes: a mount that takes none says how it would', async (t) => {
   ] as const) {
     const reply = await send(world, method, target, { body: method === 'PUT' ? 'x' : '' });
     t.like(reply, { status: 405, code: 'MethodNotAllowed' }, `${method} ${target}`);
-    t.true(reply.body.toString().includes('writes=through'));
+    t.true(reply.body.toString().includes('writes=live'));
   }
   t.deepEqual(world.notices, []);
 });
