@@ -69,7 +69,7 @@ function mountAfter({ mounts }: ClusterState, command: MountCommand): WrittenMou
 function effectOn(path: string, isLive: boolean): string {
   return isLive
     ? `readers of ${path} get the store's files in place of the loaded ones, and their reads fail while the store is down`
-    : `readers of ${path} get the loaded versions again, which may be older than the store's, until the next load`;
+    : `${path} is not live: where files are loaded, its readers get those until the next load, even if the store has newer ones`;
 }
 
 /** The directories at, above and below the path that have snapshots, or are about to get one. */

@@ -166,7 +166,9 @@ export class IfMissing {
         const isPlain = !asked.snapshot || found.whyPlain;
         const mayReplace = isPlain && recordsAround(state, path).length > 0;
         const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
-        return { ...lack, compared };
+        const live = found.whyPlain && this.#options.rules.live.inside(path);
+        const whyPlain = live ? `it contains the live store ${live}` : found.whyPlain;
+        return { ...lack, whyPlain, compared };
       }
     }
   }

@@ -17,6 +17,7 @@ import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import type { CheckRequest } from '../../contract/values.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { canonicalPaths } from '../../load/job/spec/path-list.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
 import type { CheckedFile } from '../../retention/cache-report.ts';
@@ -26,11 +27,12 @@ export interface MissingFilesOptions {
   readonly state: () => ClusterState;
   readonly clock: Clock;
   readonly cache: Pick<CacheService, 'check'>;
+  readonly rules: KnowsLive;
 }
 
 /** How the store differs from the caches. */
 export interface Comparison {
-  /** Fully cached files that a load of the whole path would replace or remove. */
+  /** Fully cached files that a load of the whole path would replace or remove. Readers of a live store miss none. */
   readonly endangeredCount: number;
   /** The missing files, or directories of them without an endangered file, as far as there is room to note them. */
   readonly paths: readonly string[];
@@ -87,7 +89,8 @@ export class MissingFiles {
         const isKept = !next.done && next.value.path === file.path && isCached(next.value, asked);
         if (file.state === 'loaded') {
           if (!isCached(file, asked)) gaps.addMissing(file.path);
-        } else if (isKept) gaps.addEndangered(file.path);
+        } else if (isKept && !this.#options.rules.live.has(file.path))
+          gaps.addEndangered(file.path);
         else if (file.state === 'outdated' || file.state === 'not-loaded')
           gaps.addMissing(file.path);
       }

@@ -7,6 +7,7 @@ import { errorText } from '../../../src/base/errors.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import type { FileState } from '../../../src/retention/cache-report.ts';
+import { LiveStores } from '../../../src/cluster/state/live-stores.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 
 const ROOT = 's3://b/d';
@@ -19,6 +20,7 @@ function open(files: readonly [string, FileState, boolean][], listingMs = 0) {
   const missing = new MissingFiles({
     clock,
     state: () => EMPTY_STATE,
+    rules: { live: new LiveStores([{ path: `${ROOT}/live`, writes: 'live' }]) },
     cache: {
       async *check({ path, asksStore }) {
         if (asksStore) checked.push(path);
@@ -77,4 +79,13 @@ test('missing files: slow looks go on between requests, and each path is listed 
   t.true(count < 100);
   clock.advance(60_000);
   t.regex(await ask(), /^pending/, 'a later start looks again');
+});
+
+test('missing files: a changed file of a live store is missing, and not endangered', async (t) => {
+  const { missing } = open([
+    ['kept', 'loaded', true],
+    ['live/changed', 'outdated', true],
+    ['live/deleted', 'gone', true],
+  ]);
+  t.like(await missing.compare(ASKED, ROOT), { endangeredCount: 0, missingCount: 1 });
 });

@@ -101,8 +101,11 @@ export async function runSnapshotRollback(
   const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });
   const schedules = await client.schedules.list();
   const paused = schedules.filter((it) => it.paused && it.spec.path === snapshot.root);
+  const isLive = await client.isLive(snapshot.root).catch(() => false);
   await context.print(snapshot, () => [
-    `${printable(snapshot.root)} shows snapshot ${snapshot.id}, and what was written through peers since`,
+    isLive
+      ? `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}`
+      : `${printable(snapshot.root)} shows snapshot ${snapshot.id}, and what was written through peers since`,
     ...paused.map((it) =>
       printable(withPeer(`its schedule is paused; ${resumeAdviceOf(it)}`, context.peerFlag)),
     ),
