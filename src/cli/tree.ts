@@ -164,7 +164,7 @@ const cluster: CommandSpec = {
 const files: readonly CommandSpec[] = [
   {
     name: 'ls',
-    summary: 'list cached files at and below a path',
+    summary: 'list cached files at and below a path, and all files of a live store',
     examples: [
       { line: 'ls s3://bucket/data', does: 'paths, in byte order' },
       { line: 'ls -l s3://bucket/data', does: 'with size, time and copies' },

@@ -2,14 +2,19 @@
 import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
+import { LiveStores } from '../../cluster/state/live-stores.ts';
 
 export const PAGE_SIZE = 1_000;
 
-/** @param silent receives the members that could not be asked, unless the others know all files. */
+/**
+ * @param silent receives the members that could not be asked, unless the others know all files
+ * @param onLive is called before the first file, if a live store is around the root
+ */
 export async function* cachedFiles(
   client: RingloadClient,
   root: string,
   silent?: Set<string>,
+  onLive?: (live: LiveStores) => void,
 ): AsyncGenerator<FileRecord, undefined> {
   let after: string | undefined;
   do {
@@ -19,6 +24,7 @@ export async function* cachedFiles(
       page = (await client.listFiles({ ...request, check: true }).catch(ifUnknown)) ?? page;
     }
     if (page.isComplete !== true) for (const peer of page.unanswered ?? []) silent?.add(peer);
+    if (page.liveStores) onLive?.(new LiveStores(page.liveStores));
     yield* page.files;
     // Why: if the cursor does not advance, the same page would be listed forever.
     if (page.next === after) return;

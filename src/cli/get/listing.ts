@@ -1,7 +1,6 @@
 /** The files below a path, each in the version that the cluster serves, and the peers that own them. */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ChildrenPage, FileChanges } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
@@ -11,14 +10,12 @@ import { pagesOf } from '../../stores/browse.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import type { CheckedFile, FileState } from '../../retention/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
+import { type ListedFile, shownFiles } from './shown-files.ts';
 import type { UnfinishedLoad } from '../../load/job/report/path-load.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 
 /** Of the files that silent members may have. A store may have many more that nobody has loaded. */
 const MISSING_MAX_COUNT = 1_000;
-
-export type ListedFile = Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'mtimeMs'> &
-  Partial<FileRecord>;
 
 /** What a listing tells besides its files. */
 export interface ListingNotes {
@@ -62,7 +59,7 @@ export async function* allFiles(
 }
 
 /**
- * The cached files. If members are silent, or a load around the directory has not succeeded, the store's
+ * As {@link shownFiles}. If members are silent, or a load around the directory has not succeeded, the store's
  * listing tells which files are missing.
  */
 export async function* knownFiles(
@@ -71,7 +68,7 @@ export async function* knownFiles(
   { gaps, silent, onMissing }: ListingNotes,
 ): AsyncGenerator<ListedFile> {
   const listed = new Set<string>();
-  for await (const record of cachedFiles(client, root, silent)) {
+  for await (const record of shownFiles(client, root, silent)) {
     listed.add(record.path);
     yield record;
   }

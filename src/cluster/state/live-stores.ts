@@ -6,6 +6,7 @@
  * writes as in any other store, so a store can be switched in both directions.
  */
 import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { canonicalRoot, isAtOrBelow, mountOf } from '../../stores/path.ts';
 import { SnapshotSets } from './records/snapshot-sets.ts';
 
@@ -45,6 +46,28 @@ export class LiveStores {
   inside(directory: string): string | undefined {
     if (this.has(directory)) return undefined;
     return [...this.#live].find((store) => isAtOrBelow(directory, store));
+  }
+
+  /** As the constructor takes them: the stores that decide which paths at and below the root are live. */
+  around(root: string): Required<WrittenMount>[] {
+    return this.borders
+      .filter((path) => isAtOrBelow(root, path) || isAtOrBelow(path, root))
+      .map((path) => ({ path, writes: this.#live.has(path) ? 'live' : 'other' }));
+  }
+
+  /** As {@link around}, for a reader who may use only this path: a live store above it begins there. */
+  within(path: string): Required<WrittenMount>[] {
+    const inner = this.around(path).filter((store) => !isAtOrBelow(store.path, path));
+    return this.has(path) ? [{ path, writes: 'live' }, ...inner] : inner;
+  }
+
+  /** The fewest directories that have all live paths below the root, in the order of their files. */
+  directoriesAt(root: string): string[] {
+    if (this.has(root)) return [root];
+    const inner = [...this.#live].filter((store) => isAtOrBelow(root, store));
+    return inner
+      .filter((store) => !inner.some((other) => other !== store && isAtOrBelow(other, store)))
+      .sort((a, b) => compareUtf8(`${a}/`, `${b}/`));
   }
 
   /** How many of the paths that begin with this text are live. */

@@ -96,6 +96,10 @@ export const fileList = named('FileList', {
     flag,
     'after `check`: the page lacks nothing, although members did not respond',
   ),
+  liveStores: optional(
+    listOf(object({ path, writes: text })),
+    'on the first page: the stores with `writes=live` around `root`, and other stores inside them. Readers there get the files of the store, as `/v1/files/children` lists them',
+  ),
 });
 
 export const children = named('Children', {

@@ -2,11 +2,13 @@
 import { createHash } from 'node:crypto';
 import type { Principal } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { FileSource } from '../../read/engine/door.ts';
+import { type FileSource, parsedLevel } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { isWhole } from '../../read/engine/permitted-files.ts';
+import { LiveStores } from '../../cluster/state/live-stores.ts';
 import { pagesOf } from '../../stores/browse.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { FileService } from '../../contract/values.ts';
 
@@ -23,7 +25,12 @@ export interface RepositoryName {
 /** Who asks, with the files as that caller may use them. */
 export interface Reader {
   readonly caller: Principal;
-  readonly files: FileSource & Pick<FileService, 'list'>;
+  readonly files: FileSource & Pick<FileService, 'list' | 'browse'>;
+}
+
+interface FolderPage {
+  readonly files: readonly Pick<UfsObject, 'path' | 'version' | 'sizeBytes'>[];
+  readonly isWhole: boolean;
 }
 
 export interface OpenRepository extends HubIndex {
@@ -39,9 +46,22 @@ export interface OpenRepository extends HubIndex {
   };
 }
 
+async function* pagesAt(files: Reader['files'], root: string): AsyncGenerator<FolderPage> {
+  const limit = PAGE_MAX_COUNT;
+  const inStore = async (after?: string) => {
+    const asked = { prefix: `${root}/`, delimiter: '', limit, after };
+    const { objects, done } = parsedLevel(await files.browse(asked));
+    return { files: objects, isWhole: true, next: done ? undefined : objects.at(-1)?.path };
+  };
+  for await (const page of pagesOf((after) => files.list({ root, limit, after, check: true }))) {
+    if (new LiveStores(page.liveStores ?? []).has(root)) return yield* pagesOf(inStore);
+    yield { files: page.files, isWhole: isWhole(page) };
+  }
+}
+
 /**
- * A directory has one revision: its commit is made from the names and versions of its cached files.
- * Undefined if it has none. @throws peer_unreachable if files of it may be missing
+ * A directory has one revision: its commit is made from the names and versions of its cached files, or in a
+ * live store of the store's. Undefined if it has none. @throws peer_unreachable if files of it may be missing
  */
 export async function openFolder(
   { files }: Reader,
@@ -51,9 +71,8 @@ export async function openFolder(
   const found: HubFile[] = [];
   const hash = createHash('sha1');
   let isPartial = false;
-  const read = (after?: string) => files.list({ root, limit: PAGE_MAX_COUNT, after, check: true });
-  for await (const page of pagesOf(read)) {
-    isPartial ||= !isWhole(page);
+  for await (const page of pagesAt(files, root)) {
+    isPartial ||= !page.isWhole;
     for (const { path, version, sizeBytes } of page.files) {
       const name = path.slice(root.length + 1);
       if (name === '' || name.endsWith('/')) continue;

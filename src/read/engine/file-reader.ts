@@ -244,8 +244,10 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
-  list(request: FilesRequest): Promise<FilePage> {
-    return this.listWith(request, (asked) => this.listShown(asked));
+  async list(request: FilesRequest): Promise<FilePage> {
+    const page = await this.listWith(request, (asked) => this.listShown(asked));
+    const liveStores = request.after ? [] : this.#options.rules.live.around(request.root);
+    return liveStores.length > 0 ? { ...page, liveStores } : page;
   }
 
   protected async listWith(

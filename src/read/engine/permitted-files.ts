@@ -10,6 +10,7 @@ import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
+import { LiveStores, type WrittenMount } from '../../cluster/state/live-stores.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
@@ -94,10 +95,13 @@ export class PermittedNames {
     const unanswered = new Set<PeerId>();
     let next: string | undefined;
     let isComplete = true;
+    const liveStores: Required<WrittenMount>[] = [];
     for (const part of parts) {
       const page = await this.#listPart({ ...request, root: part, limit: limit - files.length });
       isComplete &&= isWhole(page);
       files.push(...page.files);
+      const around = page.liveStores ?? [];
+      liveStores.push(...(part === root ? around : new LiveStores(around).within(part)));
       for (const peer of page.unanswered ?? []) unanswered.add(peer);
       const isFull = files.length >= limit && part !== parts.at(-1);
       next = page.next ?? (isFull ? files.at(-1)?.path : undefined);
@@ -106,6 +110,7 @@ export class PermittedNames {
     return {
       files,
       ...(next !== undefined && { next }),
+      ...(liveStores.length > 0 && { liveStores }),
       ...(unanswered.size > 0 && {
         unanswered: [...unanswered],
         ...(isComplete && { isComplete }),

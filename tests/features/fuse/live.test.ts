@@ -73,7 +73,8 @@ withFuse('live: ordinary paths show the store, and versioned paths their snapsho
   t.is(await direct.get(`${root}/changed`), undefined);
 
   await publish(root);
-  const { stderr } = await command('snapshot', 'rollback', `s3://demo/${root}`);
+  const { stdout, stderr } = await command('snapshot', 'rollback', `s3://demo/${root}`);
+  t.regex(stdout, /^the current snapshot of \S+ is /);
   t.regex(stderr, /changes only which snapshot is current/);
   t.is(await textAt(`${root}/added`), 'newer');
   t.regex((await command('explain', `s3://demo/${root}/kept`)).stdout, /has writes=live/);
@@ -148,7 +149,9 @@ withFuse(
     for (const line of commands.replaceAll('\\\n', '').trim().split('\n'))
       t.is((await command(...line.split(/ +/).slice(1))).code, 0, line);
     const [root, count] = ['guide/runs/step', 40];
-    t.is((await atS3('guide/other', 0, { method: 'PUT', body: 'x' })).status, 405);
+    const refused = await atS3('guide/other/f', 0, { method: 'PUT', body: 'x' });
+    t.is(refused.status, 405);
+    t.regex(await refused.text(), /Write below \S+guide\/runs, .*add \S+guide\/other writes=live/);
     for (let at = 0; at < count; at++) await atS3(`${root}/${at}`, 0, { method: 'PUT', body: 'x' });
     await load(cluster, `s3://demo/${root}`);
     await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write']);

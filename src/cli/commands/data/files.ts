@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../../contract/values.ts';
 import { ifNotFound } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
@@ -25,7 +24,7 @@ import {
   printable,
   tableLines,
 } from '../../text/format.ts';
-import { cachedFiles } from '../../get/cached-files.ts';
+import { type ListedFile, shownFiles } from '../../get/shown-files.ts';
 
 const SEGMENTS_SHOWN_MAX = 20;
 
@@ -36,7 +35,7 @@ export async function runLs(context: CliContext, input: CommandInput): Promise<n
   const silent = new Set<string>();
   const client = await context.connect();
   if (context.json) await terminal.write('{"files":[');
-  for await (const file of cachedFiles(client, root, silent)) {
+  for await (const file of shownFiles(client, root, silent)) {
     if (terminal.stdoutClosed.aborted) break;
     if (context.json) await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
     else await terminal.writeLine(input.flag('l') ? longLine(file) : printable(file.path));
@@ -106,7 +105,7 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
   return 0;
 }
 
-/** Undefined unless the file was not found because the path has cached files below it. */
+/** Undefined unless the file was not found because the path has files below it. */
 async function directoryError(
   client: RingloadClient,
   path: string,
@@ -115,8 +114,10 @@ async function directoryError(
   const { code } = toRingloadError(thrown);
   if (code !== 'not_found' && code !== 'ufs_not_found') return undefined;
   const root = withoutSlash(path);
-  const page = await client.listFiles({ root, limit: 1 }).catch(() => undefined);
-  if (!page?.files[0]?.path.startsWith(`${root}/`)) return undefined;
+  const first = await shownFiles(client, root)
+    .next()
+    .catch(() => undefined);
+  if (!first?.value?.path.startsWith(`${root}/`)) return undefined;
   return new RingloadError(code, `${root} is a directory: 'ringload get -r' saves its files`);
 }
 
@@ -178,10 +179,13 @@ export function rangeOf(text: string | undefined): InclusiveRange | undefined {
   return lastByte === undefined ? { firstByte } : { firstByte, lastByte };
 }
 
-function longLine(file: FileRecord): string {
+function longLine(file: ListedFile): string {
+  const { replicaCount } = file;
   const copies = file.on
     ? `on ${printable(file.on.join(' ').replace(EVERY_PEER, 'all'))}`
-    : formatCopies(file);
+    : replicaCount === undefined
+      ? '-'
+      : formatCopies({ ...file, replicaCount });
   return `${formatSize(file.sizeBytes).padStart(9)}  ${formatTime(file.mtimeMs).padEnd(24)}  ${copies.padStart(8)}  ${printable(file.path)}`;
 }
 
