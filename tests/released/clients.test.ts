@@ -170,6 +170,20 @@ for (const release of buildable([PREVIOUS])) {
       t.is((await folder.status()).counters.failedRequests, 0);
     },
   );
+
+  requires(NO_FUSE ?? missingFor(release))(
+    `mv works in a folder of a peer of ${nameOf(release)}`,
+    async (t) => {
+      const { path } = await addDirectory(`mv-${nameOf(release)}`);
+      await using old = await Cluster.start({
+        peers: 1,
+        mounts: [`${path},writes=through`],
+        program: releasedProgram(release),
+      });
+      await using folder = await Folder.mount(old.peers[0]!.restUrl, path, ['--write']);
+      t.is(await folder.sh('cd "$M"; mv small moved; mv -n large kept; ls'), 'kept\nmoved\n');
+    },
+  );
 }
 
 for (const release of buildable(releasesFrom('7894ce9'))) {
