@@ -55,7 +55,6 @@ import {
 export interface IfMissingOptions extends CatchUpOptions, MissingFilesOptions {
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
-  readonly rules: { readonly live: { has(path: string): boolean } };
 }
 
 /** Submits the load. @throws pending if `apply` finds that something else than that load is called for */
@@ -167,8 +166,8 @@ export class IfMissing {
         const mayReplace = isPlain && recordsAround(state, path).length > 0;
         const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
         const live = found.whyPlain && this.#options.rules.live.inside(path);
-        const whyPlain = live ? `it contains the live store ${live}` : found.whyPlain;
-        return { ...lack, whyPlain, compared };
+        const cause = live ? { whyPlain: `it contains the live store ${live}` } : {};
+        return { ...lack, ...cause, compared };
       }
     }
   }
