@@ -54,7 +54,10 @@ async function* pagesAt(files: Reader['files'], root: string): AsyncGenerator<Fo
     return { files: objects, isWhole: true, next: done ? undefined : objects.at(-1)?.path };
   };
   for await (const page of pagesOf((after) => files.list({ root, limit, after, check: true }))) {
-    if (new LiveStores(page.liveStores ?? []).has(root)) return yield* pagesOf(inStore);
+    if (new LiveStores(page.liveStores ?? []).has(root)) {
+      yield* pagesOf(inStore);
+      return;
+    }
     yield { files: page.files, isWhole: isWhole(page) };
   }
 }
