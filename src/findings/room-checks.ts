@@ -1,11 +1,13 @@
 /** What to do when snapshots and pins fill the caches. Pure. */
 import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../base/model/cache-room.ts';
+import type { LargestSnapshots } from '../base/model/cache-room.ts';
 import { formatSize } from '../base/units.ts';
 import type { Usage } from '../contract/schemas/usage.ts';
 import type { CheckResult } from '../contract/values.ts';
 import { MORE_ROOM, note } from './check.ts';
 import { shellWord } from '../base/text/shell-word.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { isAtOrBelow } from '../stores/path.ts';
 
 type Room = Pick<Usage, 'room' | 'unread'>;
 
@@ -16,7 +18,7 @@ export function removalOf({ path }: UnreadSnapshots): string {
 }
 
 /** Undefined unless snapshots take room. */
-export function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
+function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
   const [first] = unread;
   if (first) {
     const named = unread.map(({ path, bytes }) => `${path} (${formatSize(bytes)})`).join(', ');
@@ -25,6 +27,35 @@ export function snapshotRemedyOf({ room, unread = [] }: Room): string | undefine
   return room && room.snapshotBytes > 0
     ? `'ringload cache usage' shows the size and the last read of each path, and 'ringload snapshot remove PATH --all' removes its snapshots; a pinned path also needs 'ringload cache unpin PATH'`
     : undefined;
+}
+
+/** A load that has lacked room. */
+export interface LackingLoad {
+  readonly path: string;
+  /** What it has listed, and not stored. */
+  readonly bytes: number;
+}
+
+/** A removal that frees less than this share of what a load lacks is not worth its loss. */
+const HELPFUL_SHARE = 0.1;
+
+/** Never advises to remove all snapshots of the load's own directory. Undefined unless snapshots take room. */
+export function loadRemedyOf(
+  usage: Room,
+  largest: LargestSnapshots | undefined,
+  load: LackingLoad,
+): string | undefined {
+  const isOwn = ({ path }: { readonly path: string }): boolean => isAtOrBelow(path, load.path);
+  const unread = (usage.unread ?? []).filter((it) => !isOwn(it));
+  const unreadBytes = unread.reduce((sum, { bytes }) => sum + bytes, 0);
+  if (!largest || unreadBytes > HELPFUL_SHARE * load.bytes)
+    return snapshotRemedyOf({ ...usage, unread });
+  const word = shellWord(largest.path);
+  const text = `the snapshots of ${largest.path} take the most room (${formatSize(largest.bytes)})`;
+  if (largest.count > 1)
+    return `${text}: 'ringload snapshot list ${word}' shows them, and 'ringload snapshot remove ${word} ID' removes one`;
+  const remedy = isOwn(largest) ? MORE_ROOM : snapshotRemedyOf({ ...usage, unread: [] });
+  return `${text}: ${remedy ?? MORE_ROOM}`;
 }
 
 /** Whether the last job of some path has failed for lack of room. */

@@ -3,10 +3,14 @@ import test from 'ava';
 import type { NoteFile } from '../../src/base/model/note-file.ts';
 import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
 import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+import { loadRemedyOf } from '../../src/findings/room-checks.ts';
 import { NamedPaths } from '../../src/retention/usage/named-paths.ts';
 import { NO_READS, ReadBook } from '../../src/retention/usage/read-book.ts';
 import { ReadDates, type StoredReadDates } from '../../src/retention/usage/read-dates.ts';
-import { unreadSnapshotsOf } from '../../src/retention/usage/unread-snapshots.ts';
+import {
+  largestSnapshotsOf,
+  unreadSnapshotsOf,
+} from '../../src/retention/usage/unread-snapshots.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { setOf } from '../support/snapshot-sets.ts';
 
@@ -50,6 +54,26 @@ test('unread snapshots: the largest come first, without those that are read, hel
     { path: 's3://b/small', bytes: 3, loadedAtMs: 0 },
     { path: 's3://b/new', bytes: 9, loadedAtMs: wallMs - DAY_MS },
   ]);
+});
+
+test('room: a load is advised what would help, and never to remove all of its own directory', (t) => {
+  const sizes = { 's3://b/tiny': 4, 's3://b/train': 1000 };
+  const snapshots = SnapshotSets.of(Object.keys(sizes).map((root, at) => setOf(root, at)));
+  const cached = Object.entries(sizes).map(([path, bytes]) => ({
+    path,
+    bytes,
+    snapshotBytes: bytes,
+  }));
+  const choice = { wallMs: 100 * DAY_MS, isShown: () => true, isPinned: () => false };
+  const [state, peers] = [{ ...EMPTY_STATE, snapshots }, [{ cached, reads: [] }]];
+  const usage = { unread: unreadSnapshotsOf(state, peers, choice) };
+  const largest = largestSnapshotsOf(state, peers, choice)!;
+  const remedy = (path: string, bytes: number, count = 1): string =>
+    loadRemedyOf(usage, { ...largest, count }, { path, bytes }) ?? '';
+  t.regex(remedy('s3://b/other', 900), /run: ringload snapshot remove s3:\/\/b\/train --all$/);
+  t.regex(remedy('s3://b/train', 20), /run: ringload snapshot remove s3:\/\/b\/tiny --all$/);
+  t.regex(remedy('s3://b/train', 900), /^the snapshots of s3:\/\/b\/train take (?!.*remove)/);
+  t.regex(remedy('s3://b/train', 900, 2), /snapshot remove s3:\/\/b\/train ID' removes one$/);
 });
 
 test('read dates: each of 10,000 directories keeps the time of its last read, through a crash and a stop', async (t) => {

@@ -23,8 +23,8 @@ import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
 import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { ReadDates } from '../../retention/usage/read-dates.ts';
-import { unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
-import { snapshotRemedyOf } from '../../findings/room-checks.ts';
+import { largestSnapshotsOf, unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
+import { loadRemedyOf, type LackingLoad } from '../../findings/room-checks.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'lookups' | 'paths'>;
@@ -58,17 +58,14 @@ export class UsageService {
 
   /** The room of the caches, and the unread snapshots that the viewer may see. Some seconds old at most. */
   async room(viewer: Principal): Promise<Pick<Usage, 'room' | 'unread'>> {
-    const { calls, state } = this.#options;
-    const { members, lastSnapshot } = state.current;
-    const results = await this.#gathered.get(String(lastSnapshot), ROOM_KEPT_MS, async () => [
-      ...(await calls.usage.askAll(presentIds(members), null)).responses.values(),
-    ]);
-    return this.#room(results, viewer);
+    return this.#room(await this.#recentUsage(), viewer);
   }
 
   /** For a load that has lacked room. Undefined unless snapshots take some. */
-  async roomRemedy(viewer: Principal): Promise<string | undefined> {
-    return snapshotRemedyOf(await this.room(viewer));
+  async roomRemedy(viewer: Principal, load: LackingLoad): Promise<string | undefined> {
+    const results = await this.#recentUsage();
+    const largest = largestSnapshotsOf(this.#options.state.current, results, this.#choice(viewer));
+    return loadRemedyOf(this.#room(results, viewer), largest, load);
   }
 
   /**
@@ -108,15 +105,27 @@ export class UsageService {
     };
   }
 
+  #recentUsage(): Promise<readonly PeerUsage[]> {
+    const { calls, state } = this.#options;
+    const { members, lastSnapshot } = state.current;
+    return this.#gathered.get(String(lastSnapshot), ROOM_KEPT_MS, async () => [
+      ...(await calls.usage.askAll(presentIds(members), null)).responses.values(),
+    ]);
+  }
+
   #room(results: readonly PeerUsage[], viewer: Principal): Pick<Usage, 'room' | 'unread'> {
-    const { state, clock } = this.#options;
-    const isShown = (root: string): boolean => mayUse(viewer, root);
-    const rules = this.#options.rules();
-    const isPinned = (path: string): boolean => rules.effective(path).pinned === true;
-    const choice = { wallMs: clock.wallMs(), isShown, isPinned };
-    const unread = unreadSnapshotsOf(state.current, results, choice);
+    const unread = unreadSnapshotsOf(this.#options.state.current, results, this.#choice(viewer));
     const room = roomOf(results);
     return { ...(room && { room }), unread };
+  }
+
+  #choice(viewer: Principal) {
+    const rules = this.#options.rules();
+    return {
+      wallMs: this.#options.clock.wallMs(),
+      isShown: (root: string): boolean => mayUse(viewer, root),
+      isPinned: (path: string): boolean => rules.effective(path).pinned === true,
+    };
   }
 
   /** A row for each path that has bytes, reads, a pin or a quota. */

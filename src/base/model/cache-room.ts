@@ -24,3 +24,11 @@ export interface UnreadSnapshots {
   /** Absent: no read is known. */
   readonly lastReadAtMs?: number;
 }
+
+/** The directory whose snapshots take the most room. */
+export interface LargestSnapshots {
+  readonly path: string;
+  readonly bytes: number;
+  /** Of its snapshots. */
+  readonly count: number;
+}

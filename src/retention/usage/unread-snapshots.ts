@@ -1,5 +1,9 @@
 /** The snapshot directories that are the first to remove when the caches lack room. Pure. */
-import { UNREAD_DAYS, type UnreadSnapshots } from '../../base/model/cache-room.ts';
+import {
+  UNREAD_DAYS,
+  type LargestSnapshots,
+  type UnreadSnapshots,
+} from '../../base/model/cache-room.ts';
 import {
   currentOf,
   isHeldOrTagged,
@@ -30,12 +34,8 @@ export function unreadSnapshotsOf(
   { wallMs, isShown, isPinned }: Choice,
 ): UnreadSnapshots[] {
   const sinceMs = wallMs - UNREAD_DAYS * DAY_MS;
-  const [sizes, readTimes] = [new Map<SnapshotSet, number>(), new Map<SnapshotSet, number>()];
-  // A path below a root may have a row of its own.
-  for (const { path, snapshotBytes } of peers.flatMap(({ cached }) => cached)) {
-    const set = snapshotBytes > 0 && !isPinned(path) && state.snapshots.at(path);
-    if (set) sizes.set(set, (sizes.get(set) ?? 0) + snapshotBytes);
-  }
+  const sizes = sizesOf(state, peers, isPinned);
+  const readTimes = new Map<SnapshotSet, number>();
   for (const { path, lastReadAtMs } of peers.flatMap(({ reads }) => reads)) {
     const set = state.snapshots.at(path);
     if (set && lastReadAtMs) readTimes.set(set, Math.max(readTimes.get(set) ?? 0, lastReadAtMs));
@@ -56,4 +56,31 @@ export function unreadSnapshotsOf(
       const loadedAtMs = currentOf(set).createdAtMs;
       return { path: set.root, bytes, loadedAtMs, ...(lastReadAtMs && { lastReadAtMs }) };
     });
+}
+
+/** The directory whose snapshots take the most room, whether it is in use or not. */
+export function largestSnapshotsOf(
+  state: SnapshotState,
+  peers: readonly Pick<PeerUsage, 'cached'>[],
+  { isShown, isPinned }: Choice,
+): LargestSnapshots | undefined {
+  const [largest] = [...sizesOf(state, peers, isPinned)]
+    .filter(([set]) => isShown(set.root))
+    .sort(([, a], [, b]) => b - a)
+    .map(([set, bytes]) => ({ path: set.root, bytes, count: set.snapshots.length }));
+  return largest;
+}
+
+function sizesOf(
+  state: SnapshotState,
+  peers: readonly Pick<PeerUsage, 'cached'>[],
+  isPinned: Choice['isPinned'],
+): Map<SnapshotSet, number> {
+  const sizes = new Map<SnapshotSet, number>();
+  // A path below a root may have a row of its own.
+  for (const { path, snapshotBytes } of peers.flatMap(({ cached }) => cached)) {
+    const set = snapshotBytes > 0 && !isPinned(path) && state.snapshots.at(path);
+    if (set) sizes.set(set, (sizes.get(set) ?? 0) + snapshotBytes);
+  }
+  return sizes;
 }

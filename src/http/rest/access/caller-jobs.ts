@@ -134,7 +134,12 @@ export class CallerJobs {
     const [first, ...others] = failedFiles;
     if (state !== 'FAILED' || !failure || ![failure.code, first?.code].includes('cache_full'))
       return status;
-    const remedy = await this.#usage.roomRemedy(this.#use.caller);
+    const { listedBytes, loadedBytes, skippedBytes } = status.counters;
+    const bytes = Math.max(0, listedBytes - loadedBytes - skippedBytes);
+    const remedy = await this.#usage.roomRemedy(this.#use.caller, {
+      path: status.spec.path,
+      bytes,
+    });
     if (remedy === undefined) return status;
     const withRemedy = <Failure extends { readonly message: string }>(it: Failure): Failure => ({
       ...it,
