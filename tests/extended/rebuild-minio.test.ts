@@ -137,7 +137,7 @@ test('minio without versioning: the same story fails and names the files, and a 
   const { as, admin } = await newCluster(1);
   const failed = await as('admin', 'load', ROOT, '--from', lockFile, '--snapshot');
   t.deepEqual([failed.exitCode === 0, failed.stdout, namedIn(failed.stderr)], [false, '', GONE]);
-  t.regex(failed.stderr, /the store does not have version \w+ any more/);
+  t.regex(failed.stderr, /the store does not have version \w+/);
   t.is(await admin('cat', `${ROOT}/large`), 'version 4');
 
   const { code, logs } = await trainAlone(ROOT, 'train.lock');

@@ -13,5 +13,5 @@ export function lockOf(path: string, suffixes: readonly string[]): Promise<strin
     mtimeMs: 0,
     ...layout,
   }));
-  return text(lockText({ path, snapshot: '1-0', isPartial: () => false }, Readable.from([files])));
+  return text(lockText({ path, snapshot: '1-0', isPartial: false }, Readable.from([files])));
 }

@@ -1,50 +1,103 @@
 /** What a load from a lock file needs before its submit. `cluster/state/apply/apply-import.ts` has its rules. */
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { snapshotItems } from '../../cluster/state/kept-bytes.ts';
 import { gapsOf, gapsOfSettings } from '../../cluster/state/load-fields.ts';
 import { withCopies } from '../../cluster/state/records/job-record.ts';
 import { importOf } from '../../cluster/state/records/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { Submitted } from '../../contract/values.ts';
 import type { LockFiles } from '../../load/job/locks/lock-files.ts';
-import { requireLockable } from '../../load/job/spec/lock-file.ts';
+import { PUBLISHES_FIRST, requireLockable, shownName } from '../../load/job/spec/lock-file.ts';
+import type { LockHeader } from '../../load/job/spec/lock-reader.ts';
 import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 
 export interface ImportsOptions extends CatchUpOptions {
   readonly state: () => ClusterState;
-  readonly lockFiles: Pick<LockFiles, 'pin'>;
+  readonly lockFiles: Pick<LockFiles, 'pin' | 'digest'>;
   readonly risks: Pick<Risks, 'count'>;
   readonly segmentMaxBytes: number;
   readonly defaultSegmentBytes: number;
 }
 
-/**
- * The spec with the version of its lock file. Files are cut as the header says unless the request chooses, because
- * only then the caches can have their segments.
- * @throws ufs_*, not_found, invalid_argument
- */
-export async function withLockFile(options: ImportsOptions, spec: JobSpec): Promise<JobSpec> {
-  if (!spec.from) return spec;
-  requireLockable(spec.path);
-  const { layout, ...pinned } = await options.lockFiles.pin(spec.from.file);
-  const { defaultSegmentBytes, segmentMaxBytes } = options;
+type Import = JobSpec & Required<Pick<JobSpec, 'from'>>;
+
+interface Submit {
+  /** The request repeats one that has begun a job. */
+  readonly isDecided: boolean;
+  readonly start: (spec: JobSpec) => Promise<Submitted>;
+}
+
+/** @throws ufs_*, not_found, invalid_argument, and as `start` */
+export async function submitImport(
+  options: ImportsOptions,
+  asked: Import,
+  { isDecided, start }: Submit,
+): Promise<Submitted> {
+  requireLockable(asked.path);
+  const { header, ...pinned } = await options.lockFiles.pin(asked.from.file);
+  const spec = {
+    ...asked,
+    ...layoutOf(options, asked, header),
+    from: { ...asked.from, ...pinned },
+  };
+  const present = isDecided ? undefined : await presentImport(options, spec);
+  const answer = present ?? (await start(await withDigest(options, spec, header)));
+  const warnings = [...headerWarnings(spec, header), ...(answer.warnings ?? [])];
+  return { ...answer, ...(warnings.length > 0 && { warnings }) };
+}
+
+/** Files are cut as the header says unless the request chooses, because only then the caches can have their segments. */
+function layoutOf(
+  { defaultSegmentBytes, segmentMaxBytes }: ImportsOptions,
+  spec: JobSpec,
+  header: LockHeader | undefined,
+): Pick<JobSpec, 'segmentSizeBytes' | 'segmented'> {
   const minBytes = Math.min(JOB_LIMITS.segmentSizeMinBytes, defaultSegmentBytes);
-  const ofHeader = Math.max(layout?.segmentSizeBytes ?? defaultSegmentBytes, minBytes);
+  const ofHeader = Math.max(header?.segmentSizeBytes ?? defaultSegmentBytes, minBytes);
   return {
-    ...spec,
-    from: { ...spec.from, ...pinned },
     segmentSizeBytes: spec.segmentSizeBytes || Math.min(ofHeader, segmentMaxBytes),
-    segmented: spec.segmented && layout?.segmented !== false,
+    segmented: spec.segmented && header?.segmented !== false,
   };
 }
 
+/** The same files count once toward `maxKept`. The header only tells whether it is worth reading the entries. */
+async function withDigest(
+  { state, lockFiles }: ImportsOptions,
+  spec: Import,
+  header: LockHeader | undefined,
+): Promise<JobSpec> {
+  const { path, from, owner = '' } = spec;
+  const mayKeep =
+    header?.snapshot !== undefined &&
+    resolveSnapshot(state().snapshots.get(path), header.snapshot) &&
+    snapshotItems(state(), owner).some((it) => it.path === path);
+  const digest = mayKeep && (await lockFiles.digest(spec, from));
+  return digest ? { ...spec, from: { ...from, digest } } : spec;
+}
+
+function headerWarnings({ path }: JobSpec, header: LockHeader | undefined): string[] {
+  const { isPartial, path: origin = path } = header ?? {};
+  const warnings: string[] = [];
+  if (isPartial)
+    warnings.push(
+      `the lock file of ${path} has only a part of its snapshot: the files that its exporter could list`,
+    );
+  if (origin !== path)
+    warnings.push(
+      `the lock file was exported from ${shownName(origin)}, so ${path} has to be a copy of that`,
+    );
+  return warnings;
+}
+
 /** The answer to a request that repeats an import of its principal. Undefined if a job has something to do. */
-export async function presentImport(
+async function presentImport(
   options: ImportsOptions,
   asked: JobSpec,
 ): Promise<Submitted | undefined> {
-  if (!asked.from || asked.verify || !(await catchUp(options))) return undefined;
+  if (asked.verify || !(await catchUp(options))) return undefined;
   const root = asked.path;
   const imported = () => importOf(options.state().snapshots.get(root), asked);
   const snapshot = imported();
@@ -67,7 +120,7 @@ export function importWarnings(state: ClusterState, { path, from }: JobSpec, id 
   if (!from?.mayPublish || current === id) return [];
   return [
     current === undefined
-      ? `this load publishes the first snapshot of ${path}, so all its readers get the files of the lock file`
+      ? `${PUBLISHES_FIRST} of ${path}, so all its readers get the files of the lock file`
       : `an import publishes nothing where there is a snapshot, so readers stay on ${current}; to publish it, run: ringload snapshot rollback ${shellWord(path)} ${id}`,
   ];
 }

@@ -38,7 +38,7 @@ import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
 import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
 import { lackOf } from '../../findings/path-cause.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import { presentImport, withLockFile, type ImportsOptions } from './imports.ts';
+import { submitImport, type ImportsOptions } from './imports.ts';
 import type { LockFiles } from '../../load/job/locks/lock-files.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
@@ -51,7 +51,7 @@ export interface JobServiceOptions
     Pick<ImportsOptions, 'risks' | 'defaultSegmentBytes'>,
     Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
   readonly coordinator: Coordinator;
-  readonly lockFiles: Pick<LockFiles, 'pin' | 'receive'>;
+  readonly lockFiles: Pick<LockFiles, 'pin' | 'digest' | 'receive'>;
   readonly verifier: Pick<VerifyService, 'verify'>;
   readonly state: () => ClusterState;
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
@@ -99,7 +99,11 @@ export class JobService {
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded; as {@link IfMissing}
    */
   submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
-    if (spec.from) return this.#import(spec, attempt);
+    if (spec.from) {
+      const start = (pinned: JobSpec) => this.#start(pinned, { mayLoad: undefined, attempt });
+      const { isDecided } = attempt;
+      return submitImport(this.#options, { ...spec, from: spec.from }, { isDecided, start });
+    }
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
     return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
       mayLoad?.(missing.path);
@@ -110,12 +114,6 @@ export class JobService {
   /** See `LockFiles.receive`. */
   receiveLock(bytes: Uint8Array): Promise<string> {
     return this.#options.lockFiles.receive(bytes);
-  }
-
-  async #import(asked: JobSpec, attempt: Attempt): Promise<Submitted> {
-    const spec = await withLockFile(this.#options, asked);
-    const present = attempt.isDecided ? undefined : await presentImport(this.#options, spec);
-    return present ?? this.#start(spec, { mayLoad: undefined, attempt });
   }
 
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {

@@ -6,6 +6,7 @@ import { hashOf } from '../../auth/access-list.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
+import { PUBLISHES_FIRST } from '../../load/job/spec/lock-file.ts';
 import { type Started, textOf } from '../processes.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import { hubEndpointOf } from '../text/reader-addresses.ts';
@@ -99,8 +100,9 @@ export class OwnPeer implements Peers {
   async #load(client: RingloadClient, request: SubmitRequest): Promise<void> {
     const { plan, signal, check, terminal } = this.#services.options;
     const { jobId, followUpJobId, warnings } = await client.submit(request);
-    // An import warns that it publishes, but this cluster has no other readers.
-    if (request.from === undefined) printWarnings(terminal, warnings);
+    // This cluster has no other readers.
+    const isShown = (text: string): boolean => !text.startsWith(PUBLISHES_FIRST);
+    printWarnings(terminal, warnings?.filter(isShown));
     const failed = new AbortController();
     const waiting = AbortSignal.any([signal, failed.signal]);
     poll(() => check(), waiting).catch((thrown: unknown) => failed.abort(thrown));

@@ -91,7 +91,7 @@ function beyondPins(state: ClusterState, job: JobRecord, claimedBytes: number): 
   return Math.max(0, claimedBytes - sumOfBytes(state.pins.filter(overlaps)));
 }
 
-/** The new snapshot takes the place of those that it will push out. */
+/** The new snapshot takes the place of those that it will push out, and of those that have its files. */
 function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: number): number {
   const { snapshot, path, owner = '', keepSnapshots = 1 } = job.spec;
   if (!snapshot || !isActiveState(job.state)) return 0;
@@ -100,6 +100,7 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
   const own = all.filter((it) => countsFor(job.spec, it) && !it.isSurplus);
   const old = job.spec.from ? importsPushedOut(before, job.spec) : own.slice(keepSnapshots - 1);
   const snapshots = all.flatMap((each): SnapshotRecord[] => {
+    if (each.digest === job.spec.from?.digest) return [];
     if (!old.includes(each)) return [each];
     if (each.tags) return [{ ...each, isSurplus: true }];
     return isHeldBy(each, owner) ? [each] : [];

@@ -28,8 +28,9 @@ test.serial(
     await world.put(['exported/later'], 'two');
     await world.publish(root);
 
-    const { exitCode, stdout } = await world.run(['snapshot', 'export', root, first.id]);
+    const { exitCode, stdout, stderr } = await world.run(['snapshot', 'export', root, first.id]);
     t.is(exitCode, 0);
+    t.regex(stderr, /^ringload: warning: the version of a local file .*\nexported 4 files/);
     const [header, ...entries] = linesOf(stdout);
     const totals = entries.pop();
     t.like(header, { format: 'ringload-lock', formatVersion: 1, path: root, snapshot: first.id });
@@ -46,6 +47,8 @@ test.serial(
       linesOf(below.stdout).flatMap(({ name }) => name ?? []),
       ['line\nbreak', 'ü'],
     );
+    t.regex(below.stderr, /warning: this cluster imports only lock files of the whole/);
+    t.is((await world.run(['snapshot', 'diff', `${root}/typo`])).exitCode, 3);
     const missing = await world.run(['snapshot', 'export', root, '999999']);
     t.deepEqual([missing.stdout, missing.exitCode === 0], ['', false]);
     t.regex(missing.stderr, /has no snapshot '999999'/);
@@ -69,6 +72,8 @@ test.serial(
     const textOf = async (path: string) => (await world.run(['cat', `${root}/${path}`])).stdout;
     t.is(await textOf(`.snapshot/${stdout.trim()}/a`), 'one');
     t.is(await textOf('a'), 'second');
+    const again = await world.run(['snapshot', 'export', root, stdout.trim()]);
+    t.notRegex(again.stdout, /"link"/);
     t.is((await world.run(['load', root, '--from', file])).stdout, stdout);
   },
 );

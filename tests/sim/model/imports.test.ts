@@ -8,6 +8,7 @@ const FIRST = { a: 1, b: 2, c: 3, d: 7 };
 const CHANGES = { a: 11, b: ABSENT, e: 5 };
 const SECOND = { a: 11, c: 3, d: 7, e: 5 };
 const VISION: Caller = { by: 'vision', at: 1 };
+const SPEECH: Caller = { by: 'speech', at: 0 };
 
 /** Publishes two versions, of which the cluster keeps only the second. @returns the lock file of the first */
 async function twoVersions(scene: SnapshotScene, options = {}): Promise<string> {
@@ -159,6 +160,89 @@ test.serial(
     t.regex(cut.failure?.message ?? '', /lists\/cut line 5: the file is cut/);
     t.is(cut.counters.listedFiles, 0);
     t.is((await ended(`${BUCKET}/lists/lock`, lock)).state, 'SUCCEEDED');
+  }),
+);
+
+test.serial(
+  'imports: a partial lock file and another path get a warning, and a subdirectory a harmless remedy',
+  inScene(async (t, scene) => {
+    scene.store({ 'a/1': 1, 'b/2': 2 });
+    await scene.publish();
+    const part = await scene.export(SPEECH, ROOT);
+    await imported(scene, part);
+    scene.bucket.put(`${BUCKET}/lists/part`, Buffer.from(part));
+    const stored = { path: ROOT, from: `${BUCKET}/lists/part` };
+    for (const { warnings } of [
+      await scene.import(ADMIN, part, { path: ROOT }),
+      await scene.ask(ADMIN, 'POST /v1/jobs', {}, stored),
+    ])
+      t.regex(warnings?.join() ?? '', /has only a part of its snapshot/);
+    const whole = await scene.import(ADMIN, await scene.export(ADMIN, ROOT), { path: ROOT });
+    t.is(whole.warnings, undefined);
+
+    const below = await scene.export(SPEECH, `${ROOT}/a`);
+    await t.throwsAsync(scene.import(SPEECH, below, { path: `${ROOT}/a` }), {
+      message: /^conflict: (?!.*remove).* ringload run --load s3:\/\/b\/d\/a,from=FILE$/,
+    });
+    scene.bucket.isVersioned = true;
+    const { warnings } = await scene.import(VISION, below, { path: ROOT });
+    t.regex(warnings?.join() ?? '', /exported from 's3:\/\/b\/d\/a'/);
+    const { failedFiles } = await imported(scene, below, {}, VISION);
+    t.regex(failedFiles[0]?.message ?? '', /^the store has no such file at present, and to search/);
+  }),
+);
+
+test.serial(
+  'imports: the files of a tag count once toward maxKept, and other files under its id do not',
+  inScene(async (t, scene) => {
+    const path = `${BUCKET}/d2`;
+    const publish = async (fill: number) => {
+      scene.bucket.put(`${path}/f`, Buffer.alloc(300 * 1024, fill), 0, `v${fill}`);
+      const { snapshotId = '' } = await scene.publish({ path, replicas: 1 });
+      return { id: snapshotId, lock: await scene.export(ADMIN, path) };
+    };
+    const first = await publish(1);
+    await scene.ask(SPEECH, 'POST /v1/snapshots/tag', {}, { path, tag: 'paper' });
+    const second = await publish(2);
+    const load = { path, replicas: 1 };
+    const other = await imported(scene, second.lock.replace(second.id, first.id), load, SPEECH);
+    t.is(other.failure?.code, 'limit_exceeded');
+    t.like(await imported(scene, first.lock, load, SPEECH), { state: 'SUCCEEDED' });
+  }),
+);
+
+test.serial(
+  'imports: a live store takes them, also when it has no file left, and plans compare with its snapshot',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    await scene.ask(ADMIN, 'PATCH /v1/mounts', {}, { path: BUCKET, writes: 'live', force: true });
+    await scene.sleep(5000);
+    await scene.write({ c: 13 });
+    const plan = await scene.ask(ADMIN, 'POST /v1/plan', {}, { path: ROOT, snapshot: true });
+    t.deepEqual(
+      plan.changes?.examples.map(({ kind, path }) => [kind, path]),
+      [['replaced', `${ROOT}/c`]],
+    );
+    scene.store({ a: ABSENT, c: ABSENT, d: ABSENT, e: ABSENT });
+    const { snapshotId } = await imported(scene, lock);
+    t.deepEqual(await contents(scene, snapshotId), FIRST);
+    scene.store({ a: 31 });
+    await scene.sleep(5000);
+    t.deepEqual(await scene.listed(), { a: 31 });
+  }),
+);
+
+test.serial(
+  'diff: a path that neither snapshot has is an error, and one that either has is none',
+  inScene(async (t, scene) => {
+    scene.store({ a: 1, 'old/b': 2 });
+    await scene.publish();
+    scene.store({ 'old/b': ABSENT, 'new/c': 3 });
+    await scene.publish();
+    const diff = (name: string) =>
+      scene.ask(ADMIN, 'GET /v1/snapshots/diff', { path: `${ROOT}/${name}` });
+    for (const name of ['a', 'old', 'new']) await diff(name);
+    await t.throwsAsync(diff('typo'), { message: /^not_found: neither .* at s3:\/\/b\/d\/typo$/ });
   }),
 );
 

@@ -46,7 +46,7 @@ export async function untilImported(
     .catch((thrown: unknown) => {
       // The cluster does not know the name of a local file.
       const { code, message, details } = toRingloadError(thrown);
-      const named = message.replace('--from FILE', () => `--from ${shellWord(submit.from ?? '')}`);
+      const named = message.replace(/(?<=--from |,from=)FILE/, () => shellWord(submit.from ?? ''));
       throw named === message ? thrown : new RingloadError(code, named, { details });
     });
   const { outcome, snapshot, warnings: said, followUpJobId: jobId = answer.jobId } = answer;

@@ -34,6 +34,12 @@ export function importObstacle(state: ClusterState, spec: RecordedSpec): string 
   return `${path} has no snapshot, so all its readers would get the files of this import; to publish them, run: ringload load ${shellWord(path)} --from FILE --snapshot`;
 }
 
+/** @param root a directory with snapshots above or below the path */
+export function nestedImportText(path: string, root: string): string {
+  const alone = `ringload run --load ${shellWord(path)},from=FILE`;
+  return `${path} takes no import, because ${root} has snapshots, and one such path must not be below another; export and import ${root} instead, or use this lock file without the cluster: ${alone}`;
+}
+
 /**
  * The set with the snapshot of an import that has SUCCEEDED. If its maker has imported the same files before, that
  * snapshot gets the new records, and keeps its id and its place among the writes.

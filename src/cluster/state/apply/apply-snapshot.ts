@@ -28,7 +28,7 @@ import { LOADS_FORMAT } from '../records/changes.ts';
 import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
 import { settingsOf } from '../load-fields.ts';
-import { importObstacle, withImport } from './apply-import.ts';
+import { importObstacle, nestedImportText, withImport } from './apply-import.ts';
 
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
 const HOLDER_MAX_COUNT = 2000;
@@ -82,6 +82,7 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
     (root) => root !== path && (isAtOrBelow(root, path) || isAtOrBelow(path, root)),
   );
   if (nested !== undefined) {
+    if (spec.from) return nestedImportText(path, nested);
     const text = `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
     const remedy = `their maker or an admin removes them with: ringload snapshot remove ${shellWord(nested)} --all`;
     return knowsDataSets(state) ? `${text}; ${remedy}` : text;

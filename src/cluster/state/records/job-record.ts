@@ -62,6 +62,8 @@ export interface LockSource {
   readonly role: 'load' | 'admin';
   /** Its snapshot may be the first of the directory, which is the current one. */
   readonly mayPublish?: true;
+  /** Of the snapshot that it will make. Known only if its principal may keep the same files already. */
+  readonly digest?: string;
 }
 
 /** Equal for the imports of one lock file. Empty for any other load. */

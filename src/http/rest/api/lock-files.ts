@@ -6,7 +6,7 @@ import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { pathText } from '../../../load/job/spec/fields.ts';
 import { lockText, SENT_LOCK_LIMITS, tooLarge } from '../../../load/job/spec/lock-file.ts';
 import { mayUse } from '../../../read/rights/principal.ts';
-import { snapshotFiles } from '../../../read/snapshots/snapshot-files.ts';
+import { snapshotFiles, type ListedSnapshot } from '../../../read/snapshots/snapshot-files.ts';
 import { problemOf } from '../problem.ts';
 import { beginLiveResponse, clientGone, LINES_TYPE } from '../reply.ts';
 import { json, raw, route, type Call, type Route } from '../route.ts';
@@ -60,8 +60,7 @@ export const LOCK_ROUTES = [
 async function sendLock(call: Call, path: string, name: string): Promise<void> {
   const { ctx, caller, services } = call;
   const snapshot = await snapshotAt(call, path, name);
-  const isPartial = (count: number): boolean =>
-    !mayUse(caller, path) || (path === snapshot.root && count < snapshot.fileCount);
+  const isPartial = !mayUse(caller, path) || (await hidesLinks(call, snapshot, path));
   const files = snapshotFiles(services.files, snapshot, path);
   const pieces = lockText({ path, snapshot: snapshot.id, isPartial }, files);
   // An early failure gets its status.
@@ -79,4 +78,12 @@ async function sendLock(call: Call, path: string, name: string): Promise<void> {
   } finally {
     ctx.res.end();
   }
+}
+
+/** The header says so, because an import of a large file reads no more before it responds. */
+async function hidesLinks(call: Call, snapshot: ListedSnapshot, path: string): Promise<boolean> {
+  if (path !== snapshot.root || !call.links.concern(path)) return false;
+  let count = 0;
+  for await (const page of snapshotFiles(call.services.files, snapshot)) count += page.length;
+  return count < snapshot.fileCount;
 }

@@ -2,10 +2,12 @@
 import { sleep, withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { KIB, MIB } from '../../../base/units.ts';
+import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
 import type { LockSource } from '../../../cluster/state/records/job-record.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
-import { sentLockOf, type LockEntry } from '../spec/lock-file.ts';
-import { LockReader, type LockLayout } from '../spec/lock-reader.ts';
+import { SENT_LOCK_LIMITS, sentLockOf, type LockEntry } from '../spec/lock-file.ts';
+import { LockReader, type LockHeader } from '../spec/lock-reader.ts';
+import type { JobSpec } from '../spec/spec.ts';
 import type { SentLocks } from './sent-locks.ts';
 
 export interface LockFilesOptions {
@@ -28,6 +30,7 @@ const SENT_NAME = 'the lock file';
 
 export class LockFiles {
   readonly #options: LockFilesOptions;
+  readonly #askOnce: Ask = (request) => withTimeout(this.#options.clock, PIN_TIMEOUT_MS, request);
 
   constructor(options: LockFilesOptions) {
     this.#options = options;
@@ -49,9 +52,9 @@ export class LockFiles {
    * The version of the file that every leader of the job reads, and what its header says.
    * @throws ufs_*, not_found, invalid_argument
    */
-  async pin(file: string): Promise<Pinned & { readonly layout: LockLayout | undefined }> {
-    const { stores, clock } = this.#options;
-    const ask: Ask = (request) => withTimeout(clock, PIN_TIMEOUT_MS, request);
+  async pin(file: string): Promise<Pinned & { readonly header: LockHeader | undefined }> {
+    const { stores } = this.#options;
+    const ask = this.#askOnce;
     const sent = sentLockOf(file);
     const { version, sizeBytes } = sent
       ? { version: sent.id, sizeBytes: sent.sizeBytes }
@@ -59,8 +62,29 @@ export class LockFiles {
     const pinned = { file, version, sizeBytes };
     const reader = new LockReader(nameOf(file));
     for await (const _entries of this.#read(reader, this.#bytes(pinned, ask)))
-      if (reader.layout) break;
-    return { ...pinned, layout: reader.layout };
+      if (reader.header) break;
+    return { ...pinned, header: reader.header };
+  }
+
+  /**
+   * The digest that the snapshot of this import will have. Undefined if the file is too large to be read within a
+   * request, or has a fault, which its job reports.
+   */
+  async digest(spec: JobSpec, source: Pinned): Promise<string | undefined> {
+    if (source.sizeBytes > SENT_LOCK_LIMITS.maxBytes) return undefined;
+    const { path: root, segmentSizeBytes, segmented } = spec;
+    const sum = new DigestSum();
+    const reader = new LockReader(nameOf(source.file), true);
+    try {
+      for await (const entries of this.#read(reader, this.#bytes(source, this.#askOnce)))
+        for (const { suffix, version, sizeBytes } of entries) {
+          const path = root + suffix;
+          sum.add(recordDigestText({ path, version, sizeBytes, segmentSizeBytes, segmented }));
+        }
+    } catch {
+      return undefined;
+    }
+    return sum.toString();
   }
 
   /** As `LockReader.read`. */

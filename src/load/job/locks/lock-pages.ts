@@ -4,8 +4,9 @@
  * A file in a store is read to its end before the first page, so nothing is loaded from one that is cut or edited.
  * A new leader reads the file again, up to the cursor of the checkpoint.
  *
- * Symbolic links decide rights, and anybody can write a lock file. So in a store with links each entry is looked up.
- * Nothing shows where a version that is gone came from, so a principal with paths cannot take it from the caches.
+ * Symbolic links decide rights, and anybody can write a lock file. So its `link` is never read, and in a store with
+ * links each entry is looked up. Nothing shows where a version that is gone came from, so a principal with paths can
+ * neither take it from the caches, nor read it in the import of another.
  */
 import { invalidArgument, toRingloadError, toWireError } from '../../../base/errors.ts';
 import type { WireError } from '../../../base/errors.ts';
@@ -18,7 +19,7 @@ import { hasLinks, kindOf } from '../../../stores/table.ts';
 import type { ListPage, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { PageSource } from '../listing/root-pages.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
-import { sentLockOf, type LockEntry } from '../spec/lock-file.ts';
+import { sentLockOf, UNKNOWN_TARGET, type LockEntry } from '../spec/lock-file.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { Ask, LockFiles } from './lock-files.ts';
 import { missingVersionError } from './missing-version.ts';
@@ -70,7 +71,7 @@ export class LockPages implements PageSource {
     const objects = entries.map((entry) => this.#objectOf(entry));
     if (hasLinks(spec.path))
       await forEachAtOnce([...objects.entries()], LOOKUPS_AT_ONCE, async ([at, object]) => {
-        if (!object.refusal) objects[at] = await this.#withLink(object, entries[at]?.linkTarget);
+        if (!object.refusal) objects[at] = await this.#withLink(object);
       });
     const cursor = (reading.cursor = objects.at(-1)?.path ?? after);
     this.#reading = reading;
@@ -88,7 +89,7 @@ export class LockPages implements PageSource {
     return asksChecksum ? { ...object, mayHaveChecksum: true } : object;
   }
 
-  async #withLink(object: UfsObject, named = ''): Promise<UfsObject> {
+  async #withLink(object: UfsObject): Promise<UfsObject> {
     const { stores, ask, spec } = this.#options;
     const { path } = object;
     const found = await ask((signal) => stores.storeOf(path).stat(path, signal)).catch(
@@ -101,7 +102,7 @@ export class LockPages implements PageSource {
     const current = 'version' in found && found.version === object.version ? found : undefined;
     if (current && isWithinLimit(current, spec))
       return { ...object, linkTarget: current.linkTarget ?? '' };
-    if (!spec.linksWithin) return { ...object, linkTarget: named };
+    if (!spec.linksWithin) return { ...object, linkTarget: UNKNOWN_TARGET };
     // The same for a foreign link and for a missing file, so that it tells nothing about the files of others.
     const gone = { code: 'ufs_changed', message: '' } as const;
     return { ...object, refusal: missingVersionError(object, gone) };

@@ -6,14 +6,15 @@ import type { UfsObject } from '../../../stores/under-store.ts';
 /** @param refusal of the store, which has another version of the file, or none */
 export function missingVersionError({ version }: UfsObject, refusal: WireError): WireError {
   const { code, details: { lackingRight, needsAdmin } = {} } = refusal;
-  const change = `the store has ${code === 'ufs_not_found' ? 'deleted' : 'replaced'} version ${version}`;
+  // The file may never have existed, so nothing is said of its past.
+  const found = `the store has ${code === 'ufs_not_found' ? 'no such file' : 'another version'} at present`;
   if (needsAdmin === true) {
-    const message = `${change}, and to fetch an old version needs the role admin, or the store's setting oldVersions=load`;
+    const message = `${found}, and to search its old versions for ${version} needs the role admin, or the store's setting oldVersions=load`;
     return { code: 'forbidden', message };
   }
   const message =
     typeof lackingRight === 'string'
-      ? `${change}, and ${lackingRightText(lackingRight)}, with which a bucket with versioning gives it`
-      : `the store does not have version ${version} any more`;
+      ? `${found}, and ${lackingRightText(lackingRight)}, with which a bucket with versioning is searched for ${version}`
+      : `the store does not have version ${version}`;
   return { code, message };
 }

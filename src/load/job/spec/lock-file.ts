@@ -22,6 +22,9 @@ export function tooLarge(name: string): RingloadError {
   return new RingloadError('payload_too_large', message);
 }
 
+/** How the warning begins that an import becomes the current snapshot. */
+export const PUBLISHES_FIRST = 'this load publishes the first snapshot';
+
 /** What a load names as `from` for a file that was sent. @param id a hash of its bytes */
 export function sentNameOf(id: string, sizeBytes: number): string {
   return `sent:${id}-${sizeBytes}`;
@@ -39,7 +42,17 @@ export interface LockEntry {
   readonly sizeBytes: number;
   readonly version: string;
   readonly mtimeMs: number;
-  readonly linkTarget: string | undefined;
+}
+
+/** The `linkTarget` of an imported file whose origin nothing shows. It is among the paths of no principal. */
+export const UNKNOWN_TARGET = 'file://';
+
+/** A name for a message, which stays on one line. */
+export function shownName(name: string): string {
+  return quoted(name).replace(
+    /\p{Cc}/gu,
+    (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`,
+  );
 }
 
 /** The last line. */
@@ -106,8 +119,8 @@ export interface LockOrigin {
   /** The names are relative to this path. */
   readonly path: string;
   readonly snapshot: string;
-  /** Whether the snapshot has further files at the path. Asked at the end. */
-  readonly isPartial: (count: number) => boolean;
+  /** The snapshot has further files at the path. */
+  readonly isPartial: boolean;
 }
 
 /**
@@ -120,6 +133,7 @@ export async function* lockText(
 ): AsyncGenerator<string, undefined> {
   requireLockable(path);
   const sum = new LockSum();
+  const partial = isPartial && { partial: true };
   for await (const page of pages) {
     const [first] = sum.count === 0 ? page : [];
     const header = first && {
@@ -129,12 +143,12 @@ export async function* lockText(
       snapshot,
       segmentSize: first.segmentSizeBytes,
       ...(!first.segmented && { segmented: false }),
+      ...partial,
     };
     const entries = page.map((file) => entryOf(file, nameOf(file.path.slice(path.length)), sum));
     yield (header ? [header, ...entries] : entries).map(lineOf).join('');
   }
-  if (sum.count > 0)
-    yield lineOf({ ...sum.totals(), ...(isPartial(sum.count) && { partial: true }) });
+  if (sum.count > 0) yield lineOf({ ...sum.totals(), ...partial });
 }
 
 function entryOf(file: FileRecord, name: string, sum: LockSum): object {
@@ -144,10 +158,10 @@ function entryOf(file: FileRecord, name: string, sum: LockSum): object {
     (lacksValidator(version) && 'its server tells neither an ETag nor a time');
   if (fault)
     throw invalidArgument(
-      `no lock file can name ${quoted(path)}: ${fault}; make a snapshot without it by --exclude`,
+      `no lock file can name ${shownName(path)}: ${fault}; make a snapshot without it by --exclude`,
     );
   const versionId = attributes?.find(([field]) => field === 'x-amz-version-id')?.[1];
-  const link = linkTarget === '' ? undefined : linkTarget;
+  const link = linkTarget === '' || linkTarget === UNKNOWN_TARGET ? undefined : linkTarget;
   return { name, size, version, mtimeMs, versionId, link, check: sum.add(name, size, version) };
 }
 

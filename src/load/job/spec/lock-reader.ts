@@ -8,12 +8,16 @@ import { invalidArgument, toRingloadError, type RingloadError } from '../../../b
 import { encodingOf } from '../../../base/text/saved-text.ts';
 import { comparePaths, textFault } from '../../../stores/path.ts';
 import { lacksValidator } from '../../../stores/validators.ts';
-import { quoted } from './canonical-path.ts';
 import { leadsOutside, LOCK_FORMAT, LOCK_FORMAT_VERSION, LockSum, suffixOf } from './lock-file.ts';
-import { SENT_LOCK_LIMITS, tooLarge, type LockEntry } from './lock-file.ts';
+import { SENT_LOCK_LIMITS, shownName, tooLarge, type LockEntry } from './lock-file.ts';
 
-/** How the files of the snapshot were cut. */
-export interface LockLayout {
+/** Anybody can write it, so it only serves as a hint. */
+export interface LockHeader {
+  /** Where the file was exported. */
+  readonly path: string | undefined;
+  readonly snapshot: string | undefined;
+  readonly isPartial: boolean;
+  /** How the files of the snapshot were cut. */
   readonly segmentSizeBytes: number | undefined;
   readonly segmented: boolean;
 }
@@ -31,7 +35,7 @@ const RESTORE = 'restore the file, or export it again';
 
 export class LockReader {
   /** Undefined until the first line is read. */
-  layout: LockLayout | undefined;
+  header: LockHeader | undefined;
   readonly #name: string;
   readonly #isSent: boolean;
   readonly #sum = new LockSum();
@@ -70,11 +74,11 @@ export class LockReader {
       throw this.#refused(`its gzip is cut or damaged (${message}); ${RESTORE}`, this.#line + 1);
     }
     const last = (this.#rest + (this.#decoder?.decode() ?? '')).trimEnd();
-    const isCut = this.layout !== undefined && last !== '' && !last.endsWith('}');
+    const isCut = this.header !== undefined && last !== '' && !last.endsWith('}');
     if (isCut && !this.#hasEnded)
       throw this.#refused(`the file is cut within this line; ${RESTORE}`, this.#line + 1);
     if (last !== '') yield this.#takeLines([last]);
-    if (!this.layout) throw this.#refused('the file is empty, so its export may have failed', 1);
+    if (!this.header) throw this.#refused('the file is empty, so its export may have failed', 1);
     if (!this.#hasEnded)
       throw this.#refused(`the file is cut after this line, and lacks its totals; ${RESTORE}`);
   }
@@ -99,7 +103,7 @@ export class LockReader {
       this.#emptyCount = isEmpty ? this.#emptyCount + 1 : 0;
       if (isEmpty && this.#emptyCount <= EMPTY_LINE_MAX_COUNT) continue;
       const fields = line.length <= LINE_MAX_LENGTH ? objectIn(line) : undefined;
-      if (!this.layout) this.layout = this.#layoutIn(fields, line);
+      if (!this.header) this.header = this.#headerIn(fields, line);
       else if (this.#hasEnded) throw this.#refused(`text follows the totals; ${RESTORE}`);
       else if (!fields) throw this.#refused(`it is no JSON object; ${RESTORE}`);
       else if ('name' in fields) entries.push(this.#entryIn(fields));
@@ -108,44 +112,51 @@ export class LockReader {
     return entries;
   }
 
-  #layoutIn(fields: Fields | undefined, line: string): LockLayout {
+  #headerIn(fields: Fields | undefined, line: string): LockHeader {
     if (line.startsWith('version https://git-lfs'))
       throw this.#refused("it is a pointer of Git LFS: 'git lfs pull' fetches the file");
     if (fields?.['format'] !== LOCK_FORMAT)
       throw this.#refused(
         "it is not the header of a lock file, as 'ringload snapshot export' writes it",
       );
-    const { formatVersion, segmentSize, segmented } = fields;
-    if (formatVersion !== LOCK_FORMAT_VERSION)
+    const { formatVersion, path, snapshot, partial, segmentSize, segmented } = fields;
+    if (isCount(formatVersion) && formatVersion > LOCK_FORMAT_VERSION)
       throw this.#refused(
-        `its formatVersion is not ${LOCK_FORMAT_VERSION}, so it needs a newer version of Ringload`,
+        `its formatVersion is ${formatVersion}, so it needs a newer version of Ringload`,
       );
+    if (formatVersion !== LOCK_FORMAT_VERSION)
+      throw this.#refused(`formatVersion must be the number ${LOCK_FORMAT_VERSION}; ${RESTORE}`);
     const isSize = isCount(segmentSize) && segmentSize > 0;
     if (!isSize && segmentSize !== undefined)
       throw this.#refused('segmentSize must be a whole number above 0');
-    return { segmentSizeBytes: segmentSize, segmented: segmented !== false };
+    return {
+      path: typeof path === 'string' ? path : undefined,
+      snapshot: typeof snapshot === 'string' ? snapshot : undefined,
+      isPartial: partial === true,
+      segmentSizeBytes: segmentSize,
+      segmented: segmented !== false,
+    };
   }
 
-  #entryIn({ name, size, version, mtimeMs = 0, link, check }: Fields): LockEntry {
+  #entryIn({ name, size, version, mtimeMs = 0, check }: Fields): LockEntry {
     if (typeof name !== 'string' || name === '' || textFault(name))
       throw this.#refused('name must be the text of a path');
-    if (leadsOutside(name)) throw this.#refused(`${quoted(name)} lies outside the directory`);
-    if (!isCount(size)) throw this.#refused(`the size of ${quoted(name)} must be a whole number`);
+    if (leadsOutside(name)) throw this.#refused(`${shownName(name)} lies outside the directory`);
+    if (!isCount(size))
+      throw this.#refused(`the size of ${shownName(name)} must be a whole number`);
     if (typeof version !== 'string' || !VERSION.test(version) || lacksValidator(version))
-      throw this.#refused(`the version of ${quoted(name)} must be an ETag, or a store's own`);
+      throw this.#refused(`the version of ${shownName(name)} must be an ETag, or a store's own`);
     if (typeof mtimeMs !== 'number' || Math.abs(mtimeMs) > DATE_MAX_MS)
-      throw this.#refused(`mtimeMs of ${quoted(name)} must be milliseconds since 1970`);
-    if (link !== undefined && typeof link !== 'string')
-      throw this.#refused(`the link of ${quoted(name)} must be text`);
+      throw this.#refused(`mtimeMs of ${shownName(name)} must be milliseconds since 1970`);
     if (this.#sum.add(name, size, version) !== check && check !== undefined)
-      throw this.#refused(`the entry of ${quoted(name)} was edited; ${RESTORE}`);
+      throw this.#refused(`the entry of ${shownName(name)} was edited; ${RESTORE}`);
     const suffix = suffixOf(name);
     if (this.#last !== undefined && comparePaths(this.#last, suffix) >= 0)
       throw this.#refused(
-        `${quoted(name)} is ${this.#last === suffix ? 'named twice' : 'out of order'}; ${RESTORE}`,
+        `${shownName(name)} is ${this.#last === suffix ? 'named twice' : 'out of order'}; ${RESTORE}`,
       );
     this.#last = suffix;
-    return { suffix, sizeBytes: size, version, mtimeMs, linkTarget: link };
+    return { suffix, sizeBytes: size, version, mtimeMs };
   }
 
   #end({ count, digest, error }: Fields): void {

@@ -55,6 +55,7 @@ export const jobSpec = named('JobSpec', {
       sizeBytes: count,
       role: described(choice(['load', 'admin']), 'of the principal, for old versions in the store'),
       mayPublish: optional(yes, 'the request had `snapshot`'),
+      digest: optional(text, 'of its files, if the principal may keep the same ones already'),
     }),
     'the lock file of an import',
   ),

@@ -56,6 +56,11 @@ test('lock reader: an edit is refused with its line and its cause', async (t) =>
     [[a, b, c, totals], /line 1: it is not the header/],
     [['version https://git-lfs.github.com/spec/v1'], /line 1: it is a pointer of Git LFS/],
     [[header.replace('"formatVersion":1', '"formatVersion":2')], /line 1: .*newer version/],
+    ...['"1"', '0', 'null'].map((value): [string[], RegExp] => [
+      [header.replace('"formatVersion":1', `"formatVersion":${value}`)],
+      /line 1: formatVersion must be the number 1/,
+    ]),
+    [[header, a, named('b\n\u001b[2J')], /line 3: the entry of 'b\\x0a\\x1b\[2J' was edited/],
     [[header.replace(/"segmentSize":\d+/, '"segmentSize":0')], /line 1: segmentSize/],
     [
       [header, a, b.replace('"size":1', '"size":2'), c, totals],
