@@ -1,5 +1,5 @@
 /** `ringload run --cluster`, against a real peer with TLS and tokens. The hosts of a job are processes. */
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import type { SnapshotList } from '../../src/contract/values.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { principalOf } from '../fault/doors.ts';
@@ -110,6 +110,47 @@ test('run --cluster: hosts share a snapshot until a rollback, and a killed job l
   await world.publish('newest');
   t.like(await world.run('a', hostOfList('a')), { code: 0, saw: back });
   t.deepEqual([await site.leftovers(), await world.holders()], [[], []]);
+});
+
+further('run --cluster: hosts with a lock file get its files, or fail', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, path, access } = world;
+  const env = { ...access, RINGLOAD_TOKEN: 'writer' };
+  for (const version of ['old', 'newer']) {
+    await world.publish(version);
+    const { stdout } = await runInside(['snapshot', 'export', path], { env });
+    const partial = stdout.replace('"segmentSize"', '"partial":true,"segmentSize"');
+    await writeFile(site.at(`${version}.lock`), partial);
+  }
+  const loadOf = (version: string) => ['--load', `${path},from=${site.at(`${version}.lock`)}`];
+  const script = `echo "saw $(${RUN.slice(0, -1).join(' ')} cat "$RINGLOAD_SNAPSHOT_PATH/version")"`;
+  const run = (host: string, version: string) =>
+    world.run(host, [...hostOfList(host), ...loadOf(version)], script, env);
+  t.like(await run('a', 'old'), { code: 0, saw: 'old' });
+  const other = await run('b', 'newer');
+  t.like(other, { code: 1, saw: undefined });
+  t.regex(other.logs, /give all hosts the same lock file/);
+
+  // The same import, whichever command asks for it.
+  const loaded = await runInside(['load', path, '--from', site.at('old.lock'), '--verify'], {
+    env,
+  });
+  t.is(loaded.exitCode, 0, loaded.stderr);
+  t.is((await world.snapshots()).filter(({ imported }) => imported).length, 2);
+
+  const mount = site.store.mount.replace('s3://bucket', `${path},from=newer.lock`);
+  const lone = [...RUN, '--load', mount, '--cache-size', '128MiB', '--', 'echo', 'has trained'];
+  const alone = await site.launch(lone);
+  t.is((await alone.exited).code, 0, alone.logs());
+  t.regex(alone.logs(), /warning: .* has only a part of its snapshot/);
+  t.notRegex(alone.logs(), /publishes/);
+  for (const name of ['version', ...(await readdir(site.at('copy')))])
+    await site.store.delete(name);
+  const gone = await site.launch(lone);
+  t.not((await gone.exited).code, 0);
+  t.regex(gone.logs(), /\/version {2}ufs_\w+: the store /);
+  t.notRegex(gone.logs(), /has trained/);
 });
 
 further('run --cluster: it loads what is missing, and publishes over nothing', async (t) => {

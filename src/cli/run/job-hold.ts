@@ -41,13 +41,33 @@ export class JobHold {
    * @returns the id of the job's snapshot @throws conflict while a peer of 0.7.0 runs
    */
   async join(path: string, current: string): Promise<string> {
+    const id = await this.#take(path, 'current', current);
+    if (id !== current) {
+      this.#context.terminal.message(`this host takes snapshot ${id}, as the job's other hosts do`);
+    }
+    return id;
+  }
+
+  /**
+   * The same files give the same import, which the hold keeps for the late hosts.
+   * @param own the id of this host's import @throws conflict if the job has another snapshot
+   */
+  async joinWithImport(path: string, own: string): Promise<string> {
+    const id = await this.#take(path, own, own);
+    if (id === own) return id;
+    const message = `the job has snapshot ${id} of ${path}, but the lock file of this host gives ${own}; give all hosts the same lock file, and a new job another name with --job`;
+    throw new RingloadError('conflict', message);
+  }
+
+  /** @param wanted what the job gets if it has no snapshot yet @param current its id, as this host knows it */
+  async #take(path: string, wanted: string, current: string): Promise<string> {
     const { waitMaxMs = Infinity } = this.#cluster;
     const untilMs = performance.now() + waitMaxMs;
     await this.#untilLeader(path);
     const waiting = { wait: true, waitMaxMs: untilMs - performance.now() };
     // Before the request, whose response may never come.
     this.#paths.set(path, undefined);
-    const id = await whilePending(this.#context, waiting, () => this.#ask(path, 'current')).catch(
+    const id = await whilePending(this.#context, waiting, () => this.#ask(path, wanted)).catch(
       (thrown: unknown) => {
         if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
         this.#paths.delete(path);
@@ -56,9 +76,6 @@ export class JobHold {
       },
     );
     this.#paths.set(path, id);
-    if (id !== current) {
-      this.#context.terminal.message(`this host takes snapshot ${id}, as the job's other hosts do`);
-    }
     // It ends with the job.
     this.#renew(path, id).catch(() => undefined);
     return id;

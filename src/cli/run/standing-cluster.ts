@@ -113,12 +113,16 @@ export class StandingCluster implements Peers {
 
   /** The one place that decides which snapshot the job reads. @returns its id; undefined: the path stays plain */
   async #choose({ path, snapshot, from }: WantedPath): Promise<string | undefined> {
-    if (from !== undefined) return this.#load(path, { from }, untilImported);
+    const isAlone = this.#options.plan.place.hostCount === 1;
+    if (from !== undefined) {
+      const own = await this.#load(path, { from }, untilImported);
+      return own === undefined || isAlone ? own : this.#jobHold.joinWithImport(path, own);
+    }
     if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#prefetch(path);
     const current = await (isLive ? this.#idOf(path, 'current') : this.#loadIfMissing(path, true));
-    if (current === undefined || this.#options.plan.place.hostCount === 1) return current;
+    if (current === undefined || isAlone) return current;
     return this.#jobHold.join(path, current);
   }
 
