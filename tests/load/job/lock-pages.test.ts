@@ -1,7 +1,8 @@
-/** The listing of an import in a store with symbolic links. */
+/** What an import makes of its entries: their links, and the versions that the store lacks. */
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { LockPages, type LockPagesOptions } from '../../../src/load/job/locks/lock-pages.ts';
+import { missingVersionError } from '../../../src/load/job/locks/missing-version.ts';
 import { LockReader } from '../../../src/load/job/spec/lock-reader.ts';
 import { staysWithin } from '../../../src/read/rights/link-rights.ts';
 import type { Principal } from '../../../src/read/rights/principal.ts';
@@ -32,4 +33,14 @@ test('lock pages: only the store says where a file leads, whatever link its entr
       [false, true, false],
     );
   }
+});
+
+test('lock pages: a missing version is not said to have existed', (t) => {
+  const object = { path: 's3://b/typo', sizeBytes: 1, version: 'v1', mtimeMs: 0 };
+  for (const code of ['ufs_not_found', 'ufs_changed'] as const)
+    for (const details of [{}, { needsAdmin: true }, { lackingRight: 's3:ListBucketVersions' }]) {
+      const { message } = missingVersionError(object, { code, message: '', details });
+      t.regex(message, /\bv1\b/);
+      t.notRegex(message, /deleted|replaced|any more/);
+    }
 });

@@ -184,11 +184,8 @@ test.serial(
     await t.throwsAsync(scene.import(SPEECH, below, { path: `${ROOT}/a` }), {
       message: /^conflict: (?!.*remove).* ringload run --load s3:\/\/b\/d\/a,from=FILE$/,
     });
-    scene.bucket.isVersioned = true;
     const { warnings } = await scene.import(VISION, below, { path: ROOT });
     t.regex(warnings?.join() ?? '', /exported from 's3:\/\/b\/d\/a'/);
-    const { failedFiles } = await imported(scene, below, {}, VISION);
-    t.regex(failedFiles[0]?.message ?? '', /^the store has no such file at present, and to search/);
   }),
 );
 
@@ -215,12 +212,12 @@ test.serial(
   'imports: a live store takes them, also when it has no file left, and plans compare with its snapshot',
   inScene(async (t, scene) => {
     const lock = await twoVersions(scene);
-    await scene.ask(ADMIN, 'PATCH /v1/mounts', {}, { path: BUCKET, writes: 'live', force: true });
+    await scene.ask(ADMIN, 'PATCH /v1/mounts', { force: 'true' }, { path: BUCKET, writes: 'live' });
     await scene.sleep(5000);
     await scene.write({ c: 13 });
     const plan = await scene.ask(ADMIN, 'POST /v1/plan', {}, { path: ROOT, snapshot: true });
     t.deepEqual(
-      plan.changes?.examples.map(({ kind, path }) => [kind, path]),
+      plan.changes?.examples?.map(({ kind, path }) => [kind, path]),
       [['replaced', `${ROOT}/c`]],
     );
     scene.store({ a: ABSENT, c: ABSENT, d: ABSENT, e: ABSENT });

@@ -101,7 +101,12 @@ export const SILENT_ROOMS = new Rooms({
 const noImport = (): never => {
   throw new Error('the test has no import');
 };
-export const NO_LOCK_FILES = { entries: noImport, pin: noImport, receive: noImport };
+export const NO_LOCK_FILES = {
+  entries: noImport,
+  pin: noImport,
+  digest: noImport,
+  receive: noImport,
+};
 
 /** A cluster without guests, principals and snapshots. */
 export const COORDINATOR_STAND_INS = {
