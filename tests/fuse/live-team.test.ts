@@ -31,11 +31,11 @@ test('live team: it writes and reads the store as it is, while the cache is full
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [root, `${root}/runs,writes=live`],
-    env: { RINGLOAD_ACCESS_FILE: accessFile },
+    env: { RINGLOAD_ACCESS_FILE: accessFile, RINGLOAD_HF_REPOSITORIES: `${root}/runs` },
     token: 'token-of-admin',
     cacheCapacity: '48MiB',
   });
-  const { restUrl } = cluster.peers[0]!;
+  const { restUrl, api } = cluster.peers[0]!;
   const asTeam = { env: { RINGLOAD_TOKEN: 'token-of-team' } };
   const command = (...words: string[]) => ringload([...words, '--peer', restUrl], asTeam);
   await load(cluster, `${root}/runs`);
@@ -52,4 +52,9 @@ test('live team: it writes and reads the store as it is, while the cache is full
   await folder.sh('cd "$M"; printf + >> changed; mv changed moved; rm kept');
   t.is(await readFile(join(store.path, 'data/runs/own/moved'), 'utf8'), 'newer+');
   t.is((await command('ls', root)).stdout, `${root}/runs/own/moved\n`);
+
+  await put('runs/own/model/unloaded', 'new');
+  t.like(await api.json('GET', '/hf/api/models/own/model'), {
+    siblings: [{ rfilename: 'unloaded' }],
+  });
 });

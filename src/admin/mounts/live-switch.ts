@@ -2,7 +2,8 @@
 import { RingloadError } from '../../base/errors.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { LiveStores, type WrittenMount } from '../../cluster/state/live-stores.ts';
+import { LiveStores } from '../../cluster/state/live-stores.ts';
+import type { WrittenMount } from '../../stores/live-paths.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { liveInsideError } from '../../load/job/listing/job-preflight.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';

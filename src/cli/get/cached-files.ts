@@ -2,7 +2,7 @@
 import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import { LiveStores } from '../../cluster/state/live-stores.ts';
+import { LivePaths } from '../../stores/live-paths.ts';
 
 export const PAGE_SIZE = 1_000;
 
@@ -14,7 +14,7 @@ export async function* cachedFiles(
   client: RingloadClient,
   root: string,
   silent?: Set<string>,
-  onLive?: (live: LiveStores) => void,
+  onLive?: (live: LivePaths) => void,
 ): AsyncGenerator<FileRecord, undefined> {
   let after: string | undefined;
   do {
@@ -24,7 +24,7 @@ export async function* cachedFiles(
       page = (await client.listFiles({ ...request, check: true }).catch(ifUnknown)) ?? page;
     }
     if (page.isComplete !== true) for (const peer of page.unanswered ?? []) silent?.add(peer);
-    if (page.liveStores) onLive?.(new LiveStores(page.liveStores));
+    if (page.liveStores) onLive?.(new LivePaths(page.liveStores));
     yield* page.files;
     // Why: if the cursor does not advance, the same page would be listed forever.
     if (page.next === after) return;

@@ -3,7 +3,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import { type LiveStores, NO_LIVE_STORES } from '../../cluster/state/live-stores.ts';
+import { LivePaths } from '../../stores/live-paths.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
 
@@ -16,7 +16,7 @@ export async function* shownFiles(
   root: string,
   silent?: Set<string>,
 ): AsyncGenerator<ListedFile, undefined> {
-  let live = NO_LIVE_STORES;
+  let live = new LivePaths([]);
   const records = cachedFiles(client, root, silent, (stores) => (live = stores));
   let record = (await records.next()).value;
   async function* cachedBefore(path?: string): AsyncGenerator<FileRecord> {
@@ -37,7 +37,7 @@ export async function* shownFiles(
 async function* liveFiles(
   client: RingloadClient,
   root: string,
-  live: LiveStores,
+  live: LivePaths,
 ): AsyncGenerator<ListedFile> {
   const own = live.has(root) && !live.borders.includes(root);
   const file = own ? await client.stat(root).catch(unlessMissing) : undefined;

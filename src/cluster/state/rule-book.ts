@@ -12,7 +12,8 @@ import {
   type Freshness,
 } from '../../base/model/path-rule.ts';
 import { isAtOrBelow, canonicalRoot } from '../../stores/path.ts';
-import { LiveStores, NO_LIVE_STORES, type WrittenMount } from './live-stores.ts';
+import { LiveStores, NO_LIVE_STORES } from './live-stores.ts';
+import type { WrittenMount } from '../../stores/live-paths.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
 

@@ -6,7 +6,7 @@ import { type FileSource, parsedLevel } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { isWhole } from '../../read/engine/permitted-files.ts';
-import { LiveStores } from '../../cluster/state/live-stores.ts';
+import { LivePaths } from '../../stores/live-paths.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
@@ -54,7 +54,7 @@ async function* pagesAt(files: Reader['files'], root: string): AsyncGenerator<Fo
     return { files: objects, isWhole: true, next: done ? undefined : objects.at(-1)?.path };
   };
   for await (const page of pagesOf((after) => files.list({ root, limit, after, check: true }))) {
-    if (new LiveStores(page.liveStores ?? []).has(root)) {
+    if (new LivePaths(page.liveStores ?? []).has(root)) {
       yield* pagesOf(inStore);
       return;
     }

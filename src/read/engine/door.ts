@@ -6,7 +6,7 @@
  *
  * Invariant: the head of a response and its bytes come from one record, so they belong to one version.
  */
-import type { WrittenMount } from '../../cluster/state/live-stores.ts';
+import type { WrittenMount } from '../../stores/live-paths.ts';
 import type { Eviction } from '../../cache/index/evictions.ts';
 import type { ResolveLinks } from '../rights/link-rights.ts';
 import type { Principal } from '../rights/principal.ts';
@@ -149,7 +149,7 @@ export interface FilePage {
   readonly unanswered?: readonly PeerId[];
   /** True if the page lacks nothing although members did not respond. Only after `check`. */
   readonly isComplete?: true;
-  /** On the first page, as `LiveStores.around` gives them. Readers of a live store get other files than these. */
+  /** On the first page, as `LivePaths.around` gives them. Readers of a live store get other files than these. */
   readonly liveStores?: readonly Required<WrittenMount>[];
 }
 

@@ -10,7 +10,7 @@ import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { LiveStores, type WrittenMount } from '../../cluster/state/live-stores.ts';
+import { LivePaths, type WrittenMount } from '../../stores/live-paths.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
@@ -101,7 +101,7 @@ export class PermittedNames {
       isComplete &&= isWhole(page);
       files.push(...page.files);
       const around = page.liveStores ?? [];
-      liveStores.push(...(part === root ? around : new LiveStores(around).within(part)));
+      liveStores.push(...(part === root ? around : new LivePaths(around).within(part)));
       for (const peer of page.unanswered ?? []) unanswered.add(peer);
       const isFull = files.length >= limit && part !== parts.at(-1);
       next = page.next ?? (isFull ? files.at(-1)?.path : undefined);

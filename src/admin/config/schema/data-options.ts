@@ -388,7 +388,7 @@ const HTTP_DOWNLOAD_MAX_BYTES = 50e9;
 export const hf = z.strictObject({
   repositories: text({
     description:
-      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, in addition to those of the stores of the hub. Only loaded files are served.',
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, in addition to those of the stores of the hub. Only loaded files are served, except in a live store.',
     default: '',
     defaultText: 'none',
     placeholder: 'uri',
