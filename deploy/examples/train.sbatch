@@ -12,7 +12,7 @@
 set -euo pipefail
 
 if (($# < 2)); then
-  echo 'usage: sbatch train.sbatch PATH COMMAND…' >&2
+  echo "usage: $0 PATH COMMAND…" >&2
   exit 2
 fi
 

@@ -8,7 +8,7 @@
 set -euo pipefail
 
 if (($# < 2)); then
-  echo 'usage: train.sh PATH COMMAND…' >&2
+  echo "usage: $0 PATH COMMAND…" >&2
   exit 2
 fi
 

@@ -71,7 +71,7 @@ test('deploy: the batch file of Slurm runs what the shell script runs', async (t
       return text.split('\n').filter((line) => !line.startsWith('#'));
     }),
   );
-  t.true(script!.some((line) => line.startsWith('ringload ')));
+  t.true(script!.some((line) => line.startsWith('exec ringload ')));
   t.deepEqual(batch, script);
 });
 

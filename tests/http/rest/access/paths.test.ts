@@ -146,6 +146,7 @@ test('paths: every documented request that names a path refuses one of others', 
           total: activityOf([]),
         }),
         ...('holder' in fields && { holder: 'host' }),
+        ...('tag' in fields && { tag: 'paper' }),
       };
       const append = { logId: 'id', version: '2', sizeBytes: 2, earlier: [] };
       const beside = 'etags' in fields ? { etags: [] } : 'logId' in fields ? append : undefined;
