@@ -1,8 +1,17 @@
 /** Links between peers with TLS and without. */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { Agent, get } from 'node:https';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import type { TlsFiles } from '../../../src/base/tls-files.ts';
+import {
+  PEER_PATH,
+  REFUSED_HEADER,
+  SUBPROTOCOL,
+} from '../../../src/cluster/links/handshake/headers.ts';
 import type { RefusalReason } from '../../../src/cluster/refusal.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
@@ -64,6 +73,25 @@ test('tls: where it is required, peers without it or with a foreign certificate 
       { tls: { files: trusting, isRequired: true } },
       'certificate_required',
     );
+  });
+});
+
+test('tls: a caller without a certificate is refused in a resumed session too', async (t) => {
+  await inWorld(t, async (world, files) => {
+    const { address } = await world.start({ name: 'strict', tls: { files, isRequired: true } });
+    const agent = new Agent({ ca: readFileSync(files.caFile) });
+    const headers = {
+      connection: 'Upgrade',
+      upgrade: 'websocket',
+      'sec-websocket-protocol': SUBPROTOCOL,
+    };
+    for (const isResumed of [false, true]) {
+      const request = get(`https://${address}${PEER_PATH}`, { agent, headers });
+      const [response] = (await once(request, 'response')) as [IncomingMessage];
+      t.is((response.socket as TLSSocket).isSessionReused(), isResumed);
+      t.is(response.headers[REFUSED_HEADER], 'certificate_required');
+      await once(response.resume(), 'end');
+    }
   });
 });
 

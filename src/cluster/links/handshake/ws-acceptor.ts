@@ -143,7 +143,9 @@ export class WsAcceptor {
   /** Whether the caller uses TLS and has shown a certificate, if this peer verifies others. */
   #hasTls({ socket }: IncomingMessage): boolean {
     const { tls } = this.#options;
-    return socket instanceof TLSSocket && (tls?.files.caFile === '' || socket.authorized);
+    if (!(socket instanceof TLSSocket)) return false;
+    // Node calls every resumed session of TLS 1.3 authorized, also one that began without a certificate.
+    return tls?.files.caFile === '' || (socket.authorized && !!socket.getPeerX509Certificate());
   }
 
   /** Returns undefined when the caller must first respond to a challenge. */
