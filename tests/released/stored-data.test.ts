@@ -11,6 +11,11 @@ import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 const SNAPSHOT_COPY_COUNT = 2;
+/**
+ * The last peer was away while a file of one segment was deleted. These releases keep that segment until the store
+ * confirms the delete, and this build drops it at once.
+ */
+const KEEPING_DELETED = ['d181bcc', '7d370f4', '8dfca0f', 'c4d087d'];
 
 for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) {
   requires(missingNetwork())(
@@ -22,7 +27,9 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
       const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
       const current = await onStoredData('read', PROGRAM, folder.path);
       t.true(Object.keys(released.files).length > 5);
-      const expected = withoutStandIns(released, current);
+      const kept = withoutStandIns(released, current);
+      const lastCount = kept.segmentCounts[2]! - Number(KEEPING_DELETED.includes(nameOf(release)));
+      const expected = { ...kept, segmentCounts: kept.segmentCounts.with(2, lastCount) };
       t.deepEqual(knownPart(withoutStandIns(current, released), expected), expected);
       for (const { path, peerBytes } of expected.cached.filter(isOfSnapshot(released)))
         t.true(Object.keys(peerBytes).length >= SNAPSHOT_COPY_COUNT, `the copies of ${path}`);
