@@ -83,6 +83,8 @@ class _Start(Job):
         self._request = request
         # What stands for the status while there is no job.
         self._standing: dict[str, Any] | None = None
+        # Why its loads have ended to spare a cached file.
+        self._causes: set[str] = set()
         self._ask(stacklevel=3)
 
     def _ask(self, stacklevel: int = 2) -> None:
@@ -102,16 +104,34 @@ class _Start(Job):
         if self._standing and self._standing["state"] == "WAITING":
             time.sleep(wait_ms / 1000)
             self._ask()
-        return self._standing or super().status(wait_ms)
+        if self._standing:
+            return self._standing
+        status = super().status(wait_ms)
+        if not self._asks_again(status):
+            return status
+        self._ask()
+        return self.status()
+
+    def _asks_again(self, status: Mapping[str, Any]) -> bool:
+        """Whether the load has ended to spare a cached file that has ended no load before."""
+        failure = status.get("failure") or {}
+        if failure.get("code") != "pending" or failure["message"] in self._causes:
+            return False
+        self._causes.add(failure["message"])
+        return True
 
     def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
         deadline = None if timeout is None else time.monotonic() + timeout
         while self._standing is None or self._standing["state"] == "WAITING":
             left = None if deadline is None else deadline - time.monotonic()
             if self._standing is None:
-                status = super().wait(left, progress)
-                if not status["spec"].get("snapshot"):
-                    return status
+                try:
+                    status = Job(self._peers, self.id).wait(left, progress)
+                    if not status["spec"].get("snapshot"):
+                        return status
+                except LoadError as error:
+                    if not self._asks_again(error.status):
+                        raise
             elif left is not None and left <= 0:
                 raise TimeoutError(f"after {timeout} s: {self._standing['warning']}")
             else:

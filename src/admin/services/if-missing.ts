@@ -3,7 +3,7 @@
  * whether the caches still have the bytes, and a file at the path. It asks the store only before a load.
  *
  * A plain load replaces the versions that others read. So where the store has changed a fully cached file, the load
- * names only what is missing.
+ * names only what is missing. `load/job/leader/cached-versions.ts` has the rule for changes after that comparison.
  */
 import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
@@ -125,10 +125,14 @@ export class IfMissing {
       }
       try {
         const isAfterRemoval = recordsAround(state, spec.path).some((it) => it.wasSnapshot);
-        const answer = await load(spec, {
-          lackingUpTo: state.changes.last,
-          ...(spec.snapshot && isAfterRemoval && rule),
-        });
+        const spares = !hasOldPeers && lacks.some((it) => it.compared) && { sparesCached: true };
+        const answer = await load(
+          { ...spec, ...spares },
+          {
+            lackingUpTo: state.changes.last,
+            ...(spec.snapshot && isAfterRemoval && rule),
+          },
+        );
         const own = [...ownLoadWarnings(spec, asked, wanted), ...(answer.warnings ?? [])];
         return withWarnings(answer, [...warnings, ...own]);
       } catch (thrown) {

@@ -50,7 +50,7 @@ const HIDDEN_FORMAT = 10;
 export const DATA_SETS_FORMAT = 10;
 /** The first format with `writes=live`. A peer that does not know it would leave the store out. */
 const LIVE_FORMAT = 11;
-/** The first format in which the hosts of a training job share a hold, and its start makes a snapshot after a removal. */
+/** The first format in which the hosts of a training job share a hold, and its start makes a snapshot after a removal and spares cached files. */
 const JOB_STARTS_FORMAT = 11;
 
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
@@ -123,6 +123,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'snapshot.hold' && command.job) return JOB_STARTS_FORMAT;
   if (command.kind === 'snapshot.release' && command.start !== undefined) return JOB_STARTS_FORMAT;
   if (command.kind === 'job.submit' && command.spec.from) return IMPORTS_FORMAT;
+  if (command.kind === 'job.submit' && command.spec.sparesCached) return JOB_STARTS_FORMAT;
   if (command.kind === 'job.submit' && command.ifMissing)
     return command.ifMissing.followsRemoval ? JOB_STARTS_FORMAT : DATA_SETS_FORMAT;
   if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;

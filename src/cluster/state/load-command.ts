@@ -39,6 +39,7 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
     return replicaCount > 1 || hasOneCopy ? valued('--replicas', replicaCount) : [];
   },
   hasOneCopy: noFlag,
+  sparesCached: noFlag,
   on: ({ on = [] }) =>
     valued(
       '--on',

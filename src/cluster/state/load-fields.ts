@@ -227,6 +227,11 @@ const ROWS = {
   joinsOnly: NO_OPTION,
   // Such a request changes no job, and gets no follow-up: see `presence.ts`.
   ifMissing: NO_OPTION,
+  // A job that serves another request has to load the store's versions.
+  sparesCached: {
+    ...NO_OPTION,
+    taken: (job, asked) => (job.sparesCached && !asked.sparesCached ? { sparesCached: false } : {}),
+  },
   // It pins the paths, whichever job loads them.
   keepMs: NO_OPTION,
 } satisfies Record<string, Row>;

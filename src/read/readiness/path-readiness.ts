@@ -31,6 +31,7 @@ import {
   provedLoadOf,
   recordsAround,
   touches,
+  isForWholePaths,
   unfinishedLoadOf,
   type ProvedRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
@@ -325,7 +326,7 @@ function failureText(path: string, thrown: unknown): string {
 /** Until a load of the path has succeeded, the caches may know only some of its names. */
 function firstLoadOf(state: ClusterState, path: string): ReturnType<typeof unfinishedLoadOf> {
   const live = livePathOf(path);
-  const records = recordsAround(state, live).filter(({ isScattered }) => !isScattered);
+  const records = recordsAround(state, live).filter(isForWholePaths);
   const loaded = [
     ...setsAround(state, live).map(({ root }) => root),
     ...records.flatMap((each) => (each.state === 'SUCCEEDED' ? each.paths : [])),

@@ -1,9 +1,12 @@
 /** Loads with `ifMissing`, among peers with real consensus and repair, on virtual time. */
 import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
-import { errorText, RingloadError } from '../../../src/base/errors.ts';
+import { errorText, RingloadError, tooOld } from '../../../src/base/errors.ts';
+import { DATA_SETS_FORMAT, formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
+import { unfinishedLoadOf } from '../../../src/cluster/state/records/loaded-paths.ts';
 import type { Submitted } from '../../../src/contract/values.ts';
 import { checkSchedules } from '../../../src/findings/schedule-checks.ts';
+import { hasSparedCached } from '../../../src/load/job/report/job-status.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
 
@@ -220,6 +223,148 @@ test('if missing: it fetches what is missing, and replaces no cached version', a
   await story.succeeded(jobId);
   await story.expect(t, versions.with(0, story.stored[0]!));
   t.like(await start(), { outcome: 'present' });
+});
+
+type Opened = Awaited<ReturnType<typeof openModels>>;
+
+/** Asks again as the clients do. @returns how its jobs have ended */
+async function startAndWait({ story, fleet, start }: Opened, spec: Partial<JobSpec> = {}) {
+  const ends: string[] = [];
+  while (ends.length < 4) {
+    const { jobId, outcome } = await start(spec);
+    if (outcome === 'present') return [...ends, outcome];
+    const job = () => story.state.jobs.get(jobId);
+    await fleet.until('its end', () => job()?.endedAtMs !== undefined);
+    ends.push(job()!.failure?.code ?? job()!.state);
+    if (!hasSparedCached(job()!)) break;
+  }
+  return ends;
+}
+
+/** Changes the store once, just before or after the first listing of a job. */
+function changeAt({ story }: Opened, moment: 'before' | 'after', change: () => void): void {
+  const known = new Set(story.state.jobs.keys());
+  story.aroundPage = async (_root, list) => {
+    if ([...story.state.jobs.keys()].every((id) => known.has(id))) return list();
+    story.aroundPage = (_same, next) => next();
+    if (moment === 'before') change();
+    const page = await list();
+    if (moment === 'after') change();
+    return page;
+  };
+}
+
+const overwrite = (story: Story) => void story.ufs.put(PATHS[2]!, Buffer.from('half an upload'));
+const remove = (story: Story) => story.ufs.delete(PATHS[1]!);
+
+for (const [name, changes] of [
+  ['overwrites and deletes before the listing', [overwrite, remove]],
+  ['deletes before the listing', [remove]],
+] as const) {
+  test(`if missing: readers keep their versions if the store ${name}`, async (t) => {
+    const opened = await openModels(t);
+    const { story, fleet, evict, start } = opened;
+    await evict([PATHS[0]!]);
+    const versions = story.stored;
+    changeAt(opened, 'before', () => {
+      for (const change of changes) change(story);
+    });
+    const ends = await startAndWait(opened);
+    t.is(ends[0], 'pending');
+    t.not(ends.at(-1), 'pending');
+    await fleet.pass(10_000);
+    await story.expect(t, versions);
+    // The comparison would name a file that is still missing.
+    t.like(await start(), { outcome: 'present' });
+    t.is(unfinishedLoadOf(story.state, ROOT), undefined);
+  });
+}
+
+test('if missing: a file that changes between its listing and its fetch keeps its version', async (t) => {
+  const opened = await openModels(t);
+  const { story, evict } = opened;
+  await evict([PATHS[0]!]);
+  const versions = story.stored;
+  changeAt(opened, 'after', () => overwrite(story));
+  // With other segments, the load fetches cached files too.
+  t.is((await startAndWait(opened, { segmentSizeBytes: 4096 }))[0], 'pending');
+  await story.expect(t, versions);
+});
+
+test('if missing: a second listing replaces no cached version', async (t) => {
+  const opened = await openModels(t);
+  const { story, fleet, evict, start } = opened;
+  await evict([PATHS[0]!]);
+  const versions = story.stored;
+  changeAt(opened, 'after', () => {
+    overwrite(story);
+    remove(story);
+  });
+  story.ufs.put(`${ROOT}/tail`, Buffer.alloc(8000));
+  const { jobId } = await start({ bandwidthBps: 1000 });
+  await fleet.until('the upload', () => !story.ufs.current(PATHS[1]!));
+  await fleet.until('its checkpoint', () => !!story.state.jobs.get(jobId)?.checkpoint?.cursor);
+  // A load that is resumed lists its settled files once more.
+  const { jobs } = story.leader.services!;
+  await fleet.settle('a stop', jobs.stop({ id: jobId }));
+  await fleet.settle('a retry', jobs.retry({ id: jobId }));
+  await fleet.until('its end', () => story.state.jobs.get(jobId)?.endedAtMs !== undefined);
+  t.like(story.state.jobs.get(jobId), { failure: { code: 'pending' } });
+  t.regex(String(story.state.jobs.get(jobId)?.failure?.message), /changed \S+\/2\.txt/);
+  t.not((await startAndWait(opened)).at(-1), 'pending');
+  await fleet.pass(10_000);
+  await story.expect(t, versions);
+  t.like(await start(), { outcome: 'present' });
+});
+
+test('if missing: a change of an evicted file or below a snapshot ends no load', async (t) => {
+  const opened = await openModels(t);
+  const { story, evict } = opened;
+  await story.load({ ...SNAPSHOT, path: MODELS[0] });
+  await evict([PATHS[2]!]);
+  changeAt(opened, 'before', () => {
+    overwrite(story);
+    story.ufs.put(`${MODELS[0]}/b`, Buffer.from('next'));
+  });
+  t.deepEqual(await startAndWait(opened), ['SUCCEEDED']);
+  await story.expect(t);
+});
+
+test('if missing: while format 11 is refused, a start beside cached files loads plainly', async (t) => {
+  const opened = await openModels(t);
+  await opened.evict([PATHS[0]!]);
+  const { proposer } = opened.story.second.services!.cluster;
+  const commit = proposer.commit.bind(proposer);
+  let refusedCount = 0;
+  proposer.commit = (command, ...rest) => {
+    if (formatNeededBy(command) <= DATA_SETS_FORMAT) return commit(command, ...rest);
+    refusedCount++;
+    return Promise.reject(tooOld('a peer', formatNeededBy(command)));
+  };
+  t.deepEqual(await startAndWait(opened), ['SUCCEEDED']);
+  t.is(refusedCount, 1);
+});
+
+test('if missing: a plain load that joins a start gets the versions of the store', async (t) => {
+  for (const joinsOnly of [true, undefined] as const) {
+    const { story, fleet, evict, start } = await openModels(t);
+    await evict([PATHS[0]!]);
+    let release = (): void => undefined;
+    const joined = new Promise<void>((resolve) => (release = resolve));
+    story.aroundPage = async (_root, list) => {
+      if (story.state.jobs.size > 1) await joined;
+      return list();
+    };
+    const first = await start({});
+    await fleet.until('its run', () => story.state.jobs.get(first.jobId)?.state === 'RUNNING');
+    story.change();
+    const spec = { ...JOB_DEFAULTS, path: ROOT, ...(joinsOnly && { joinsOnly }) };
+    const answer = await fleet.settle('a load', story.leader.services!.jobs.submit(spec));
+    t.is(answer.jobId, first.jobId);
+    release();
+    await story.succeeded(answer.followUpJobId ?? answer.jobId);
+    await story.expect(t);
+  }
 });
 
 test('if missing: the role read starts on a path whose files several loads have brought', async (t) => {

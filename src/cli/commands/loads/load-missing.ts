@@ -6,7 +6,7 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { SubmitAnswer } from '../../../client/responses.ts';
-import type { JobStatus } from '../../../load/job/report/job-status.ts';
+import { hasSparedCached, type JobStatus } from '../../../load/job/report/job-status.ts';
 import type { CliContext } from '../../context.ts';
 import { printable } from '../../text/format.ts';
 import { printWarnings } from '../../text/warn.ts';
@@ -56,6 +56,7 @@ export async function untilPresent(
     printWarnings(terminal, unsaid);
     said.push(...unsaid);
   };
+  const asksAgain = repeatRule();
   for (;;) {
     const left = { ...request, waitMaxMs: untilMs - performance.now() };
     const answer = await submitIfMissing(context, client, left);
@@ -69,12 +70,23 @@ export async function untilPresent(
         said,
         isJoined: hasJoined(answer),
       });
+      if (asksAgain(status)) continue;
       if (status.state !== 'SUCCEEDED') return { answer, failed: status };
       warn(status.warning);
       if (status.spec.snapshot) continue;
     }
     return { answer };
   }
+}
+
+/** Says whether a start asks again after the end of its job. It does not if the same file has ended two loads. */
+export function repeatRule(): (job: JobStatus) => boolean {
+  const causes = new Set<string | undefined>();
+  return (job) => {
+    const isNew = hasSparedCached(job) && !causes.has(job.failure?.message);
+    causes.add(job.failure?.message);
+    return isNew;
+  };
 }
 
 /**

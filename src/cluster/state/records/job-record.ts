@@ -48,6 +48,8 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly batchSize?: number;
   readonly evenPinned?: boolean;
   readonly keepDeleted?: boolean;
+  /** The load ends before it replaces or removes a fully cached loaded file. From cluster format 11 on. */
+  readonly sparesCached?: boolean;
   /** The principal on whose account the job runs. */
   readonly owner?: string;
 }

@@ -70,6 +70,8 @@ export interface PathRecord extends Copies {
   readonly held?: Holding;
   /** It stands for the loads of a directory whose snapshots were all removed. */
   readonly wasSnapshot?: true;
+  /** The run has ended to spare a cached file, and loads of the missing files take its place. From cluster format 11 on. */
+  readonly hasSpared?: true;
 }
 
 export interface LoadProof extends ListedAt {
@@ -227,6 +229,11 @@ export function selectionsOf(state: LoadedState & { readonly guests?: GuestState
   return distinctSelections([...recorded, ...(state.guests?.selections ?? [])]);
 }
 
+/** Whether the run was to leave all files of its paths loaded. */
+export function isForWholePaths({ isScattered, hasSpared }: PathRecord): boolean {
+  return !isScattered && !hasSpared;
+}
+
 /** A load around the path that runs, or that has stopped or failed and was not made good by a later one. */
 export function unfinishedLoadOf(
   state: LoadedState,
@@ -234,7 +241,7 @@ export function unfinishedLoadOf(
 ): Pick<PathRecord, 'jobId' | 'state'> | undefined {
   const job = activeJobsAround(state, path).findLast(({ spec }) => spec.index === undefined);
   if (job) return { jobId: job.id, state: job.state };
-  const records = recordsAround(state, path).filter(({ isScattered }) => !isScattered);
+  const records = recordsAround(state, path).filter(isForWholePaths);
   const newest = records.findLast(
     (record) => record.state !== 'SUCCEEDED' || RootSet.of(record.paths).covers(path),
   );
@@ -395,6 +402,7 @@ export function recordOf({
   numbers,
   checkpoint,
   wantedCount,
+  failure,
 }: JobRecord): PathRecord {
   const { listedFiles = 0, listedBytes = 0 } = checkpoint?.counters ?? {};
   const { replicaCount, on, owner } = spec;
@@ -404,6 +412,7 @@ export function recordOf({
     ...(spec.index !== undefined && { isScattered: true, index: spec.path }),
     jobId: id,
     state,
+    ...(spec.sparesCached && failure?.code === 'pending' && { hasSpared: true }),
     ...(owner !== undefined && { owner }),
     ...(filters && { filters }),
     ...(spec.metadataOnly === true && { metadataOnly: true }),

@@ -265,6 +265,7 @@ export function shownSpec({
   linksWithin: _links,
   indexWithin: _index,
   hasOneCopy: _one,
+  sparesCached: _spares,
   ...spec
 }: JobSpec): JobSpec {
   return spec;

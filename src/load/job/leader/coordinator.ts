@@ -15,6 +15,7 @@ import {
 } from '../../../cluster/state/records/job-record.ts';
 import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
 import { advisesFit } from '../report/partial-warnings.ts';
+import type { FileChange } from './cached-versions.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
@@ -35,8 +36,9 @@ import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed'
+  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed' | 'spareCached'
 > {
+  readonly spareCached?: (jobId: JobId, changes: readonly FileChange[]) => Promise<void>;
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
   readonly limitsOf: LimitsOf;
@@ -212,7 +214,7 @@ export class Coordinator {
     const placement = this.#placement;
     if (term === undefined || !placement) return;
     const spec = job.spec as JobSpec;
-    const { limits, limitsOf } = this.#options;
+    const { limits, limitsOf, spareCached } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: job.id });
     const checked = this.#options.checkedOf(job);
@@ -223,6 +225,7 @@ export class Coordinator {
         logger,
         compare: comparesRanges(state, job) ? this.#options.compare : undefined,
         keepsCopies: job.keepsCopies,
+        spareCached: spec.sparesCached ? spareCached?.bind(undefined, job.id) : undefined,
         isFirstLoad: isFirstLoad(state, spec),
         checked: () => checked && this.#state && checked.pagesFor(job, this.#state),
         failures: this.#options.failuresOf(job.id),

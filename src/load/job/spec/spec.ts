@@ -83,6 +83,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly linksWithin?: readonly string[] | undefined;
   /** The request has asked for one copy, so it inherits no count. Clients do not see it. */
   readonly hasOneCopy?: true;
+  /** See `leader/cached-versions.ts`. Clients neither send nor see it. */
+  readonly sparesCached?: boolean;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
   /** See `cluster/state/presence.ts`. A job that was submitted does not have it. */

@@ -144,6 +144,9 @@ export function checkEnd(
     !!spec.ignoreNew && listed(path).length === 2 && listed(path)[0]!.content === ABSENT;
   const mayFail =
     failure?.code === 'path_not_mounted' ||
+    // A start's load spares a cached file, which the store may have changed before this run.
+    (failure?.code === 'pending' &&
+      files.some((it) => model.bucket.since(it, -Infinity).length > 2)) ||
     model.isStoreAway(sinceMs) ||
     roots.some(isEmpty) ||
     files.some(

@@ -51,6 +51,7 @@ export class DeletedRoom {
         caches,
         holder: leaseOf(run.passRef),
         isEarly: true,
+        spareCached: options.spareCached,
         onRemoved: () => this.#tell(true),
         attempts,
         signals,

@@ -12,6 +12,7 @@ import { partOf } from '../tasks/unit.ts';
 import { listFailed, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
 import { ComparedPages } from '../unchanged/compared-pages.ts';
+import { withoutSkipped } from '../unchanged/skipped-files.ts';
 
 export class PassPages {
   isListing = false;
@@ -40,7 +41,12 @@ export class PassPages {
       if (error) throw fromWireError(error);
       const claim = options.claim();
       if (claim) await this.#claim(claim, page.objects);
-      dispatch({ kind: 'page', page, skipped: compared && (await compared.skip(page, after)) });
+      const skipped = compared && (await compared.skip(page, after));
+      if (options.spareCached)
+        await options.spareCached(
+          withoutSkipped(page.objects, skipped).filter(options.start.accepts),
+        );
+      dispatch({ kind: 'page', page, skipped });
     } catch (thrown) {
       listFailed(this.#context, thrown);
     }
@@ -74,6 +80,10 @@ export class PassPages {
         placement: () => run.placement,
         ask: (to, files) => options.owners.lacking(to, { ...asked, files }).catch(() => undefined),
       });
+      if (options.spareCached)
+        await options.spareCached(
+          found.page.objects.filter(({ path }) => found.lacking.get(path)?.length),
+        );
       dispatch({ kind: 'page', ...found });
     } catch (thrown) {
       listFailed(this.#context, thrown);
