@@ -165,13 +165,14 @@ export class IfMissing {
         const isOfJob = asked.snapshot ?? (this.#options.rules.live.has(path) && !asked.fit);
         const fitted = isOfJob ? fittedAt(state, asked, path) : undefined;
         if (fitted) return fitted;
-        const lack = asked.snapshot ? withMarkers(look, { ...found, path }) : { ...found, path };
-        const isPlain = !asked.snapshot || found.whyPlain;
+        const live = asked.snapshot && this.#options.rules.live.inside(path);
+        const whyPlain = live ? `it contains the live store ${live}` : found.whyPlain;
+        const missing = { ...found, path, whyPlain };
+        const lack = asked.snapshot ? withMarkers(look, missing) : missing;
+        const isPlain = !asked.snapshot || whyPlain;
         const mayReplace = isPlain && recordsAround(state, path).length > 0;
         const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
-        const live = found.whyPlain && this.#options.rules.live.inside(path);
-        const cause = live ? { whyPlain: `it contains the live store ${live}` } : {};
-        return { ...lack, ...cause, compared };
+        return { ...lack, compared };
       }
     }
   }

@@ -106,3 +106,12 @@ withFuse('names: a start above a live store names it as the reason for no snapsh
   t.regex(stderr, /no snapshot, because it contains the live store/);
   t.notRegex(stderr, /stay as they were loaded/);
 });
+
+withFuse('names: the first start above a live store loads plainly', async (t) => {
+  const top = 's3://demo/first-start';
+  await command('mount', 'add', `${top}/runs,${demoSettings}`, 'writes=live');
+  await directWeed(weed).put('first-start/other', 'old');
+  const started = await command('load', top, '--if-missing', '--snapshot');
+  t.like(started, { code: 0, stdout: '' });
+  t.regex(started.stderr, /no snapshot, because it contains the live store/);
+});
