@@ -6,7 +6,7 @@ import { createHash, hash } from 'node:crypto';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { kindOf } from '../../../stores/table.ts';
+import { directoryPath, kindOf } from '../../../stores/table.ts';
 import { lacksValidator } from '../../../stores/validators.ts';
 import { quoted } from './canonical-path.ts';
 
@@ -45,7 +45,7 @@ export interface LockEntry {
 }
 
 /** The `linkTarget` of an imported file whose origin nothing shows. It is among the paths of no principal. */
-export const UNKNOWN_TARGET = 'file://';
+export const UNKNOWN_TARGET = directoryPath('');
 
 /** A name for a message, which stays on one line. */
 export function shownName(name: string): string {
