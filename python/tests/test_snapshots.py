@@ -5,6 +5,7 @@ import pickle
 import subprocess
 import sys
 import time
+import warnings
 from collections.abc import Callable
 from pathlib import Path
 
@@ -81,7 +82,9 @@ def test_a_job_starts_on_the_snapshot_that_the_cluster_has(work: str) -> None:
     try:
         publisher = ringload.load(work, snapshot=True, when="_SUCCESS")
         part = ringload.load(f"{work}/sub", snapshot=True, if_missing=True)
-        with pytest.warns(RuntimeWarning, match="waits for _SUCCESS"):
+        # To wait for the publisher's marker is the usual case, and is worth no warning.
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", RuntimeWarning)
             whole = ringload.load(work, snapshot=True, if_missing=True)
         assert (whole.id, part.status()["state"], part.stop()) == (publisher.id, "WAITING", False)
         with pytest.raises(TimeoutError, match="is loading"):
