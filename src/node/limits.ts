@@ -24,10 +24,10 @@ export type Bounds = Readonly<
   >
 >;
 
-export function boundsOf(loaded: LoadedConfig): Bounds {
-  const { load, ufs, lanes } = loaded.config;
+export function boundsOf(settings: LoadedConfig): Bounds {
+  const { load, ufs, lanes } = settings.config;
   const ifSet = (key: string, value: number): number | undefined =>
-    loaded.isSet(key) ? value : undefined;
+    settings.isSet(key) ? value : undefined;
   return {
     concurrency: ifSet('load.concurrency', load.concurrency),
     windowTasks: ifSet('load.windowTasks', load.windowTasks),
@@ -51,9 +51,9 @@ export interface StopTimes {
 const SHORT_NOTICE = { drainMs: 5000, handOverMs: 20_000, responsesMs: 24_000, endMs: 29_000 };
 
 /** An operator who sets `peer.stopTimeoutMs` knows the notice of the host. Otherwise it may be short. */
-export function stopTimesOf(loaded: LoadedConfig): StopTimes {
-  const { drainMs, stopTimeoutMs } = loaded.config.peer;
-  if (loaded.isSet('peer.stopTimeoutMs')) {
+export function stopTimesOf(settings: LoadedConfig): StopTimes {
+  const { drainMs, stopTimeoutMs } = settings.config.peer;
+  if (settings.isSet('peer.stopTimeoutMs')) {
     const responsesMs = drainMs + stopTimeoutMs;
     return { handOverMs: drainMs + stopTimeoutMs / 2, responsesMs, endMs: Infinity };
   }

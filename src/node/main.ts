@@ -30,7 +30,7 @@ const LINGER_MS = 500;
  * @param failpoints orders for {@link armFailpoints}
  */
 export async function runNode(
-  loaded: LoadedConfig,
+  settings: LoadedConfig,
   version: string,
   reload: () => Promise<LoadedConfig>,
   failpoints?: string,
@@ -39,16 +39,16 @@ export async function runNode(
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   process.on('exit', exitPastCalls);
   trimMountEnv();
-  allowLinkLocal(loaded.config.ufs.linkLocalHosts);
-  const { level, format } = loaded.config.log;
-  const logger = createLogger({ level, format, secrets: loaded.secrets.values() });
+  allowLinkLocal(settings.config.ufs.linkLocalHosts);
+  const { level, format } = settings.config.log;
+  const logger = createLogger({ level, format, secrets: settings.secrets.values() });
   armFailpoints(failpoints, logger);
-  const remedy = smallPoolRemedy(loaded.config.cache.directories.length);
+  const remedy = smallPoolRemedy(settings.config.cache.directories.length);
   if (remedy)
     logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
-  for (const reason of storeDurationWarnings(loaded.config.ufs.mounts))
+  for (const reason of storeDurationWarnings(settings.config.ufs.mounts))
     logger.warn('a duration has no unit', { reason });
-  const reloads = new Reloads(loaded, reload, logger);
+  const reloads = new Reloads(settings, reload, logger);
   reloads.add('log level', ['log.level'], ({ config }) => {
     logger.setLevel(config.log.level);
   });
@@ -60,11 +60,11 @@ export async function runNode(
     giveUp.abort(givenUp);
   });
   try {
-    for (let current = loaded; ;) {
-      const options = { loaded: current, logger, version, reloads, giveUp: giveUp.signal };
+    for (let current = settings; ;) {
+      const options = { settings: current, logger, version, reloads, giveUp: giveUp.signal };
       const end = await runPeer(options, stopped);
       if (typeof end === 'number') return end;
-      current = end === 'again' ? loaded : joining(loaded, end.addresses);
+      current = end === 'again' ? settings : joining(settings, end.addresses);
     }
   } catch (thrown) {
     // Why 0: the peer was asked to stop while it waited to join, and it did.
@@ -87,7 +87,7 @@ async function runPeer(
   stopped: Promise<string>,
 ): Promise<number | Pick<Home, 'addresses'> | 'again'> {
   const { logger, version } = options;
-  const { peer, tls } = options.loaded.config;
+  const { peer, tls } = options.settings.config;
   const metrics = new Metrics(version);
   metrics.watch({ log: () => logger });
   try {
@@ -144,10 +144,10 @@ async function runPeer(
 }
 
 /** The configuration of a peer that joins the cluster of these members. */
-function joining(loaded: LoadedConfig, addresses: readonly string[]): LoadedConfig {
-  const { config } = loaded;
+function joining(settings: LoadedConfig, addresses: readonly string[]): LoadedConfig {
+  const { config } = settings;
   const peer = { ...config.peer, join: [...addresses] };
-  return { ...loaded, config: { ...config, peer, cluster: { ...config.cluster, expect: 0 } } };
+  return { ...settings, config: { ...config, peer, cluster: { ...config.cluster, expect: 0 } } };
 }
 
 function stopSignal(): Promise<string> {

@@ -10,7 +10,7 @@ import type { Closer } from './closer.ts';
 import type { DescriptorShares } from './ports/descriptor-shares.ts';
 
 export interface NodeOptions {
-  readonly loaded: LoadedConfig;
+  readonly settings: LoadedConfig;
   readonly logger: Logger;
   readonly metrics: Metrics;
   /** The environment variables that these mounts use, with their credentials. */

@@ -36,7 +36,11 @@ export interface Node extends Omit<PeerLife, 'announce'>, AsyncDisposable {
 
 /** @throws when this peer cannot start; all opened parts are closed again. */
 export async function createNode(options: NodeOptions): Promise<Node> {
-  const closer = new Closer(systemClock, options.logger, options.loaded.config.peer.stopTimeoutMs);
+  const closer = new Closer(
+    systemClock,
+    options.logger,
+    options.settings.config.peer.stopTimeoutMs,
+  );
   try {
     return await start(options, closer);
   } catch (error) {
@@ -46,10 +50,10 @@ export async function createNode(options: NodeOptions): Promise<Node> {
 }
 
 async function start(options: NodeOptions, closer: Closer): Promise<Node> {
-  const { loaded } = options;
-  const certificate = await openTls(loaded.config, { ...options, closer });
+  const { settings } = options;
+  const certificate = await openTls(settings.config, { ...options, closer });
   const host = hostOf(options, closer, certificate);
-  const peer = await openPeer(host.platform, peerConfigOf(loaded));
+  const peer = await openPeer(host.platform, peerConfigOf(settings));
   const { wiring, reads, writing, services } = peer;
   const { threads, s3Endpoint } = await openClientThreads({ wiring, reads, writing, host });
   // Not earlier: files need the serving threads.
@@ -68,12 +72,12 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     ...(workerAddress !== undefined && { workerAddress }),
     strayed: second.givenUp,
     newRing:
-      guests.newRing?.finally(() => closer.limit({ ...stopTimesOf(loaded), responsesMs: 0 })) ??
+      guests.newRing?.finally(() => closer.limit({ ...stopTimesOf(settings), responsesMs: 0 })) ??
       new Promise(() => undefined),
     leaveCluster: async () => {
       await closer.close();
       if (!holdsNothing(state.current)) return false;
-      await forgetCluster(loaded.config.peer.dataDir);
+      await forgetCluster(settings.config.peer.dataDir);
       return true;
     },
     stop: () => closer.close(),

@@ -50,7 +50,7 @@ export interface Peer {
  * calls `life.announce`. It also closes the platform's `closer` in the end, or after a failure.
  * @throws data_dir_*, data_corrupt, config_invalid, address_in_use, peer_refused
  */
-export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<Peer> {
+export async function openPeer(platform: Platform, settings: PeerConfig): Promise<Peer> {
   // REST responds before the other ports are open.
   const ports: PortState = {
     obstacle: 'this peer has not opened all its ports yet',
@@ -58,7 +58,7 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
   };
   let open: OpenParts | undefined = undefined;
   const later = laterPartsOf(() => open);
-  const { wiring, order, compat } = await openGround(platform, loaded, { ports, later });
+  const { wiring, order, compat } = await openGround(platform, settings, { ports, later });
   const readLink = openReadLink(wiring);
   const repair = openRepairParts({ wiring, order, readLink });
   const rules = openRetention(wiring);
@@ -99,16 +99,16 @@ export async function openPeer(platform: Platform, loaded: PeerConfig): Promise<
 /** The cache and the stores, the cluster, and the order of changes. All other parts stand on these. */
 async function openGround(
   platform: Platform,
-  loaded: PeerConfig,
+  settings: PeerConfig,
   { ports, later }: { readonly ports: PortState; readonly later: LaterParts },
 ): Promise<{ wiring: Wiring; order: ChangeParts; compat: Translations | undefined }> {
   const { disks, closer, metrics } = platform;
-  const local = await openLocalParts(platform, loaded, later);
+  const local = await openLocalParts(platform, settings, later);
   const logger = platform.logger.child({ peer: local.identity.peerId });
   const access = disks.watchAccess(logger);
   const cluster = await openClusterParts({
     platform,
-    loaded,
+    settings,
     local,
     later,
     access,
@@ -117,7 +117,7 @@ async function openGround(
   });
   const wiringOver = (seen: LocalParts): Wiring => ({
     platform,
-    loaded,
+    settings,
     local: seen,
     later,
     cluster,

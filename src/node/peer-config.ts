@@ -14,12 +14,12 @@ export interface PeerConfig extends LoadedConfig {
   };
 }
 
-export function peerConfigOf(loaded: LoadedConfig): PeerConfig {
-  const { load } = loaded.config;
+export function peerConfigOf(settings: LoadedConfig): PeerConfig {
+  const { load } = settings.config;
   const limits = {
     run: runLimits(load),
-    owner: ownerLimits(load, boundsOf(loaded)),
+    owner: ownerLimits(load, boundsOf(settings)),
     snapshotPieceMaxChars: SNAPSHOT_PIECE_MAX_CHARS,
   };
-  return { ...loaded, limits };
+  return { ...settings, limits };
 }

@@ -7,7 +7,7 @@ import type { Logger } from '../base/logger.ts';
 import type { LoadedConfig } from '../admin/config/load.ts';
 
 /** Takes new values over, or throws and leaves the old ones in force. */
-export type Reload = (loaded: LoadedConfig) => void | Promise<void>;
+export type Reload = (settings: LoadedConfig) => void | Promise<void>;
 
 export class Reloads {
   readonly #load: () => Promise<LoadedConfig>;
@@ -43,9 +43,9 @@ export class Reloads {
   }
 
   async #run(): Promise<void> {
-    let loaded: LoadedConfig;
+    let settings: LoadedConfig;
     try {
-      loaded = await this.#load();
+      settings = await this.#load();
     } catch (thrown) {
       this.#tellFailure('configuration', thrown);
       return;
@@ -53,14 +53,14 @@ export class Reloads {
     const done: string[] = [];
     for (const [what, reload] of this.#parts) {
       try {
-        await reload(loaded);
+        await reload(settings);
         done.push(what);
       } catch (thrown) {
         this.#tellFailure(what, thrown);
       }
     }
     this.#logger.info('read again', { parts: done.join(', ') });
-    this.#tellLeftOut(valuesOf(loaded));
+    this.#tellLeftOut(valuesOf(settings));
   }
 
   #tellFailure(what: string, thrown: unknown): void {
@@ -76,11 +76,11 @@ export class Reloads {
     );
     this.#values = values;
     if (changed.length === 0) return;
-    const settings = changed.map(([key]) => key).join(', ');
-    this.#logger.warn('changed settings are in force after a restart', { settings });
+    const keys = changed.map(([key]) => key).join(', ');
+    this.#logger.warn('changed settings are in force after a restart', { settings: keys });
   }
 }
 
-function valuesOf(loaded: LoadedConfig): Map<string, string> {
-  return new Map(loaded.describeOrigins().map(({ key, value }) => [key, value]));
+function valuesOf(settings: LoadedConfig): Map<string, string> {
+  return new Map(settings.describeOrigins().map(({ key, value }) => [key, value]));
 }

@@ -23,12 +23,12 @@ const MARK = 'removed';
 
 /** Keeps the REST port alive and not ready, until the process is told to stop. The node must be closed. */
 export async function stayIdle(options: NodeOptions, stopped: Promise<unknown>): Promise<void> {
-  const { logger, loaded } = options;
+  const { logger, settings } = options;
   const closer = new Closer(systemClock, logger);
   const descriptors = descriptorShares(Infinity);
   const rest = httpPortOf('rest', { ...options, descriptors, closer });
   rest.explainWait(IDLE);
-  await rest.listen(loaded.config.peer.host, loaded.config.peer.restPort);
+  await rest.listen(settings.config.peer.host, settings.config.peer.restPort);
   closer.addPort('REST port', () => rest.close());
   logger.warn(`this peer is idle: ${IDLE}`);
   await stopped;

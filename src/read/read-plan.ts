@@ -172,7 +172,7 @@ export interface RequestHead {
 }
 
 /** A connection that the main thread has accepted at one of its ports. Plain values. */
-export interface GuestClient {
+export interface MainPortClient {
   /** The name of that port. */
   readonly port: string;
   readonly remoteAddress: string;
@@ -222,13 +222,13 @@ export interface PostedOrder {
 export interface ThreadEngine {
   /**
    * Undefined: the main thread has to respond.
-   * @param guest absent at the thread's own port
+   * @param client absent at the thread's own port
    */
-  plan(head: RequestHead, guest: GuestClient | undefined): Planned | undefined;
+  plan(head: RequestHead, client: MainPortClient | undefined): Planned | undefined;
   /** For a request whose route has named the file: see {@link ThreadSender.read}. */
-  read(named: unknown, head: RequestHead, guest: GuestClient): Planned;
+  read(named: unknown, head: RequestHead, client: MainPortClient): Planned;
   /** For a request with a body. Undefined: the main thread has to respond. */
-  posted(head: RequestHead, guest: GuestClient): PostedOrder | undefined;
+  posted(head: RequestHead, client: MainPortClient): PostedOrder | undefined;
   /** Makes the body that {@link ThreadSender.produce} or a {@link PostedOrder} has ordered. `recycle` takes used inner chunks. */
   produce(
     order: unknown,
@@ -246,7 +246,7 @@ export interface ThreadEngine {
 }
 
 export interface ThreadReport extends CountedReads {
-  /** Requests of guests that the main thread has not seen, for its metrics. */
+  /** Requests at the main thread's ports that it has not seen, for its metrics. */
   readonly requests: readonly CountedRequests[];
   readonly waits?: readonly Metered[];
   /** Reads of a warm-up that has ended. They are in no other count. */

@@ -146,7 +146,7 @@ function rangeOf({ target }: RequestHead): FileRead | undefined {
 const engine: ThreadEngine = {
   ...{ posted: nothing, onAdvice: nothing, takeReport: nothing, cutOffPhase: () => 0 },
   plan: options.sendsRanges === true ? rangeOf : objectOf,
-  read: (named, head, guest) => files.read(doors.take(named as NamedByRoute, head, guest)),
+  read: (named, head, client) => files.read(doors.take(named as NamedByRoute, head, client)),
   onNews: (clients) => authenticator?.replace(clients as S3Clients),
   produce: (order, request, recycle) =>
     orderedBody(order as BodyOrder, { readOf: (item) => files.read(item), request, recycle }),

@@ -19,7 +19,7 @@ export interface SupportOptions extends Pick<
   ClusterParts,
   'self' | 'network' | 'calls' | 'state' | 'consensus'
 > {
-  readonly loaded: Pick<LoadedConfig, 'describeOrigins' | 'secrets'>;
+  readonly settings: Pick<LoadedConfig, 'describeOrigins' | 'secrets'>;
   readonly metrics: Pick<Metrics, 'render'>;
   readonly usage: () => CacheUsage;
   readonly version: string;
@@ -67,7 +67,7 @@ export class SupportService {
   }
 
   #settings(): string {
-    const lines = this.#options.loaded
+    const lines = this.#options.settings
       .describeOrigins()
       .map(({ key, value, origin }) => `${key} = ${value} (${origin})\n`);
     return lines.join('');
@@ -94,12 +94,12 @@ export class SupportService {
 
 /** The secrets that must not leave this peer: those of the cluster and its clients, and the keys of the under stores. */
 async function secretsOf({
-  loaded,
+  settings,
   mounted,
   access,
   env,
 }: SupportOptions): Promise<readonly string[]> {
-  const { secrets } = loaded;
+  const { secrets } = settings;
   const mounts = mounted.inForce;
   const files: string[] = [];
   const named = new Set<string>();

@@ -96,14 +96,14 @@ function attributeOf(flagName: string): string {
 export async function runServe(_context: CliContext, input: CommandInput): Promise<number> {
   const env = readEnv();
   const load = (): Promise<LoadedConfig> => loadConfig({ flags: serverFlags(input), env });
-  const loaded = await load().catch((thrown: unknown) => {
+  const settings = await load().catch((thrown: unknown) => {
     // A disk that has not told its size would keep the process alive.
     setTimeout(() => exitPastCalls(toRingloadError(thrown).exitCode), OUTPUT_MS).unref();
     throw thrown;
   });
   const { runNode } = await import('../../node/main.ts');
   const failpoints = envValue(env, FAILPOINTS_ENV);
-  return runNode(loaded, await packageVersion(), load, failpoints);
+  return runNode(settings, await packageVersion(), load, failpoints);
 }
 
 /**

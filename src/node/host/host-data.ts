@@ -39,7 +39,7 @@ export class HostData implements DataPaths {
   readonly #direct: DirectChoice;
   /** Whether a region file is written with direct I/O. */
   readonly #isDirect = (path: string): boolean =>
-    this.#options.loaded.config.lanes.directIo === 'auto' && this.#direct.allows(path);
+    this.#options.settings.config.lanes.directIo === 'auto' && this.#direct.allows(path);
 
   constructor(options: HostDataOptions) {
     this.#options = options;
@@ -52,10 +52,10 @@ export class HostData implements DataPaths {
   }
 
   open(parts: DataPlaneParts): DataMovers {
-    const { loaded, storeThreads, peerLimits, descriptors, closer } = this.#options;
+    const { settings, storeThreads, peerLimits, descriptors, closer } = this.#options;
     const { cache, token } = parts;
     const [direct, isDirect] = [this.#direct, this.#isDirect];
-    if (loaded.config.lanes.directIo === 'auto') {
+    if (settings.config.lanes.directIo === 'auto') {
       const working = cache.usage().directories.filter(({ state }) => state === 'ok');
       const measured = direct.measure(working.map(({ path }) => path));
       closer.add('probe of direct I/O', () => measured);
@@ -74,7 +74,11 @@ export class HostData implements DataPaths {
     });
     closer.own('data plane', plane);
     closer.own('client of peers', client);
-    const lookups = new ThreadLookups(storeThreads, parts.stores, loaded.config.ufs.listTimeoutMs);
+    const lookups = new ThreadLookups(
+      storeThreads,
+      parts.stores,
+      settings.config.ufs.listTimeoutMs,
+    );
     return {
       plane,
       client,
@@ -98,7 +102,7 @@ export class HostData implements DataPaths {
 
   async serve({ cache, loader, token }: DataServerParts): Promise<string> {
     const {
-      loaded: { config },
+      settings: { config },
       records,
       hot,
       descriptors,

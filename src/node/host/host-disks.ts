@@ -41,7 +41,7 @@ import { openLockShelf } from '../../load/job/locks/io/lock-shelf.ts';
 /** @param scan reads the bytes of checks and moves outside the main thread */
 export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
   const {
-    loaded: { config },
+    settings: { config },
     logger,
   } = options;
   const { dataDir, guest } = config.peer;
@@ -77,7 +77,7 @@ export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
 }
 
 async function openCache(
-  { loaded: { config }, descriptors, closer, logger }: HostOptions,
+  { settings: { config }, descriptors, closer, logger }: HostOptions,
   policy: CachePolicy & { readonly scan: ScanSegment },
   ailments: Ailments,
 ): Promise<FileSegmentCache> {

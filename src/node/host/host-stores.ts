@@ -60,7 +60,7 @@ export class HostStores implements Stores {
 
   async connect(parts: StoreParts): Promise<void> {
     this.#parts = parts;
-    const { loaded, closer } = this.#options;
+    const { settings, closer } = this.#options;
     const { mountPoints, threads } = this;
     const { mounted, ailments } = parts;
     this.#handleCalls(parts);
@@ -69,7 +69,7 @@ export class HostStores implements Stores {
       threads.notify(calls.MOUNTS, mountsOfCluster(mounted));
     });
     await mountPoints.rememberIn(
-      await openNoteFile(join(loaded.config.peer.dataDir, 'mount-points.json')),
+      await openNoteFile(join(settings.config.peer.dataDir, 'mount-points.json')),
     );
     const hungStores = watchHungStores(mounted, ailments, systemClock, () => mountPoints.look());
     closer.add('watch of hung stores', () => hungStores.cancel());
@@ -96,8 +96,8 @@ export class HostStores implements Stores {
   #threadData(number: number): calls.StoreThreadData {
     invariant(this.#parts !== undefined, 'the stores are connected before their first use');
     const { mounted, bandwidth, demands } = this.#parts;
-    const { loaded, descriptors, peerLimits } = this.#options;
-    const { ufs, lanes, load } = loaded.config;
+    const { settings, descriptors, peerLimits } = this.#options;
+    const { ufs, lanes, load } = settings.config;
     const { maxCount } = this.threads;
     return {
       isFurther: number > 0,

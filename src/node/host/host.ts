@@ -48,8 +48,8 @@ export interface Host extends Pick<HostOptions, 'descriptors' | 'peerLimits'> {
 
 /** Opens no file and no port, and starts no thread. `openPeer` says when each is due. */
 export function hostOf(node: NodeOptions, closer: Closer, certificate: Watched): Host {
-  const { loaded, version, logger, recentLog, metrics, giveUp, reloads } = node;
-  const { config } = loaded;
+  const { settings, version, logger, recentLog, metrics, giveUp, reloads } = node;
+  const { config } = settings;
   const tls = tlsOf(config);
   const descriptors = descriptorShares(openFileLimit());
   const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
@@ -89,11 +89,11 @@ export function hostOf(node: NodeOptions, closer: Closer, certificate: Watched):
 }
 
 function machineOf(
-  { loaded, version }: NodeOptions,
+  { settings, version }: NodeOptions,
   hot: HotMemories,
   certificate: Watched,
 ): Machine {
-  const { peer, tls, cache } = loaded.config;
+  const { peer, tls, cache } = settings.config;
   return {
     name: isLoopback(peer.host) ? '' : hostname(),
     cpuCount: usableCpuCount(),
@@ -112,8 +112,8 @@ function machineOf(
   };
 }
 
-function linksAt(rest: HttpPort, { loaded, version, closer }: HostOptions): Links {
-  const { secrets, config } = loaded;
+function linksAt(rest: HttpPort, { settings, version, closer }: HostOptions): Links {
+  const { secrets, config } = settings;
   return {
     open: async ({ peerId, generation }, rules, logger) => {
       const network = createPeerNetwork({

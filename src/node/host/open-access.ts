@@ -9,11 +9,11 @@ import { systemClock } from '../system.ts';
 
 /** Watches the access file, and says so if REST is open to other machines without one. */
 export function openAccess({
-  loaded: { config, secrets },
+  settings: { config, secrets },
   reloads,
   closer,
   logger,
-}: Pick<NodeOptions, 'loaded' | 'reloads' | 'logger'> & {
+}: Pick<NodeOptions, 'settings' | 'reloads' | 'logger'> & {
   readonly closer: Closer;
 }): AccessWatch {
   const { host, restPort } = config.peer;

@@ -41,7 +41,7 @@ export function openDataPlane(
   options: HostOptions,
   parts: PlaneParts,
 ): Pick<DataMovers, 'plane' | 'expectLoad'> {
-  const { loaded, descriptors, closer, logger, metrics } = options;
+  const { settings, descriptors, closer, logger, metrics } = options;
   const { cache, stores, storeThreads, peers, direct, bandwidth, control } = parts;
   const placer = orNowhere(cache.reservations);
   const inThread = new ThreadDataPlane({ thread: storeThreads, placer, peers, direct });
@@ -61,7 +61,7 @@ export function openDataPlane(
     },
     close: () => inThread.close(),
   };
-  const { lanes } = loaded.config;
+  const { lanes } = settings.config;
   if (lanes.threadCount === 0) {
     return {
       plane: planeOf(streams),
@@ -71,7 +71,7 @@ export function openDataPlane(
     };
   }
   const { directIo } = lanes;
-  const bounds = boundsOf(loaded);
+  const bounds = boundsOf(settings);
   const affordableCount = Math.min(
     // One core is left for the main thread.
     usableCpuCount() - 1,

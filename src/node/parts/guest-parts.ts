@@ -81,7 +81,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const {
     tls,
     cache: { regionSizeBytes },
-  } = context.wiring.loaded.config;
+  } = context.wiring.settings.config;
   const endpoint = tls.certFile !== '' ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
   const expires = (path: string): boolean => rules.expires(path);
   const others = new OtherGuests({

@@ -52,8 +52,8 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   // The listings of loads wait for renames.
   const local = { ...ungated.local, stores: gatedStores(ungated.local.stores, reads.gate) };
   const context = { wiring: { ...ungated, local }, order, repair, reads };
-  const { platform, cluster, loaded, closer, metrics, logger } = ungated;
-  const { config, limits } = loaded;
+  const { platform, cluster, settings, closer, metrics, logger } = ungated;
+  const { config, limits } = settings;
   const { self, calls, state, proposer } = cluster;
   const { clock } = local;
   const times = new RunTimes(clock);
@@ -195,7 +195,7 @@ function openLockFiles({ wiring: { platform, local, cluster, closer } }: Context
 }
 
 function openSlowMembers({
-  wiring: { local, cluster, loaded, logger },
+  wiring: { local, cluster, settings, logger },
   repair,
 }: Context): SlowMembers {
   const state = () => cluster.state.current;
@@ -203,7 +203,7 @@ function openSlowMembers({
     const { idle, epoch } = repair.repairer.status;
     return idle && epoch === state().epoch;
   };
-  const { peerPatienceMs } = loaded.config.liveness;
+  const { peerPatienceMs } = settings.config.liveness;
   return new SlowMembers({
     ailments: local.ailments,
     clock: local.clock,

@@ -81,7 +81,7 @@ export async function openLife(context: Context): Promise<PeerLife> {
   };
 }
 
-function shareLimits({ local, cluster, loaded, closer }: Wiring): void {
+function shareLimits({ local, cluster, settings, closer }: Wiring): void {
   const { demands, bandwidth, clock } = local;
   shareDemands(demands, clock, cluster);
   const state = () => cluster.state.current;
@@ -91,7 +91,7 @@ function shareLimits({ local, cluster, loaded, closer }: Wiring): void {
     leader: cluster.leader,
     state,
     bandwidth,
-    limits: loaded.config.ufs,
+    limits: settings.config.ufs,
     clock,
   });
   closer.own('bandwidth leases', leases);
@@ -114,15 +114,15 @@ function readIndex({ local: { cache }, cluster: { state, announcement, guests } 
 }
 
 async function drain({
-  wiring: { local, cluster, loaded, closer },
+  wiring: { local, cluster, settings, closer },
   ports,
   repair,
 }: Context): Promise<boolean> {
   ports.obstacle = 'this peer is stopping';
-  const times = stopTimesOf(loaded);
+  const times = stopTimesOf(settings);
   const { follower } = cluster.guests;
   closer.limit(follower ? { ...times, responsesMs: 0 } : times);
-  const drained = sleep(local.clock, loaded.config.peer.drainMs);
+  const drained = sleep(local.clock, settings.config.peer.drainMs);
   if (follower) {
     await drained;
     await follower.stop();

@@ -85,11 +85,11 @@ export interface LocalParts extends Required<SharingParts> {
 /** @throws data_dir_*, data_corrupt, config_invalid, address_in_use */
 export async function openLocalParts(
   platform: Platform,
-  loaded: PeerConfig,
+  settings: PeerConfig,
   later: LaterParts,
 ): Promise<LocalParts> {
   const { clock, disks, machine, records: shared, state, closer, logger, metrics } = platform;
-  const { config } = loaded;
+  const { config } = settings;
   const ailments = new Ailments(logger);
   metrics.watch({ ailments: () => ailments.list() });
   const storedCatalog = closer.own('catalogue', await disks.openCatalog());
@@ -119,7 +119,7 @@ export async function openLocalParts(
     waitsForCache: later.loader.waitsForCache,
     onMore: later.jobs.onMoreRequests,
     startCount: REQUEST_START_COUNT,
-    maxCount: boundsOf(loaded).connectionMaxCount ?? REQUEST_MAX_COUNT,
+    maxCount: boundsOf(settings).connectionMaxCount ?? REQUEST_MAX_COUNT,
   });
   closer.own('control of requests', control);
   const bandwidth = new Bandwidth(clock, ufsLimitBps(config.ufs));
@@ -127,7 +127,7 @@ export async function openLocalParts(
     peerMs: config.liveness.peerPatienceMs,
     storeMs: config.ufs.patienceMs,
   });
-  const { mounted, health, reach, hosts, cached } = await openStores(platform, loaded, {
+  const { mounted, health, reach, hosts, cached } = await openStores(platform, settings, {
     bandwidth,
     demands,
     control,
@@ -136,7 +136,7 @@ export async function openLocalParts(
     reads: later.reads,
   });
   const cluster: LocalParts['cluster'] = { id: identity.membership?.clusterId };
-  const token = dataTokenOf(loaded.secrets.clusterSecrets, cluster);
+  const token = dataTokenOf(settings.secrets.clusterSecrets, cluster);
   const movers = platform.data.open({
     cache,
     stores: mounted,
@@ -213,7 +213,7 @@ export async function openLocalParts(
 /** Opens the stores of the mounts that this peer had when it ended, and those of its configuration. */
 async function openStores(
   { stores, disks, clock, newRandom, closer, logger, metrics }: Platform,
-  loaded: PeerConfig,
+  settings: PeerConfig,
   {
     bandwidth,
     demands,
@@ -239,14 +239,14 @@ async function openStores(
       loaded: cached,
       onSetback: (error) => health.noteSetback(mount.path, error),
     };
-    const loop = ownEndpointError(loaded, mount, needs.env);
+    const loop = ownEndpointError(settings, mount, needs.env);
     if (loop) logger.error('a store cannot be used', { reason: loop.message });
     if (loop) note(loop);
     const store = loop ? refusingStore(() => loop) : await stores.open(mount, needs);
     return meterStore(store, { metrics, clock, note });
   };
   const { socketMaxCount } = stores;
-  const { ufs } = loaded.config;
+  const { ufs } = settings.config;
   const mounted = new LiveMounts({ ufs, socketMaxCount, env: stores.env([]), open, clock, logger });
   closer.own('under stores', mounted);
   const reach = new StoreReach({ stores: mounted, clock, timers });

@@ -51,10 +51,10 @@ function ownFacts(
   context: Context,
   endpoints: EndpointWatch,
 ): (request: { asksStores: boolean }) => Promise<PeerFacts> {
-  const { platform, loaded, local, access } = context.wiring;
+  const { platform, settings, local, access } = context.wiring;
   const { mounted, health, clock, cache } = local;
   const startedAtMs = clock.wallMs();
-  const settings = sharedSettings(loaded.describeOrigins());
+  const shared = sharedSettings(settings.describeOrigins());
   return async ({ asksStores }) => {
     if (asksStores) await health.refresh(NEWS_MAX_AGE_MS, STORES_WAIT_MS);
     else await health.recheck(NEWS_MAX_AGE_MS, local.timers.reportMs / 2);
@@ -76,7 +76,7 @@ function ownFacts(
     return {
       version: platform.version,
       startedAtMs,
-      settings: { ...settings, ...principals },
+      settings: { ...shared, ...principals },
       mounts,
       cache: { capacityBytes, usedBytes },
       endpoints: clientEndpoints(context),
@@ -89,7 +89,7 @@ function ownFacts(
 /** With the host that this peer announces in place of a wildcard, and `https` where TLS is required. */
 function clientEndpoints({
   wiring: {
-    loaded: { config, secrets },
+    settings: { config, secrets },
     cluster,
   },
   ports,

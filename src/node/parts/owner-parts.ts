@@ -25,7 +25,7 @@ interface Context {
 }
 
 export function openExecutor(
-  { wiring: { local, cluster, loaded, metrics, closer, logger }, repair, reads }: Context,
+  { wiring: { local, cluster, settings, metrics, closer, logger }, repair, reads }: Context,
   link: OwnerLink,
   deadVersions: DeadVersions,
 ): Executor {
@@ -66,7 +66,7 @@ export function openExecutor(
     onNew: (records) => news.note(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
-    limits: loaded.limits.owner,
+    limits: settings.limits.owner,
     isStopping: () => cluster.stopping.isStopping(cluster.self),
     generation: local.identity.generation,
     address: () => state.current.members.get(cluster.self)?.address ?? '',

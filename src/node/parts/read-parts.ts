@@ -68,7 +68,7 @@ export interface ReadParts {
 }
 
 function openHotCopies(
-  { local, cluster, loaded, closer, logger }: Wiring,
+  { local, cluster, settings, closer, logger }: Wiring,
   choice: SourceChoice,
 ): HotCopies {
   const { ring, endpointOf, self } = cluster;
@@ -89,7 +89,7 @@ function openHotCopies(
     },
     isOwner: (slice) => ownersOf(slice).includes(self),
     // A guest keeps all that it reads.
-    budgetBytes: cluster.guests.follower ? 0 : loaded.config.cache.hotCopiesBytes,
+    budgetBytes: cluster.guests.follower ? 0 : settings.config.cache.hotCopiesBytes,
     clock: local.clock,
     logger,
   });
@@ -134,7 +134,7 @@ function watchReads(
 
 export function openReadParts(context: Context): ReadParts {
   const { readLink, rules, order } = context;
-  const { local, cluster, loaded, metrics, closer, logger } = context.wiring;
+  const { local, cluster, settings, metrics, closer, logger } = context.wiring;
   const { cache, loader, stores, shared, clock } = local;
   const { openStoreRange, browse, stat } = local.movers;
   const { ring, state, changes } = cluster;
@@ -177,7 +177,7 @@ export function openReadParts(context: Context): ReadParts {
     clock: local.clock,
     logger,
   });
-  const { load, ufs } = loaded.config;
+  const { load, ufs } = settings.config;
   const kept = openReadThroughVersions(context.wiring, rules, () => files);
   const { lost, absent } = openLostParts(context);
   const files: SnapshotReader = new SnapshotReader(

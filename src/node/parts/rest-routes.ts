@@ -21,7 +21,7 @@ interface Context {
 /** @param socket where programs of this host may ask for the places of files */
 export function restRoutesOf(context: Context, socket: LocalSocket | undefined): RequestListener {
   const { reads, repositories } = context;
-  const { platform, loaded, cluster, access, logger, metrics } = context.wiring;
+  const { platform, settings, cluster, access, logger, metrics } = context.wiring;
   const offerPlaces = (): PlaceOffer | undefined =>
     socket && {
       ...offerOf(socket),
@@ -33,9 +33,9 @@ export function restRoutesOf(context: Context, socket: LocalSocket | undefined):
       logger,
       clock: platform.clock,
       version: platform.version,
-      hosts: ownNames(loaded.config),
+      hosts: ownNames(settings.config),
       repositories,
-      callers: restCallers(loaded, access),
+      callers: restCallers(settings, access),
       onExchange: (exchange) => {
         metrics.httpRequest(exchange);
         if (exchange.status === 401 && exchange.route.startsWith('/v1/files'))

@@ -43,8 +43,8 @@ export interface ClientThreads {
 
 /** @throws address_in_use */
 export async function openClientThreads(context: Context): Promise<ClientThreads> {
-  const { loaded, local, closer, logger, metrics } = context.wiring;
-  const { config, secrets } = loaded;
+  const { settings, local, closer, logger, metrics } = context.wiring;
+  const { config, secrets } = settings;
   const { host } = config.s3;
   const port = mayOpenS3(config, secrets) ? config.s3.port : undefined;
   if (port === undefined && config.s3.enabled) {
@@ -125,14 +125,14 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
 
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
 function notifyThreads(
-  { wiring: { local, cluster, loaded, access }, reads: { served, readBook } }: Context,
+  { wiring: { local, cluster, settings, access }, reads: { served, readBook } }: Context,
   server: ClientServer,
 ): WarmUpTurn {
   const { state, network, ring, endpointOf } = cluster;
   const clientsOf = (number: number): NonNullable<OthersNews['clients']> => ({
     number,
     principals: access.list?.byTokenHash,
-    ...s3Clients(loaded, access.list),
+    ...s3Clients(settings, access.list),
   });
   let clients = clientsOf(0);
   let reported: Pick<OthersNews, 'view' | 'ring'> | undefined;
@@ -179,21 +179,21 @@ function notifyThreads(
 }
 
 function threadData({
-  wiring: { local, cluster, loaded, access },
+  wiring: { local, cluster, settings, access },
   host,
 }: Context): Omit<EngineThreadData, keyof SharedCache> {
   return {
     mounts: local.stores.mounts,
     named: local.stores.named,
-    domain: loaded.config.s3.domain,
+    domain: settings.config.s3.domain,
     localSocket: host.localSocket,
-    who: s3Clients(loaded, access.list),
+    who: s3Clients(settings, access.list),
     doors: {
       clusterId: cluster.membership.clusterId,
-      hosts: ownNames(loaded.config),
-      queryMaxBytes: loaded.config.http.queryMaxBytes,
-      bodyMaxBytes: loaded.config.http.bodyMaxBytes,
-      pageSizeBytes: loaded.config.worker.pageSizeBytes,
+      hosts: ownNames(settings.config),
+      queryMaxBytes: settings.config.http.queryMaxBytes,
+      bodyMaxBytes: settings.config.http.bodyMaxBytes,
+      pageSizeBytes: settings.config.worker.pageSizeBytes,
     },
   };
 }
@@ -208,9 +208,13 @@ function fixedResponse(error: Error): ThreadResponse {
   return refusalResponse(error, request, who);
 }
 
-function createService({ wiring: { loaded, local, logger }, reads, writing }: Context): S3Service {
+function createService({
+  wiring: { settings, local, logger },
+  reads,
+  writing,
+}: Context): S3Service {
   const { stores } = local;
-  const { region, domain } = loaded.config.s3;
+  const { region, domain } = settings.config.s3;
   return new S3Service({
     stores,
     files: reads.files,

@@ -38,7 +38,7 @@ import type { LocalSocket } from '../../read/server/io/place-offer.ts';
 import { PlaceSocket } from '../../read/server/io/threads/clients/place-socket.ts';
 import { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
 import type {
-  GuestClient,
+  MainPortClient,
   Planned,
   ReadPlan,
   RequestHead,
@@ -192,13 +192,15 @@ const places = new FilePlaces({
 
 function match(
   head: RequestHead,
-  guest: GuestClient | undefined,
+  client: MainPortClient | undefined,
 ): FileRequest | ListingRequest | RangesRequest | FileResponse | undefined {
   if (head.method !== 'GET' && head.method !== 'HEAD') return undefined;
-  if (!guest) return objects.match(head);
+  if (!client) return objects.match(head);
   try {
     return (
-      doors.matchRanges(head, guest) ?? doors.match(head, guest) ?? doors.matchListing(head, guest)
+      doors.matchRanges(head, client) ??
+      doors.match(head, client) ??
+      doors.matchListing(head, client)
     );
   } catch {
     // The route refuses the request and sends the error.
@@ -212,18 +214,18 @@ function listingPlan({ principal, list, onDone }: ListingRequest): Planned {
 }
 
 const engine: ThreadEngine = {
-  plan: (head, guest) => {
-    const request = match(head, guest);
+  plan: (head, client) => {
+    const request = match(head, client);
     if (!request) return undefined;
     if ('path' in request) return files.read(request);
     if ('wanted' in request) return places.planRanges(request, bodies);
     if ('list' in request) return listingPlan(request);
     return { plan: plannedHead(request), replan: () => undefined };
   },
-  read: (named, head, guest) => files.read(doors.take(named as NamedByRoute, head, guest)),
-  posted: (head, guest) => {
+  read: (named, head, client) => files.read(doors.take(named as NamedByRoute, head, client)),
+  posted: (head, client) => {
     try {
-      return doors.matchBatch(head, guest);
+      return doors.matchBatch(head, client);
     } catch {
       return undefined;
     }

@@ -34,7 +34,7 @@ import type { LoadedConfig } from '../../admin/config/load.ts';
 import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 
 type PortContext = Pick<Wiring, 'logger' | 'metrics'> & {
-  readonly loaded: LoadedConfig;
+  readonly settings: LoadedConfig;
   readonly descriptors: DescriptorShares;
   readonly closer: Closer;
 };
@@ -99,7 +99,7 @@ export class HttpPort {
       connectionsCheckingInterval: Math.min(CHECK_MAX_MS, Math.ceil(http.headersTimeoutMs / 4)),
     }));
     this.#close = createServerCloser(server, grace);
-    const gate = (this.#gate = new DescriptorGate(bounds, () => this.#threads?.guestCount ?? 0));
+    const gate = (this.#gate = new DescriptorGate(bounds, () => this.#threads?.handedCount ?? 0));
     const handover = (this.#handover = new Handover(server, {
       name: role,
       rules: { ...portRules(role), ...(role === 'rest' && { linkStart: `GET ${PEER_PATH} ` }) },
@@ -233,7 +233,7 @@ export class HttpPort {
 /** Opens a port of this peer as the configuration says. The caller lets it listen. */
 export function httpPortOf(
   role: PortRole,
-  { loaded: { config }, descriptors, closer, logger, metrics }: PortContext,
+  { settings: { config }, descriptors, closer, logger, metrics }: PortContext,
 ): HttpPort {
   return new HttpPort({
     role,

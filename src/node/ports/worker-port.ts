@@ -23,11 +23,11 @@ interface Context extends Pick<Peer, 'wiring' | 'services'> {
 /** Returns `http://host:port`, or undefined when the port stays closed. @throws address_in_use */
 export async function openWorkerPort(context: Context): Promise<string | undefined> {
   const { services } = context;
-  const { loaded, local, closer, logger, metrics } = context.wiring;
-  const { worker, peer } = loaded.config;
+  const { settings, local, closer, logger, metrics } = context.wiring;
+  const { worker, peer } = settings.config;
   if (!worker.enabled) return undefined;
   const port = httpPortOf('worker', {
-    loaded,
+    settings,
     logger,
     metrics,
     closer,
@@ -47,8 +47,8 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     port: 'worker',
     worker: doors,
     version: context.wiring.platform.version,
-    hosts: ownNames(loaded.config),
-    callers: restCallers(loaded, context.wiring.access),
+    hosts: ownNames(settings.config),
+    callers: restCallers(settings, context.wiring.access),
     onExchange: (exchange) => {
       metrics.httpRequest(exchange);
     },

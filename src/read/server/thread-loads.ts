@@ -2,10 +2,10 @@
 import type { OuterRoom } from '../../base/limits/byte-room.ts';
 
 /**
- * What is counted for each thread. `guests`: connections that the main thread has handed to it. `ahead`
+ * What is counted for each thread. `handed`: connections that the main thread has handed to it. `ahead`
  * and `paced`: KiB that it has ordered ahead of its readers.
  */
-const FIGURES = ['listening', 'open', 'active', 'busy', 'guests', 'ahead', 'paced'] as const;
+const FIGURES = ['listening', 'open', 'active', 'busy', 'handed', 'ahead', 'paced'] as const;
 type Figure = (typeof FIGURES)[number];
 
 /** A thread is busy if it works for this share of its time. */
@@ -35,7 +35,7 @@ export class ThreadLoads {
 
   connectionsOf(thread: number): number {
     const countOf = (figure: Figure): number => Atomics.load(this.#words, wordOf(thread, figure));
-    return countOf('open') + countOf('guests');
+    return countOf('open') + countOf('handed');
   }
 
   add(thread: number, figure: Figure, change: number): void {

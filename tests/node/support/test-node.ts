@@ -39,7 +39,7 @@ export interface TestNodeOptions {
 export async function startNode(options: TestNodeOptions): Promise<TestNode> {
   const { dataDir, mount, join: members = [], giveUp = new AbortController().signal } = options;
   await mkdir(mount, { recursive: true });
-  const loaded = await loadConfig({
+  const settings = await loadConfig({
     env: {
       ...SETTINGS,
       RINGLOAD_PEER_DATA_DIR: dataDir,
@@ -54,7 +54,15 @@ export async function startNode(options: TestNodeOptions): Promise<TestNode> {
   const metrics = new Metrics('test');
   try {
     const node = await createNode({
-      ...{ loaded, logger, metrics, env: () => ({}), version: 'test', recentLog: () => '', giveUp },
+      ...{
+        settings,
+        logger,
+        metrics,
+        env: () => ({}),
+        version: 'test',
+        recentLog: () => '',
+        giveUp,
+      },
       reloads: { add: () => undefined },
     });
     return {

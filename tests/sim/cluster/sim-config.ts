@@ -10,12 +10,12 @@ export const SEGMENT_BYTES = 1024;
 export const CACHE_DIRECTORY = '/cache';
 export const REGION_BYTES = 64 * 1024;
 
-const loaded = await loadConfig({ searchPaths: [] });
+const settings = await loadConfig({ searchPaths: [] });
 
 /** The defaults, with 50 points on the ring instead of 1,000. */
 export const DEFAULT_CONFIG: RingloadConfig = {
-  ...loaded.config,
-  peer: { ...loaded.config.peer, weight: 0.05 },
+  ...settings.config,
+  peer: { ...settings.config.peer, weight: 0.05 },
 };
 
 export interface Settings {
@@ -31,7 +31,7 @@ export interface Settings {
 /** As if a file had this configuration, which sets nothing that bounds the control of requests. */
 export function asPeerConfig(config: RingloadConfig, access?: AccessList): PeerConfig {
   const secrets = new ConfigSecrets(undefined, undefined, undefined, access);
-  return peerConfigOf({ ...loaded, config, secrets });
+  return peerConfigOf({ ...settings, config, secrets });
 }
 
 interface Place {

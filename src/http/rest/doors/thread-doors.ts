@@ -13,7 +13,7 @@ import type { ListingRequest } from '../../../read/engine/permitted-files.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import type {
   CountedRequests,
-  GuestClient,
+  MainPortClient,
   PostedOrder,
   RequestHead,
 } from '../../../read/read-plan.ts';
@@ -94,7 +94,7 @@ export class ThreadDoors {
   }
 
   /** Undefined: it is no plain read of a file. @throws where the route would refuse the request */
-  match(head: RequestHead, client: GuestClient): FileRequest | undefined {
+  match(head: RequestHead, client: MainPortClient): FileRequest | undefined {
     const { queryMaxBytes } = this.#settings;
     const isHead = head.method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
@@ -109,7 +109,7 @@ export class ThreadDoors {
     return named && this.#request(named, principal, { method: head.method, headers, isWorker });
   }
 
-  take(named: NamedByRoute, { method, headers }: RequestHead, client: GuestClient): FileRequest {
+  take(named: NamedByRoute, { method, headers }: RequestHead, client: MainPortClient): FileRequest {
     const asked = {
       method,
       headers: HeaderMap.ofFlat(headers),
@@ -133,7 +133,7 @@ export class ThreadDoors {
   }
 
   /** Undefined: it is no listing of the REST port. @throws where the route would refuse the request */
-  matchListing(head: RequestHead, client: GuestClient): ListingRequest | undefined {
+  matchListing(head: RequestHead, client: MainPortClient): ListingRequest | undefined {
     if (head.method !== 'GET' || client.port === 'worker') return undefined;
     const sinceMs = this.#nowMs();
     const target = parseTarget(head.target, this.#settings.queryMaxBytes);
@@ -165,7 +165,7 @@ export class ThreadDoors {
   /** Undefined: it asks for no short ranges. @throws where the route would refuse the request */
   matchRanges(
     { method, target, headers: fields }: RequestHead,
-    client: GuestClient,
+    client: MainPortClient,
   ): RangesRequest | undefined {
     if (method !== 'GET' || client.port === 'worker' || !target.startsWith(RANGES_TARGET))
       return undefined;
@@ -193,7 +193,7 @@ export class ThreadDoors {
   }
 
   /** Undefined: it is no plain request for a batch. @throws where the route would refuse the request */
-  matchBatch(head: RequestHead, client: GuestClient): PostedOrder | undefined {
+  matchBatch(head: RequestHead, client: MainPortClient): PostedOrder | undefined {
     const { method, target } = head;
     if (method !== 'POST' || target !== BATCH_ROUTE || client.port === 'worker') return undefined;
     const sinceMs = this.#nowMs();
@@ -279,7 +279,7 @@ export class ThreadDoors {
     return window && { route, path, window, page };
   }
 
-  #refuseStray(headers: HeaderMap, { localAddress }: GuestClient): void {
+  #refuseStray(headers: HeaderMap, { localAddress }: MainPortClient): void {
     refuseForeignPage(headers, localAddress, this.#settings.hosts);
     refuseOtherCluster(headers, this.#settings.clusterId);
   }

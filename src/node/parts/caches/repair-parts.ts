@@ -50,7 +50,7 @@ export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'r
 }
 
 export function openRepairParts(context: Context): RepairParts {
-  const { local, cluster, loaded, closer, logger } = context.wiring;
+  const { local, cluster, settings, closer, logger } = context.wiring;
   const { self, state, ring, calls, consensus, changes, jobOrder } = cluster;
   const loop = new RepairLoop(local.clock, logger);
   const pins = pinsOf(() => state.current);
@@ -202,7 +202,7 @@ export function openRepairParts(context: Context): RepairParts {
     ranges: care.counting.ranges,
     network: care.counting.network,
     defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
-    restores: loaded.config.cache.restore,
+    restores: settings.config.cache.restore,
   });
   closer.own('states of paths', paths);
   calls.pathMend.handle((request) => mendPath(mending, request));
@@ -221,7 +221,7 @@ export function openRepairParts(context: Context): RepairParts {
       .usage()
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
-    isRestOpen: isRestOpen(loaded.config, loaded.secrets),
+    isRestOpen: isRestOpen(settings.config, settings.secrets),
     snapshotsAtRisk: risks.all(),
     ...paths.report(),
   });

@@ -45,8 +45,8 @@ export function openSnapshotCare(
   spares: SpareSweep,
 ): SnapshotCare {
   const { readLink } = context;
-  const { local, cluster, loaded, closer, logger } = context.wiring;
-  const { suspectAfterMs, downAfterMs } = loaded.config.liveness;
+  const { local, cluster, settings, closer, logger } = context.wiring;
+  const { suspectAfterMs, downAfterMs } = settings.config.liveness;
   const { self, state, ring, calls, changes } = cluster;
   const { clock, catalog } = local;
   const keeper = closer.own(

@@ -22,13 +22,13 @@ export function openWaitBook({ platform, local: { clock, loader }, closer }: Wir
 }
 
 export function openReaders(
-  { local, later, cluster, metrics, loaded }: Wiring,
+  { local, later, cluster, metrics, settings }: Wiring,
   { waitBook: book, files }: { readonly waitBook: WaitBook; readonly files: SnapshotReader },
   rules: RulesInForce,
   plans: PlanService,
 ): ReaderService {
   const { state, guests, announcement } = cluster;
-  const { ufs, load } = loaded.config;
+  const { ufs, load } = settings.config;
   const [setting] = (['bandwidthBps', 'clusterBandwidthBps'] as const).filter((it) => ufs[it] > 0);
   const service = new ReaderService({
     self: { ...announcement, id: cluster.self, kind: guests.follower ? 'guest' : 'member' },

@@ -25,7 +25,7 @@ export interface JoinedCluster extends ClusterParts {
 /** What every part gets that is opened after the cluster. */
 export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> {
   readonly platform: Platform;
-  readonly loaded: PeerConfig;
+  readonly settings: PeerConfig;
   readonly local: LocalParts;
   readonly later: LaterParts;
   readonly access: Access;
@@ -36,9 +36,9 @@ export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> 
 export async function openClusterParts(
   context: Omit<Wiring, 'cluster' | 'metrics'>,
 ): Promise<JoinedCluster> {
-  const { platform, loaded, local, access, closer, logger } = context;
+  const { platform, settings, local, access, closer, logger } = context;
   const { disks, links, state } = platform;
-  const { config } = loaded;
+  const { config } = settings;
   let network: OpenLinks['network'] | undefined;
   const ground: ClusterBackend = {
     openLinks: async (rules) => {
@@ -54,7 +54,7 @@ export async function openClusterParts(
     joinAddresses: config.peer.join,
     addressesBehind: links.addressesBehind,
     expect: config.cluster.expect,
-    snapshotPieceMaxChars: loaded.limits.snapshotPieceMaxChars,
+    snapshotPieceMaxChars: settings.limits.snapshotPieceMaxChars,
     local,
     later: context.later,
     ground,
@@ -99,10 +99,10 @@ export async function openClusterParts(
 }
 
 function announcementOf(
-  { local, loaded }: Pick<Wiring, 'local' | 'loaded'>,
+  { local, settings }: Pick<Wiring, 'local' | 'settings'>,
   address: string,
 ): Announcement {
-  const { peer } = loaded.config;
+  const { peer } = settings.config;
   const { peerId, generation } = local.identity;
   return {
     id: peerId,

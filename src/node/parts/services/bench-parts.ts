@@ -15,7 +15,7 @@ export function openBench(
   isSkipped: (path: string) => boolean,
 ): BenchService {
   const { platform, local, cluster, metrics, closer } = wiring;
-  const { load, peer } = wiring.loaded.config;
+  const { load, peer } = wiring.settings.config;
   const calls = cluster.bindCalls(BENCH_CALLS);
   const host = new BenchHost({
     bandwidth: local.bandwidth,
@@ -37,7 +37,7 @@ export function openBench(
       measure: (usage, ms, signal) => platform.disks.measure(usage, ms, signal),
       isSkipped,
       dataEndpoint: cluster.announcement.dataEndpoint,
-      regionSizeBytes: wiring.loaded.config.cache.regionSizeBytes,
+      regionSizeBytes: wiring.settings.config.cache.regionSizeBytes,
       segmentSizeBytes: load.segmentSizeBytes,
       newId: platform.newId,
       clock: local.clock,

@@ -32,10 +32,10 @@ interface Context {
 
 export function openDoctor(context: Context): DoctorService {
   const { listings, services } = context;
-  const { platform, loaded, local, cluster, access } = context.wiring;
+  const { platform, settings, local, cluster, access } = context.wiring;
   const { machine, disks, links } = platform;
   const { clock, cache, stores, health, mounted } = local;
-  const { peer } = loaded.config;
+  const { peer } = settings.config;
   const checkReadiness = (): readonly CheckResult[] => [
     ...services.health
       .notReadyReasons('reads')
@@ -94,7 +94,7 @@ export function openDoctor(context: Context): DoctorService {
       ['mount', () => Promise.resolve(checkSetbacks(stores, health))],
       ['listings', (isLight) => checkListings(listings, isLight)],
       ['listings', (isLight) => checkGuestListings(cluster, isLight)],
-      ['access', () => Promise.resolve(checkExposure(loaded))],
+      ['access', () => Promise.resolve(checkExposure(settings))],
     ],
   });
 }

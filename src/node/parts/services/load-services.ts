@@ -44,13 +44,13 @@ export interface LoadServices {
 
 export function openLoadServices(context: Context): LoadServices {
   const { wiring, order, readLink, repair, rules, reads, jobs } = context;
-  const { platform, loaded, local, cluster, closer, logger } = wiring;
+  const { platform, settings, local, cluster, closer, logger } = wiring;
   const { self, state, ring, calls, consensus, leader, proposer } = cluster;
   const { stores, clock } = local;
   const { coordinator } = jobs;
   const { newId, disks } = platform;
-  const { load, cache } = loaded.config;
-  const limits = loaded.limits.run;
+  const { load, cache } = settings.config;
+  const limits = settings.limits.run;
   const segmentMaxBytes = cache.regionSizeBytes;
   const random = local.random();
   const readState = () => state.current;
@@ -193,10 +193,10 @@ function openRepositories({
   readLink,
   reads: { files },
 }: Context): Pick<LoadServices, 'repositories' | 'revisions'> {
-  const { loaded, local, cluster } = wiring;
+  const { settings, local, cluster } = wiring;
   const { state, ring, calls } = cluster;
   const { stores, clock } = local;
-  const { load } = loaded.config;
+  const { load } = settings.config;
   const revisions = new Revisions({
     endpointOf: cluster.endpointOf,
     clock,
@@ -209,7 +209,7 @@ function openRepositories({
     lastChange: () => state.current.changes.last,
     segmentSizeBytes: load.segmentSizeBytes,
   });
-  const repositories = new HubRepositories(loaded.config.hf, {
+  const repositories = new HubRepositories(settings.config.hf, {
     stores,
     clock,
     reach: local.reach,

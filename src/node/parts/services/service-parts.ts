@@ -52,10 +52,10 @@ export interface ServiceParts {
 
 export function openServices(context: Context): ServiceParts {
   const { wiring, ports, order, readLink, repair, rules, reads, jobs, writing } = context;
-  const { platform, loaded, local, cluster, metrics, closer, logger } = wiring;
+  const { platform, settings, local, cluster, metrics, closer, logger } = wiring;
   const { self, state, ring, calls, consensus, leader, proposer } = cluster;
   const { stores, clock } = local;
-  const { http, load, cache } = loaded.config;
+  const { http, load, cache } = settings.config;
   const { newId } = platform;
   const { coordinator } = jobs;
   const { files } = reads;

@@ -34,7 +34,7 @@ export interface StatusServices {
 }
 
 export function openStatusServices({ wiring, ports, order, reads }: Context): StatusServices {
-  const { platform, loaded, local, cluster, access, metrics, closer, logger } = wiring;
+  const { platform, settings, local, cluster, access, metrics, closer, logger } = wiring;
   const { self, state, ring, calls, network, consensus, leader, proposer } = cluster;
   const { stores, clock } = local;
   const { disks } = platform;
@@ -90,7 +90,7 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     network,
     clock,
     revision: disks.openRevision(logger),
-    patienceMs: loaded.config.liveness.downAfterMs,
+    patienceMs: settings.config.liveness.downAfterMs,
   });
   const health = new HealthService({
     self,
@@ -107,7 +107,7 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     clusterObstacle: () => cluster.second.obstacle() ?? cluster.oldPeers.obstacle(),
   });
   const support = new SupportService({
-    loaded,
+    settings,
     metrics,
     version: platform.version,
     recentLog: platform.recentLog,

@@ -24,10 +24,10 @@ export function watchMetrics({
   coordinator,
   schedules,
 }: Context): void {
-  const { loaded, local, cluster, metrics } = wiring;
+  const { settings, local, cluster, metrics } = wiring;
   const { self, state, ring, network, consensus } = cluster;
   const { follower } = cluster.guests;
-  const { dataDir } = loaded.config.peer;
+  const { dataDir } = settings.config.peer;
   const share = (): number => ring.ring().shares().get(self) ?? 0;
   const localView = (): LocalView => ({
     self,

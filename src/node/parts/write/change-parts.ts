@@ -170,7 +170,7 @@ function openLease(
 }
 
 function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Currency {
-  const { local, cluster, loaded, closer, logger } = context.wiring;
+  const { local, cluster, settings, closer, logger } = context.wiring;
   const { calls, consensus, guests } = cluster;
   const currency = new Currency({
     clock: local.clock,
@@ -179,7 +179,7 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     voters: votersOf(cluster),
     appliedIndex: () => consensus.status().appliedIndex,
     askLeader: () => line.ask((leader) => calls.readIndex.ask(leader, null)),
-    whenCutOff: loaded.config.peer.whenCutOff,
+    whenCutOff: settings.config.peer.whenCutOff,
   });
   if (guests.follower?.hasCaughtUp === false) currency.check();
   currency.onChange(() => {

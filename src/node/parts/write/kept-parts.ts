@@ -3,7 +3,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
-export function openKeptWrites({ platform, local, cluster, closer, loaded }: Wiring): KeptWrites {
+export function openKeptWrites({ platform, local, cluster, closer, settings }: Wiring): KeptWrites {
   const { self, calls, ring } = cluster;
   const isInReach = (peer: PeerId): boolean =>
     peer === self || ring.readPlacement().isReachable(peer);
@@ -11,7 +11,7 @@ export function openKeptWrites({ platform, local, cluster, closer, loaded }: Wir
     self,
     idPrefix: Buffer.from(platform.newId().replaceAll('-', ''), 'hex').toString('base64url', 7),
     cache: local.cache,
-    segmentSizeBytes: loaded.config.load.segmentSizeBytes,
+    segmentSizeBytes: settings.config.load.segmentSizeBytes,
     notify: (notes) => {
       const peers = new Set([self, ...ring.readPlacement().members.filter(isInReach)]);
       return calls.writesKept.askAll([...peers], notes);

@@ -39,9 +39,9 @@ export interface WritingParts extends RenameParts {
 
 export function openWriteParts(context: Context): WritingParts {
   const { reads } = context;
-  const { platform, local, access, loaded } = context.wiring;
+  const { platform, local, access, settings } = context.wiring;
   const { stores, clock } = local;
-  const { config, secrets } = loaded;
+  const { config, secrets } = settings;
   const { files } = reads;
   const { pauses, attempts } = openOnceParts(context.wiring);
   const kept = openKeptWrites(context.wiring);
@@ -67,10 +67,10 @@ export function openWriteParts(context: Context): WritingParts {
     reads.waitBook.meter,
   );
   const authenticator = new Authenticator({
-    ...s3Clients(loaded, access.list),
+    ...s3Clients(settings, access.list),
     wallMs: () => clock.wallMs(),
   });
-  access.onChange(() => authenticator.replace(s3Clients(loaded, access.list)));
+  access.onChange(() => authenticator.replace(s3Clients(settings, access.list)));
   const write = restWrites({
     writes,
     stores,

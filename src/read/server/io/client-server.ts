@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { descriptorOf } from '../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
-import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
+import type { MainPortClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
 import { REPORT } from './report-call.ts';
 import { descriptorCopier } from './kernel.ts';
 import { relay, RelayedSocket } from './relayed-socket.ts';
@@ -19,11 +19,11 @@ import { takesFiles } from './threads/sending/socket-files.ts';
 import type { ClientThreadOptions, FromThread, PeerReadBounds } from './threads/thread-messages.ts';
 
 /** A port of the main thread whose connections are handed to the serving threads. */
-export interface GuestPort {
+export interface MainPort {
   readonly name: string;
   readonly rules: PortRules;
   /** Called for each request that the thread does not serve by itself. */
-  readonly respond: (exchange: ThreadExchange, client: GuestClient) => void;
+  readonly respond: (exchange: ThreadExchange, client: MainPortClient) => void;
   /** Takes a connection that a thread has accepted and does not serve. */
   readonly enter: (socket: Socket, isRefused: boolean) => void;
   /** Of the socket on which the main thread listens. */
@@ -67,12 +67,12 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
   readonly #options: ClientServerOptions;
   /** Of each thread. */
   readonly #calls = new Set<ThreadCalls>();
-  readonly #guestPorts = new Map<string, GuestPort>();
+  readonly #mainPorts = new Map<string, MainPort>();
   /**
    * The ports whose connections the threads accept, because they could not move there. Each thread that
    * was told to do so has an entry: its descriptor, or -1 while it does not accept.
    */
-  readonly #accepted = new Map<GuestPort, Map<ServingThread, number>>();
+  readonly #accepted = new Map<MainPort, Map<ServingThread, number>>();
 
   constructor(options: ClientServerOptions) {
     const { headersTimeoutMs, requestTimeoutMs, peers } = options;
@@ -87,13 +87,13 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
   }
 
   /** Open connections that were adopted. */
-  get guestCount(): number {
-    return this.loads.sumOf('guests');
+  get handedCount(): number {
+    return this.loads.sumOf('handed');
   }
 
   /** Lets the threads accept the connections of a port, while they run. */
-  accept(port: GuestPort): void {
-    this.#guestPorts.set(port.name, port);
+  accept(port: MainPort): void {
+    this.#mainPorts.set(port.name, port);
     this.#accepted.set(port, new Map());
     this.#orderToAccept();
   }
@@ -102,7 +102,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
    * Moves a connection of the main thread to a serving thread, or relays it if it cannot move.
    * @param socket paused, with all unread bytes in its buffer
    */
-  adopt(socket: Socket, port: GuestPort): void {
+  adopt(socket: Socket, port: MainPort): void {
     const thread = this.next();
     if (!thread) {
       socket.destroy();
@@ -111,16 +111,16 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     const { name, rules } = port;
     const { remoteAddress = '', localAddress = '' } = socket;
     const tls = 'encrypted' in socket && ({ encrypted: true } as const);
-    const guest = { port: name, remoteAddress, localAddress, ...tls };
+    const client = { port: name, remoteAddress, localAddress, ...tls };
     // Node passes no socket to another thread, and two threads cannot share a descriptor.
     const canMove = takesFiles(socket) && socket.writableLength === 0;
     const fd = (canMove ? descriptorCopier()?.(descriptorOf(socket)) : undefined) ?? -1;
     // A copy, because a message would take all the memory along that the bytes are a part of.
     const via = fd < 0 ? relay(socket) : { fd, bytes: new Uint8Array(socket.read() as Buffer) };
     if (fd >= 0) socket.destroy();
-    this.#guestPorts.set(name, port);
-    this.loads.add(thread.number, 'guests', 1);
-    thread.post({ kind: 'connection', connection: { via, guest, rules } });
+    this.#mainPorts.set(name, port);
+    this.loads.add(thread.number, 'handed', 1);
+    thread.post({ kind: 'connection', connection: { via, client, rules } });
   }
 
   /** Resolves when `onReport` has got all that the threads have served. One that ends has sent its last report. */
@@ -141,8 +141,8 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     handleCalls(calls);
     this.#calls.add(calls);
     return {
-      onRequest: (exchange, guest) => {
-        if (guest) this.#guestPorts.get(guest.port)?.respond(exchange, guest);
+      onRequest: (exchange, client) => {
+        if (client) this.#mainPorts.get(client.port)?.respond(exchange, client);
         else void exchange.respondWith(respond(exchange.request));
       },
       onMessage: (message) => {
@@ -161,14 +161,14 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
   #receive(message: FromThread, thread: ServingThread): void {
     if (message.kind === 'report') this.#options.onReport(message.report);
     else if (message.kind === 'accepts') {
-      const port = this.#guestPorts.get(message.name);
+      const port = this.#mainPorts.get(message.name);
       const fds = port && this.#accepted.get(port)?.set(thread, message.fd);
       if (fds) port.onThreadAccepts(firstOpen(fds) !== undefined);
       this.#orderToAccept();
     } else if (message.kind === 'relay') {
-      const { port: name, ...addresses } = message.guest;
+      const { port: name, ...addresses } = message.client;
       const socket = RelayedSocket.of(message.port, addresses);
-      this.#guestPorts.get(name)?.enter(socket, message.isRefused);
+      this.#mainPorts.get(name)?.enter(socket, message.isRefused);
     } else if (message.kind === 'listening') this.#orderToAccept();
   }
 

@@ -23,8 +23,8 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { Field } from '../../../base/http/header-map.ts';
 import { LinkHandshakes } from '../../../base/tls/connection-forms.ts';
-import type { GuestClient, PortRules, ThreadSender } from '../../read-plan.ts';
-import type { ClientServer, GuestPort } from './client-server.ts';
+import type { MainPortClient, PortRules, ThreadSender } from '../../read-plan.ts';
+import type { ClientServer, MainPort } from './client-server.ts';
 import { descriptorCopier } from './kernel.ts';
 import { RelayedSocket } from './relayed-socket.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
@@ -63,13 +63,13 @@ export function detach(server: Server, parse: (bytes: Buffer) => void): void {
 export class Handover {
   /** Undefined while there are none: connections stay in the main thread. */
   threads: Pick<ClientServer, 'adopt' | 'isClosed'> | undefined;
-  readonly port: GuestPort;
+  readonly port: MainPort;
   readonly #server: Server;
   readonly #links = new LinkHandshakes();
   /** Of the request that the server has read last. */
   #response: ServerResponse | undefined;
 
-  constructor(server: Server, port: Omit<GuestPort, 'respond'>) {
+  constructor(server: Server, port: Omit<MainPort, 'respond'>) {
     this.#server = server;
     this.port = {
       ...port,
@@ -163,7 +163,7 @@ function stayingBytes(bytes: Buffer, rules: PortRules): number {
 }
 
 /** The members of a request that Koa and the routes use. */
-function requestOf({ request }: ThreadExchange, client: GuestClient): IncomingMessage {
+function requestOf({ request }: ThreadExchange, client: MainPortClient): IncomingMessage {
   const headers = Object.create(null) as Record<string, string>;
   for (const [given, value] of request.headers) {
     const name = given.toLowerCase();

@@ -5,7 +5,7 @@ import type { Grace } from '../../../base/http/closing.ts';
 import type { PoolThread } from '../../../base/io/worker-pool.ts';
 import { inGroups } from '../../../base/threads/in-groups.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { GuestClient } from '../../read-plan.ts';
+import type { MainPortClient } from '../../read-plan.ts';
 import type { ThreadLoads } from '../thread-loads.ts';
 import { ThreadExchange } from './thread-exchange.ts';
 import {
@@ -16,8 +16,8 @@ import {
 } from './threads/thread-messages.ts';
 
 export interface ThreadListeners {
-  /** @param guest absent at the thread's own port */
-  readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
+  /** @param client absent at the thread's own port */
+  readonly onRequest: (exchange: ThreadExchange, client: MainPortClient | undefined) => void;
   /** Gets the messages that are not about a request. */
   readonly onMessage: (message: FromThread) => void;
   /** The thread has ended. @param wasIdle all its responses had ended before */
@@ -130,7 +130,7 @@ export class ServingThread implements PoolThread {
   #take(message: Extract<FromThread, { kind: 'request' }>): void {
     const exchange = new ThreadExchange(message, { post: this.post, logger: this.#options.logger });
     this.#exchanges.set(message.id, exchange);
-    this.#options.onRequest(exchange, message.guest);
+    this.#options.onRequest(exchange, message.client);
   }
 
   #over(id: number): void {

@@ -19,7 +19,7 @@ import {
 } from '../../../../load/fill/io/store-thread/thread-calls.ts';
 import type { HotMemory } from '../../hot-memory.ts';
 import type { PeerConnectionsOptions } from '../../../../load/fill/io/peer-connections.ts';
-import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
+import type { MainPortClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';
 import type { ShortTimers } from '../../../../base/short-timers.ts';
@@ -64,7 +64,7 @@ export interface ClientThreadOptions extends ThreadOptions {
 export interface HandedConnection {
   /** A descriptor that the thread owns, with what the main thread has read of it; or a relay, without TLS. */
   readonly via: { readonly fd: number; readonly bytes: Uint8Array } | MessagePort;
-  readonly guest: GuestClient;
+  readonly client: MainPortClient;
   readonly rules: PortRules;
 }
 
@@ -143,7 +143,7 @@ export type FromThread =
   | {
       readonly kind: 'relay';
       readonly port: MessagePort;
-      readonly guest: GuestClient;
+      readonly client: MainPortClient;
       readonly isRefused: boolean;
     }
   /** The thread is busy with several connections. Sent up to four times a second. */
@@ -162,7 +162,7 @@ export type FromThread =
       /** The whole body, if it is small and has come with its head. */
       readonly bytes?: Uint8Array | undefined;
       /** Absent at the thread's own port. */
-      readonly guest?: GuestClient | undefined;
+      readonly client?: MainPortClient | undefined;
     }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }

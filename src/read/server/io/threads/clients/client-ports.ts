@@ -1,6 +1,6 @@
 /**
  * The connections of one serving thread, and the requests that arrive on them. The thread listens on one
- * port itself. Connections to the ports of the main thread, its guests, are handed to it. Where
+ * port itself. Connections to the ports of the main thread are handed to it. Where
  * connections cannot move, it accepts those too, and relays the links among them to the main thread.
  *
  * The thread takes its share of the clients, and passes on what is too much for it: `thread-balance.ts`.
@@ -19,7 +19,7 @@ import {
   type UnreadClient,
 } from '../../../../../base/http/closing.ts';
 import { ConnectionForms, LinkHandshakes } from '../../../../../base/tls/connection-forms.ts';
-import type { GuestClient, PortRules } from '../../../../read-plan.ts';
+import type { MainPortClient, PortRules } from '../../../../read-plan.ts';
 import { httpReaderOf, isLink } from '../../handover.ts';
 import { relay, RelayedSocket } from '../../relayed-socket.ts';
 import {
@@ -65,7 +65,7 @@ export class ClientPorts {
   /** By name. That of the thread's own port is empty. */
   readonly #ports = new Map<string, Port>();
   /** By the socket that was handed over; TLS has another socket on top of it. */
-  readonly #guests = new WeakMap<object, GuestClient>();
+  readonly #clients = new WeakMap<object, MainPortClient>();
   readonly #plain = new Set<PlainConnection>();
   readonly #sockets = new Set<Socket>();
   readonly #progress = new SocketProgress();
@@ -103,16 +103,16 @@ export class ClientPorts {
   }
 
   /** The gate of the main thread has admitted the connection, and goes on counting it. */
-  adopt({ via, guest, rules }: HandedConnection): void {
+  adopt({ via, client, rules }: HandedConnection): void {
     const socket =
       'fd' in via
         ? new Socket({ fd: via.fd, readable: true, writable: true, allowHalfOpen: true })
-        : RelayedSocket.of(via, guest);
+        : RelayedSocket.of(via, client);
     if ('fd' in via) socket.unshift(via.bytes);
-    this.#guests.set(socket, guest);
-    this.balance.enter(socket, 'guests');
+    this.#clients.set(socket, client);
+    this.balance.enter(socket, 'handed');
     this.#uses.onConnection();
-    const { forms, use } = this.#portOf(guest.port, rules);
+    const { forms, use } = this.#portOf(client.port, rules);
     if ('fd' in via) forms.enter(socket);
     else use(socket, false);
   }
@@ -200,7 +200,7 @@ export class ClientPorts {
 
   #enter(socket: Socket, { name, forms }: Port): void {
     const { remoteAddress = '', localAddress = '' } = name === '' ? {} : socket;
-    if (name !== '') this.#guests.set(socket, { port: name, remoteAddress, localAddress });
+    if (name !== '') this.#clients.set(socket, { port: name, remoteAddress, localAddress });
     this.#uses.onConnection();
     this.#silent.enter(socket);
     const verdict = this.#gate.enter(socket);
@@ -218,22 +218,22 @@ export class ClientPorts {
     else this.#relay(socket, true);
   }
 
-  /** Leaves a guest to the main thread. */
+  /** Leaves a connection at one of the main thread's ports to the main thread. */
   #relay(socket: Socket, isRefused = false): void {
-    const guest = this.#guestOf(socket);
+    const client = this.#clientOf(socket);
     this.#sockets.delete(socket);
-    if (guest) tell({ kind: 'relay', port: relay(socket), guest, isRefused });
+    if (client) tell({ kind: 'relay', port: relay(socket), client, isRefused });
   }
 
-  #guestOf(socket: Socket): GuestClient | undefined {
-    const guest = this.#guests.get((socket as { _parent?: object | null })._parent ?? socket);
-    return guest && 'encrypted' in socket ? { ...guest, encrypted: true } : guest;
+  #clientOf(socket: Socket): MainPortClient | undefined {
+    const client = this.#clients.get((socket as { _parent?: object | null })._parent ?? socket);
+    return client && 'encrypted' in socket ? { ...client, encrypted: true } : client;
   }
 
   /** @param lend gives the connection to `node:http` */
   #readPlain(socket: Socket, rules: PortRules, lend: () => void, isUsed: boolean): void {
     const { nowMs, onRequest } = this.#uses;
-    const guest = this.#guestOf(socket);
+    const client = this.#clientOf(socket);
     const uses: ConnectionUses = {
       headersTimeoutMs: this.#options.headersTimeoutMs,
       timedOut: rules.timedOut,
@@ -241,7 +241,7 @@ export class ClientPorts {
       keepsAlive: () => !this.#isClosing,
       onRequest: (head, response) => {
         if (this.#dismisses(socket)) connection.dismiss();
-        onRequest({ head, response, guest, rules });
+        onRequest({ head, response, client, rules });
       },
       onOther: (bytes) => {
         this.#plain.delete(connection);
@@ -250,7 +250,7 @@ export class ClientPorts {
           this.#relay(socket);
           return;
         }
-        if (isForMain && guest) this.#links.noteLinkFrom(guest.remoteAddress);
+        if (isForMain && client) this.#links.noteLinkFrom(client.remoteAddress);
         lend();
       },
       onClose: () => {
@@ -286,7 +286,7 @@ export class ClientPorts {
     if (!response.socket) closeWithSocket(response, socket);
     const head = { method, target: url, headers: rawHeaders };
     const body = hasBody(request) ? request : undefined;
-    this.#uses.onRequest({ head, body, response, isAsked, guest: this.#guestOf(socket), rules });
+    this.#uses.onRequest({ head, body, response, isAsked, client: this.#clientOf(socket), rules });
   }
 
   /** The bytes of a relayed connection pass the main thread, and those of its client's next one need not. */

@@ -100,10 +100,10 @@ export class Dispatcher {
     this.#parts = {
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
-      read: (named, { head, guest, response }) => {
+      read: (named, { head, client, response }) => {
         const cut = (): void => void response.destroy();
         this.#warmUp?.abort();
-        if (guest) this.#plans.run(response, this.#engine.read(named, head, guest), cut);
+        if (client) this.#plans.run(response, this.#engine.read(named, head, client), cut);
       },
       produce: (order) => this.#produce(order),
       exchanges: {
@@ -236,16 +236,16 @@ export class Dispatcher {
 
   #take(request: ClientRequest): void {
     this.#watch();
-    const { head, body, response, guest, rules } = request;
+    const { head, body, response, client, rules } = request;
     sayIfCutOff(response, watchCutOff(this.#engine.cutOffPhase));
-    const planned = body && guest ? undefined : this.#engine.plan(head, guest);
+    const planned = body && client ? undefined : this.#engine.plan(head, client);
     if (planned) {
       this.#warmUp?.abort();
       if (body) throwAway(body);
       this.#plans.run(response, planned, () => this.#forward({ ...request, body: undefined }));
       return;
     }
-    const posted = body && guest && this.#engine.posted(head, guest);
+    const posted = body && client && this.#engine.posted(head, client);
     if (posted && this.#posted.take(request, posted, () => this.#forward(request))) return;
     const id = this.#forward(request);
     const isFile = rules.fileTargets?.some((start) => head.target.startsWith(start)) ?? true;

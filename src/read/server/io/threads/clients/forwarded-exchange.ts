@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { MessagePort } from 'node:worker_threads';
 import { BodySender } from '../../../../../load/fill/io/store-thread/body-blocks.ts';
 import { GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
-import type { GuestClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
+import type { MainPortClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
 import {
   portOf,
   postToMainThread as tell,
@@ -35,7 +35,7 @@ export interface ForwardedRequest {
   readonly response: ClientResponse;
   /** Whether the client waits for `100 Continue`. */
   readonly isAsked?: boolean;
-  readonly guest?: GuestClient | undefined;
+  readonly client?: MainPortClient | undefined;
 }
 
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
@@ -92,13 +92,13 @@ export class ForwardedExchange {
   readonly #forward = (mayBeWhole = false): void => {
     if (this.#isForwarded) return;
     this.#isForwarded = true;
-    const { head, body, guest } = this.#request;
+    const { head, body, client } = this.#request;
     const { method, target, headers } = head;
     const read = mayBeWhole && body?.complete === true ? (body.read() as Buffer | null) : null;
     // A copy, because a message would take all the memory along that the bytes are a part of.
     const bytes = read ? new Uint8Array(read) : undefined;
     const hasBody = body !== undefined;
-    tell({ kind: 'request', id: this.id, method, target, headers, hasBody, bytes, guest });
+    tell({ kind: 'request', id: this.id, method, target, headers, hasBody, bytes, client });
     if (bytes) {
       body?.resume();
       this.#body = undefined;

@@ -33,7 +33,7 @@ export class ThreadBalance {
   readonly threadCount = (): number => Math.max(1, this.loads.sumOf('listening'));
 
   /** Counts a connection until it closes. The main thread has counted one that it has handed over. */
-  enter(socket: Socket, figure: 'open' | 'guests'): void {
+  enter(socket: Socket, figure: 'open' | 'handed'): void {
     const { number } = this.#place;
     if (figure === 'open') this.loads.add(number, figure, 1);
     socket.once('close', () => {
