@@ -7,6 +7,7 @@ import { pathOf } from '../../fault/expect.ts';
 import { waitUntilInOrder } from '../../fault/members.ts';
 import { afterFreshSuccess, scheduleOf } from '../../fault/scheduled.ts';
 import { SnapshotStage } from '../../fault/snapshot-stage.ts';
+import { NO_FUSE } from '../../fuse/folder.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { requires } from '../../support/requires.ts';
@@ -14,8 +15,9 @@ import { tempFolder } from '../../support/temp-folder.ts';
 import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
 import { replace } from '../upgrade-steps.ts';
 import { Ledger, type TeamFiles, versioned } from './ledger.ts';
+import { Trainer } from './trainer.ts';
 
-const test = requires(missingFor(PREVIOUS));
+const test = requires(NO_FUSE ?? missingFor(PREVIOUS));
 const ON_GUEST = { on: 'pool=a' };
 const PRINCIPALS = [
   principalOf('admin', 'admin'),
@@ -27,7 +29,7 @@ const PRINCIPALS = [
 /** Three pinned paths, and six snapshots. */
 const KEPT_COUNT = 9;
 
-test('upgrade without the store: the snapshots, pins and schedules of two teams, and a guest, lose nothing', async (t) => {
+test('upgrade without the store: the snapshots, pins and schedules of two teams, a guest and a writable mount lose nothing', async (t) => {
   t.timeout(1_500_000);
   const released = releasedProgram(PREVIOUS);
   await using folder = await tempFolder('access');
@@ -73,6 +75,9 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   await ledger.publish(rejected, { every: '3s' });
   await ledger.rollBack(rejected, good);
 
+  // Its store is a directory, and stays on.
+  await using trainer = await Trainer.mount(world, 'admin');
+
   const turnStoreOff = (): void => stage.script({ action: { kind: 'reset', at: -1 } });
   const untilRunFails = async (): Promise<void> => {
     const sinceMs = Date.now();
@@ -113,11 +118,11 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     for (const peer of all) await ledger.expectServed(peer, `rolled back ${when}`, [table]);
     await ledger.rollBack(table, newer);
   };
-  /** Both teams read at all peers from its first step to its last. */
+  /** Both teams read at all peers, and the trainer writes, from its first step to its last. */
   const underReaders = async (story: () => Promise<void>): Promise<void> => {
     await using vision = ledger.read([daily, versioned(table, older)], all);
     await using speech = ledger.read([rejected, double, versioned(table, newer)], all);
-    await story();
+    await trainer.during(story);
     for (const reader of [vision, speech]) await reader.expectUnhurt(t);
   };
   const replaceUnderReaders = async (peer: Peer): Promise<void> => {
@@ -139,13 +144,23 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     await untilRunFails();
     await ledger.untilWhole(KEPT_COUNT, 'after the upgrade');
 
-    // A load from another store raises the cluster format.
-    await world.put(['other/file'], 'text');
-    await cluster.waitForState(await cluster.submit({ path: world.pathOf('other') }), 'SUCCEEDED');
+    // A tag raises the cluster format.
+    for (const words of [
+      ['tag', table.path, 'best', older],
+      ['untag', table.path, 'best'],
+    ]) {
+      const { exitCode, stderr } = await ledger.run('vision', 'snapshot', ...words);
+      t.is(exitCode, 0, stderr);
+    }
     await untilRunFails();
     await ledger.untilWhole(KEPT_COUNT, 'in the new format');
     await expectAll('in the new format', []);
+  });
+  await trainer.expectSaved(t, 'after the upgrade of the peers');
+  await trainer.upgrade();
+  await trainer.expectSaved(t, 'after the upgrade of the mount');
 
+  await underReaders(async () => {
     for (const peer of all) await replaceUnderReaders(peer);
     await waitUntilInOrder(stage);
     await ledger.untilWhole(KEPT_COUNT, 'after a restart');
@@ -167,6 +182,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   for (const peer of all) await peer.waitReady();
   await ledger.untilWhole(KEPT_COUNT, 'after a crash of all peers');
   await expectAll('after a crash of all peers');
+  await trainer.expectSaved(t, 'after a crash of all peers');
 
   // With the store back, loads and the schedule build on what the previous release has cached.
   const fetchedCount = stage.origin.countOf('get');
