@@ -1,6 +1,6 @@
 /**
- * The records that the readers of a guest have got from the ring, for files that its catalogue lacks. They are
- * in memory, until the changes in force name their paths.
+ * Keeps in memory the records that a guest has got from the ring for its readers, for files that its own
+ * catalogue lacks. A record is forgotten when a change names its path.
  */
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
@@ -11,7 +11,7 @@ import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { KeptNames } from './kept-names.ts';
 import { isInForce } from '../versions/decide.ts';
 
-/** The memory of the serving threads holds more. */
+/** The most records that are kept here. The serving threads have room for more. */
 const RECORD_MAX_COUNT = 100_000;
 
 export interface BorrowedRecordsOptions {

@@ -1,4 +1,4 @@
-/** What guests ask the peers of the ring about segments. The rules of `peer-calls.ts` apply. */
+/** The calls in which guests ask members about segments. The rules of `peer-calls.ts` apply. */
 import { call, message, type BoundCalls } from '../base/calls/peer-call.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -12,18 +12,21 @@ export const COPY_CALLS = {
   sums: call<readonly SegmentKey[], readonly (number | null)[]>('guest.sums', 5000),
   turn: call<TurnRequest, Turn>('guest.turn', TURN_MAX_MS + 2000),
   progress: message<{ name: string; stage: 'begun' | 'whole' | 'failed' }>('guest.progress'),
-  /** The member asks its guests. */
+  /** Asks a member which files its guests have. */
   offers: call<OfferRequest, readonly (Offer & { id: PeerId; keptBytes: number })[]>(
     'guests.offers',
     5000,
   ),
-  /** Null: the guest has not applied the log far enough. */
+  /** Asks one guest which files it has. Null: the guest has not applied the log far enough. */
   offer: call<OfferRequest, Offer | null>('guest.offer', 3000),
 };
 
 export type CopyCalls = BoundCalls<typeof COPY_CALLS>;
 
-/** A guest wants a *unit*: one large segment, or so many small ones from this one on. */
+/**
+ * A guest asks where to copy a *unit* from. A unit is one large segment, or `count` small ones that begin
+ * with `key`.
+ */
 export interface TurnRequest {
   readonly key: SegmentKey;
   readonly count: number;
@@ -31,14 +34,17 @@ export interface TurnRequest {
   readonly endpoint: string;
   readonly zone: string;
   readonly waitMs: number;
-  /** The guest can follow a copy that arrives, and no reader waits. */
+  /**
+   * The guest may queue behind one that is still receiving the unit. That needs a large segment for which no
+   * reader waits.
+   */
   readonly mayQueue: boolean;
 }
 
 export interface Turn {
-  /** Of the unit, for reports of progress. */
+  /** The name of the unit, which the guest uses to report its progress. */
   readonly name: string;
-  /** The guest to copy from, and those that it copies from. Empty: the ring is the source. */
+  /** The data endpoints of the guest to copy from, and then of that guest's sources. Empty: copy from the ring. */
   readonly endpoints: readonly string[];
 }
 
@@ -46,16 +52,16 @@ export interface Turn {
 export interface OfferRequest
   extends Pick<FileRecord, 'path' | 'space'>, Pick<ScanRequest, 'after' | 'limit'> {
   readonly by: PeerId;
-  /** Absent: the member chooses some guests. */
+  /** The guest to ask. Absent: the member chooses some guests. */
   readonly of?: PeerId;
-  /** They must have applied the log up to here. */
+  /** A guest responds only if it has applied the log up to this index. */
   readonly index: number;
 }
 
 export interface Offer {
   /** The data endpoint of the guest. */
   readonly endpoint: string;
-  /** Of files that it has whole. */
+  /** The records of the files of which the guest has all segments. */
   readonly records: readonly FileRecord[];
   /** `after` of the next page. Absent: this is the last one. */
   readonly next?: string;

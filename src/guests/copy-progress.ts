@@ -1,12 +1,14 @@
 /**
- * Judges whether the copies of a guest get on, so that a guest that is stuck holds up nobody.
+ * Watches whether the copies of a guest make progress, so that a guest that is stuck holds up nobody.
  *
- * - A guest is *stalled* if it has selected files to copy, and has made no progress for a while. Bytes that
- *   arrive are progress. So are listings and comparisons, unless the guest is stalled, or its last copy has failed.
- * - Another guest is left if it hangs (`source-choice.ts`). There is no link to probe it, so only its bytes
- *   show that it does not.
+ * - This guest is *stalled* if it has selected files to copy, and has made no progress for a while. Bytes
+ *   that arrive count as progress. So do listings and comparisons, unless the guest is already stalled, or
+ *   its last copy has failed.
+ * - If another guest hangs while this one copies from it, the copy turns to the next source
+ *   (`source-choice.ts`). Guests have no links to each other, so only arriving bytes show that a source is
+ *   alive.
  *
- * Time is counted in ticks, so a process that stands still blames neither itself nor its sources.
+ * Time is counted in ticks, so a process that was paused blames neither itself nor its sources.
  */
 import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
@@ -18,7 +20,10 @@ import { shortTimers } from '../base/short-timers.ts';
 
 const TICK_MS = 1000;
 const STALL_TICKS = 20;
-/** Shorter than the timeout of a connection, after which a copy would go on without naming the source. */
+/**
+ * This is shorter than the timeout of a connection. After that timeout, a copy would go on without telling
+ * which source was silent.
+ */
 const PATIENCE_MS = 3000;
 const PASS_OVER_MS = 60_000;
 const SILENT_SOURCE = new RingloadError('deadline_exceeded', 'another guest sends nothing');
@@ -36,16 +41,16 @@ export interface WatchedUnit {
   readonly keys: readonly SegmentKey[];
   /** The data endpoints of the guests to ask before the ring. */
   readonly guests: readonly string[];
-  /** False: a reader has asked for it. */
+  /** True for selected files, and false if a reader has asked for the unit. */
   readonly isSelected: boolean;
 }
 
 interface Attempt extends WatchedUnit {
-  /** Grows with the bytes that arrive, and with the segments that end. */
+  /** A measure of progress. It grows as bytes arrive and as segments finish. */
   reached: number;
 }
 
-/** For each segment; undefined if the cache has it. */
+/** The error of each segment, or undefined if the cache has the segment. */
 export type Failures = (RingloadError | undefined)[];
 
 export class CopyProgress {
@@ -73,7 +78,7 @@ export class CopyProgress {
     return `its copies make no progress: ${this.#failure ?? `they wait for ${wait}`}`;
   }
 
-  /** A listing, a comparison or the wait for a source has ended. */
+  /** Notes that a listing, a comparison or the wait for a source has ended. */
   stepped(): void {
     if (this.#failure === undefined && this.stall === undefined) this.#quietTicks = 0;
   }
@@ -82,13 +87,13 @@ export class CopyProgress {
     this.#failure = message;
   }
 
-  /** A segment has arrived, or none is missing. */
+  /** Notes that a segment has arrived, or that none is missing. */
   succeeded(): void {
     this.#quietTicks = 0;
     this.#failure = undefined;
   }
 
-  /** Runs `copy`, and runs it again without each guest that stays silent. */
+  /** Runs `copy`. If its source guest stays silent, runs it again with the remaining sources. */
   async watch(
     unit: WatchedUnit,
     signal: StopSignal,

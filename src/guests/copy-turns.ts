@@ -1,13 +1,14 @@
 /**
- * Tells guests from whom to copy, so that the ring sends a unit about once however many want it. The first
- * owner of a unit does that, so the work is spread over the ring.
+ * Tells guests where to copy a unit from (`copy-calls.ts`), so that the ring sends the unit about once
+ * however many guests want it. The first owner of each unit does this, so the work is spread over the ring.
  *
- * The rules are those of the chains of a load (`load/job/leader/tasks/copy-chains.ts`), for receivers that
- * come by themselves. A guest is a source once its own bytes arrive, and has one place for a receiver, or two
- * where many copy at once. Small segments cannot be followed, so their holders double in each round.
+ * The guests form chains, as the owners of a load do (`load/job/leader/tasks/copy-chains.ts`), but they join
+ * in whatever order they ask. A guest can be a source as soon as its own bytes begin to arrive. It serves one
+ * receiver at a time, or two if many guests copy at once. Small segments can be passed on only when they are
+ * complete, so the number of guests that have them doubles in each round.
  *
- * A guest queues behind the last one that has asked, so that each link carries a unit once. It takes a whole
- * copy that has served already only if that one is slow, or if a reader waits.
+ * A guest queues behind the last one that has asked, so that each guest sends a unit only once. It is sent to
+ * a guest that has sent the unit before only if the last one is slow, or if a reader waits.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import { BoundedMap } from '../base/collections/bounded-map.ts';
@@ -15,11 +16,11 @@ import type { PeerId } from '../base/ids.ts';
 import { segmentName, type SegmentCache } from '../cache/segment-cache.ts';
 import { TURN_MAX_MS, type CopyCalls, type Turn, type TurnRequest } from './copy-calls.ts';
 
-/** Units that are remembered: half a terabyte for each peer of the ring, with the default segment size. */
+/** How many units a member remembers. With the default segment size, that is half a terabyte. */
 const UNIT_MAX_COUNT = 65_536;
-/** More guests than these that copy a unit at once form a binary tree. */
+/** If more guests than this copy a unit at once, they form a binary tree and not a chain. */
 const CHAIN_MAX_COUNT = 16;
-/** A guest is slow if its last unit has taken so many times as long as that of a holder. */
+/** A guest is slow if its last unit has taken this many times as long as that of a guest with a whole copy. */
 const SLOW_FACTOR = 2;
 const GUEST_MAX_COUNT = 10_000;
 const IDLE_MAX_COUNT = 4;
@@ -32,7 +33,7 @@ export interface CopyTurnsOptions {
   readonly clock: Clock;
 }
 
-/** The part of one guest in the spread of a unit. */
+/** One guest in the chain or tree of a unit. */
 interface Hop extends Pick<TurnRequest, 'endpoint' | 'zone'> {
   readonly id: PeerId;
   stage: 'starting' | 'begun' | 'whole';
@@ -91,7 +92,8 @@ export class CopyTurns {
   async #turn(request: TurnRequest, id: PeerId): Promise<Turn> {
     const { key, count, endpoint, zone, waitMs, mayQueue } = request;
     const { cache, clock } = this.#options;
-    // Guests that have copied other bytes of the same version are no sources.
+    // The checksum is part of the unit's name, so guests that have copied other bytes of the same version are
+    // no sources.
     const sum = (await cache.lookup(key))?.crc32c;
     const name = `${String(count)} ${String(sum)} ${segmentName(key)}`;
     const unit = this.#units.get(name) ?? { hops: [], waiting: [] };
@@ -110,7 +112,7 @@ export class CopyTurns {
     return { name, endpoints };
   }
 
-  /** Gives the waiting guests their sources, as long as there are free places. */
+  /** Assigns sources to the waiting guests, as long as some source can take another receiver. */
   #serve(unit: Unit): void {
     const idle = unit.hops.filter((hop) => hop.stage === 'whole' && hop.receiverCount === 0);
     const spare = new Set(idle.slice(0, -IDLE_MAX_COUNT));
@@ -124,7 +126,7 @@ export class CopyTurns {
     }
   }
 
-  /** Undefined: the receiver has to wait. */
+  /** Chooses the guest to copy from. Undefined: none can serve the receiver now. */
   #sourceIn(pool: readonly Hop[], placeCount: number, mayQueue: boolean): Hop | undefined {
     const free = pool.filter(({ receiverCount }) => receiverCount < placeCount);
     const whole = free.filter(({ stage }) => stage === 'whole');
@@ -138,7 +140,10 @@ export class CopyTurns {
     return arriving.length > 0 ? sendersIn(arriving)[0] : holder;
   }
 
-  /** The living guests that have or get the unit: those of the receiver's zone, if there are any. */
+  /**
+   * The connected guests that have the unit or are receiving it. If some are in the receiver's zone, only
+   * those.
+   */
   #poolOf(unit: Unit, { zone }: Hop): readonly Hop[] {
     drop(unit, ({ id }) => !this.#options.isLinked(id));
     const near = unit.hops.filter((hop) => hop.zone === zone);

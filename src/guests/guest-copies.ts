@@ -1,7 +1,10 @@
 /**
  * Brings segments into the cache of a guest, for its readers and in the background. They come from other
- * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
- * has it (`other-guests.ts`), and otherwise from the store. The ring reads that for all guests, if it has room.
+ * guests or from the ring (`copy-turns.ts`).
+ *
+ * If the ring lacks a segment of a selected file, it comes from a guest that has it (`other-guests.ts`), and
+ * otherwise from the store. A member then reads the store once for all guests. Only if that member has no
+ * room does the guest read the store itself.
  */
 import { LATE, type HungMembers } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -20,7 +23,7 @@ import type { CopyProgress, Failures } from './copy-progress.ts';
 import { LARGE_MIN_BYTES, type SegmentCopier } from '../load/fill/copier.ts';
 import type { LoadRequest } from '../load/fill/load-request.ts';
 
-/** A reader waits no longer for a place at another guest. */
+/** The longest time that a reader waits for a turn at another guest. */
 const READER_TURN_MS = 200;
 
 type Failure = RingloadError | undefined;
@@ -37,14 +40,14 @@ export interface GuestCopiesOptions {
   readonly calls: Pick<CopyCalls, 'turn' | 'progress'>;
   readonly ring: Pick<RingCopies, 'ownersOf' | 'find'>;
   readonly others: Pick<OtherGuests, 'holdersOf'>;
-  /** Whether a rule lets the file's bytes expire. Only a reader brings those back. */
+  /** Whether a rule lets the file's bytes expire. Once they have, only a reader brings them back. */
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly copier: Pick<SegmentCopier, 'load'>;
   readonly hung: HungMembers;
   readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
-  /** The best source first. */
+  /** Sorts peers so that the best source comes first. */
   readonly inOrder: (peers: readonly PeerId[]) => readonly PeerId[];
   /** Has a peer of the ring read the segment from the store, and resolves with that peer. */
   readonly fillAtRing: (slice: SegmentSlice, signal: AbortSignal) => Promise<PeerId | undefined>;
@@ -57,7 +60,10 @@ interface Route {
   /** The data endpoints to ask before the ring. */
   readonly guests: readonly string[];
   readonly isForReader: boolean;
-  /** Present for a segment that others can follow while it arrives. */
+  /**
+   * Called when the first bytes arrive. Present only for a segment that others can copy while it is still
+   * arriving.
+   */
   readonly onBegun: (() => void) | undefined;
 }
 
@@ -103,7 +109,10 @@ export class GuestCopies {
     return 'ufs';
   }
 
-  /** Gives way to readers. Resolves with the failure of each segment, or undefined if the cache has it. */
+  /**
+   * Copies a unit with a lower priority than readers have. Resolves with the error of each segment, or
+   * undefined if the cache has it.
+   */
   inBackground(unit: readonly WantedSegment[], signal: StopSignal): Promise<Failures> {
     return this.#copy(unit, false, signal);
   }
@@ -184,7 +193,7 @@ export class GuestCopies {
 
   async #filledAtRing({ record, index }: WantedSegment, signal: StopSignal): Promise<string[]> {
     const slice = { record, index, offset: 0, length: fillOf({ record, index }).lengthBytes };
-    // Other guests may wait for the same fill, so it goes on without this one.
+    // Other guests may wait for the same fill, so it is not cancelled when this guest gives up.
     const filler = await unlessAborted(
       this.#options.fillAtRing(slice, new AbortController().signal),
       signal,
@@ -192,7 +201,10 @@ export class GuestCopies {
     return this.#endpointsOf(filler ? [filler] : []);
   }
 
-  /** Undefined: this guest is at the unit already, others would wait for it in vain, or no owner can be asked. */
+  /**
+   * Asks the unit's first owner for a turn. Undefined if this guest is already copying the unit, if it is
+   * stalled and others would wait for it in vain, or if no owner can be asked.
+   */
   #takeTurn(first: WantedSegment, count: number, isForReader: boolean) {
     const { calls, ring, loader, placement, endpoint, zone, progress, hung } = this.#options;
     if (progress.stall !== undefined) return undefined;

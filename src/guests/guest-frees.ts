@@ -1,6 +1,6 @@
 /**
- * Takes freed records and bytes off the disk of a guest. No free waits for that: the records count as removed
- * when the guest has applied the free.
+ * Deletes freed records and bytes from the disk of a guest. A free does not wait for this, because the
+ * records count as removed as soon as the guest has applied the free's log entry.
  */
 import type { StopSignal } from '../base/stop-signal.ts';
 import { type ResidentSegment, type SegmentCache, HELD_PATH } from '../cache/segment-cache.ts';
@@ -23,7 +23,10 @@ export interface GuestFreesOptions {
   readonly state: { readonly current: ClusterState };
 }
 
-/** The layout of a segment's file is not known, so all members are asked for it. */
+/**
+ * A segment without a record does not tell how its file was placed. These values make the search ask all
+ * members.
+ */
 const ANY_LOAD = { replicaCount: 1, segmented: true, loadedBy: jobId('any') };
 
 /** Drops what the new frees cover. The files of the snapshots that this guest knows stay. */
@@ -52,8 +55,9 @@ export async function carryOutFrees(options: GuestFreesOptions): Promise<void> {
 }
 
 /**
- * For a guest that may have missed frees: drops each segment without a record here, of which the ring has
- * neither a copy nor the record. @returns false if some peer that may have one has not responded
+ * For a guest that may have missed frees. It drops each segment that has no record here, if the ring has
+ * neither a copy of the segment nor a record of its version.
+ * @returns false if a peer that may have one of these has not responded
  */
 export async function carryOutMissedFrees(
   options: GuestFreesOptions,

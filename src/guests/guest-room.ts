@@ -1,6 +1,6 @@
-/** How much of its cache a guest gives to the files that select it. */
+/** How much of its cache a guest may fill with the files that are selected for it. */
 
-/** Of the cache, at least, for what readers read and for the ends of regions. */
+/** At least this share of the cache stays free for what readers read, and for the unused ends of cache files. */
 const SPARE_SHARE = 0.05;
 const SPARE_REGION_COUNT = 2;
 

@@ -1,7 +1,7 @@
 /**
- * The records of the selected files, in the catalogue of a guest. Where they are all names of a path, a listing
- * asks no member. Their sums are compared with the saved totals once after a start,
- * because the catalogue may have lost some.
+ * The records of the selected files, in the catalogue of a guest. If the guest has all names of a path, a
+ * listing of that path asks no member. After a start, the records are counted once and compared with the
+ * saved totals, because the catalogue may have lost some.
  */
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId, JobId } from '../base/ids.ts';
@@ -41,7 +41,7 @@ export interface KeptNamesOptions {
 
 export class KeptNames implements GuestNames {
   readonly #options: KeptNamesOptions;
-  /** By listed root, or by space. */
+  /** The number of records, by listed root or by the space of a snapshot. */
   readonly #counts = new Map<string, Promise<number>>();
   #damageCount: number | undefined;
 
@@ -49,14 +49,17 @@ export class KeptNames implements GuestNames {
     this.#options = options;
   }
 
-  /** Those of this guest, the newest first. */
+  /** The selections that match this guest's labels, the newest first. */
   selections(state = this.#options.state.current): Selection[] {
     return selectionsOf(state)
       .filter(({ on }) => isSelected(this.#options.labels, on))
       .reverse();
   }
 
-  /** Undefined: all files there. It is the same for all guests that have the same files. */
+  /**
+   * Which files at a root are selected for this guest. Undefined: all of them. Guests that have the same
+   * files get the same result.
+   */
   choiceAt(root: string, selections = this.selections()): FileChoice | undefined {
     const near = selections.filter(({ paths }) => touches(paths, root));
     const followed = near.flatMap(({ paths, follows }) =>
@@ -117,7 +120,7 @@ export class KeptNames implements GuestNames {
     return undefined;
   }
 
-  /** The snapshot has got records. */
+  /** Forgets the count of a snapshot, because it has got more records. */
   recount(space: string): void {
     this.#counts.delete(space);
   }
@@ -142,14 +145,17 @@ export class KeptNames implements GuestNames {
     return records.some((record) => record?.version === version);
   }
 
-  /** The cache must have no other bytes of these versions than the ring. */
+  /**
+   * Stores records as this guest's own. The caller must first drop cached bytes of these versions that differ
+   * from the ring's.
+   */
   async keep(records: readonly FileRecord[]): Promise<void> {
     if (records.length === 0) return;
     await this.#options.catalog.putAll(records.map((record) => ({ ...record, isGuestCopy: true })));
     for (const { space } of records) if (space) this.#counts.delete(space);
   }
 
-  /** Gives the records of the spans their numbers, and writes none of them. */
+  /** Stamps the records of each span with its `loadNumber`, without rewriting them. */
   async confirm(numbered: Differences['numbered']): Promise<void> {
     for (const [loadNumber, all] of groupBy(numbered, (span) => [span.loadNumber])) {
       const spans: Span[] = [];

@@ -1,6 +1,7 @@
 /**
- * Checks the records of a guest that are under its marks. Where its sums equal those of the ring, it writes no
- * record, and stamps the range with the ring's number of the pass. Listings and probes need these numbers.
+ * Checks the records of a guest that its marks put in doubt. Where the guest's sums equal those of the ring,
+ * it rewrites no record, and only stamps the range with the ring's `loadNumber`. Listings and probes need
+ * these numbers.
  */
 import type { PeerId } from '../base/ids.ts';
 import { type FileRecord, type Span, isCorrupt } from '../cache/file-catalog.ts';
@@ -32,7 +33,10 @@ export interface MarkCheckOptions {
   readonly mounts: () => readonly string[];
 }
 
-/** Ends the marks that can be checked. @returns why the others stay */
+/**
+ * Checks the records under each mark, and then ends the mark.
+ * @returns the errors of the marks that have to stay
+ */
 export async function checkMarks(options: MarkCheckOptions): Promise<unknown[]> {
   const { self, marks, changes, repaired, names } = options;
   const failures: unknown[] = [];

@@ -1,4 +1,7 @@
-/** What the known names of a path rest on: the members in reach, and at a guest also its own copies. */
+/**
+ * Tells listings where the names of a loaded path can be found: at the reachable members, and at a guest also
+ * in its own catalogue.
+ */
 import type { PeerId } from '../base/ids.ts';
 import type { ReadPlacement } from '../base/model/placement.ts';
 import type { KnownNamesOptions } from '../read/engine/listing/known-names.ts';
@@ -46,7 +49,7 @@ export class NameBasis {
     return (hasCopies && guestNames?.ranges(query)) || ranges(query);
   }
 
-  /** The members whose names a listing would lack at a path, if it asks only these. */
+  /** The members whose names would be missing from a listing of the path that asks only the members in `asked`. */
   async absentAt(path: string, asked: readonly PeerId[]): Promise<PeerId[]> {
     const { guestNames, ring } = this.#options;
     const whole = await guestNames?.wholeAt(path);
@@ -55,8 +58,8 @@ export class NameBasis {
   }
 
   /**
-   * A minority may have missed a write that was not ordered, and cannot learn of it. A guest lists all
-   * the same once it says that it is cut off, because its clients have no other peer.
+   * A peer that reaches no majority may have missed a write that is not in the log, and cannot find out. A
+   * guest that reports itself as cut off lists its names anyway, because its clients have no other peer.
    */
   mayHaveMissedWrites(path: string): boolean {
     const { guestNames, currency, missedWrites, lease, reachesMajority } = this.#options;

@@ -1,4 +1,7 @@
-/** Asks `whole-names.ts` about the names of a selection: those of the guest, and then those of the ring too. */
+/**
+ * Finds out whether a selection has all its names, with `whole-names.ts`. It counts the guest's own names
+ * first, and those of the ring too if that is not enough.
+ */
 import type { ScanRequest } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isProved, loadedPathsOf } from '../cluster/state/records/loaded-paths.ts';
@@ -31,11 +34,14 @@ interface Parts {
 interface Counted {
   readonly paths: readonly string[];
   readonly space?: string | undefined;
-  /** Of the snapshot. */
+  /** For a snapshot: how many files it has. */
   readonly fileCount?: number;
 }
 
-/** What a free or a load explains is `unproved`. @throws when a member fails */
+/**
+ * Names that are missing because of a free or a load give `unproved`, and not `short`.
+ * @throws when a member fails
+ */
 export async function namesStateOf(
   parts: Parts,
   scope: Counted,

@@ -1,6 +1,6 @@
 /**
- * Finds files that the ring has lost or evicted at other guests. Guests have no links to each other, so the
- * members pass the question on to those of their guests that are selected for the path.
+ * Searches other guests for files that the ring has lost or evicted. Guests have no links to each other, so
+ * each member passes the question on to those of its guests that are selected for the path.
  */
 import type { PeerId } from '../base/ids.ts';
 import { isSelected } from '../base/model/copies.ts';
@@ -16,7 +16,7 @@ import type { CopyCalls, Offer, OfferRequest } from './copy-calls.ts';
 import type { KeptNames } from './kept-names.ts';
 import { isInForce } from '../versions/decide.ts';
 
-/** Of the guests that one member asks, and of those that a guest uses. */
+/** The most guests that one member asks, and the most offers that a guest uses. */
 const GUEST_MAX_COUNT = 4;
 const PAGE_MAX_COUNT = 500;
 
@@ -28,7 +28,7 @@ interface Hosted {
   readonly keptBytes: number;
 }
 
-/** On a member. It prefers the guests that keep the most. */
+/** The member's side: it passes the question on, and prefers the guests that keep the most bytes. */
 export function relayOffers(
   calls: CopyCalls,
   state: { readonly current: ClusterState },
@@ -120,7 +120,7 @@ export class OtherGuests {
 
   async #offer({ after, limit, index, ...name }: OfferRequest): Promise<Offer | null> {
     const { state, catalog, cache, names, changes, endpoint } = this.#options;
-    // This guest would lack marks that the other one has ended.
+    // This guest lags, so it may still have records that the asking guest has already found outdated.
     if (state.lastEntry < index) return null;
     const page = await catalog.scan({ root: nameOf(name), after, limit });
     const records = page.filter(

@@ -1,4 +1,4 @@
-/** A guest keeps what its readers ask for, unless its cache would not. */
+/** Copies what a guest's readers ask for into its cache, unless the cache would decline the segment. */
 import { RingloadError } from '../base/errors.ts';
 import type { SegmentCache } from '../cache/segment-cache.ts';
 import type { SegmentLoader } from '../load/fill/segment-loader.ts';
@@ -18,7 +18,7 @@ export async function copyForReader(
   signal: AbortSignal,
 ): Promise<'peer' | 'ufs'> {
   const { key, lengthBytes } = fillOf(slice);
-  // A loaded file may be only at other guests.
+  // A loaded file is always copied, because only other guests may still have it.
   const mayPass = slice.record.loadedBy === undefined && !loader.isLoading(key);
   if (mayPass && cache.declines(key, lengthBytes, slice))
     throw new RingloadError('not_found', 'this guest would not keep the segment');

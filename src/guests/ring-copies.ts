@@ -1,4 +1,4 @@
-/** What the peers of the ring have of segments and records, as a guest asks them for it. */
+/** Lets a guest ask the members which segments and records they have. */
 import type { HungMembers } from '../base/calls/source-choice.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -9,9 +9,12 @@ import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../cache/segm
 import type { CopyCalls } from './copy-calls.ts';
 import { recordsInForce, type RingSearch } from '../versions/loads/records-near.ts';
 
-/** Of one request. */
+/** The most segments in one request. */
 export const KEY_MAX_COUNT = 1000;
-/** Peers beside the replicas that are asked first: selected members, or former owners. */
+/**
+ * How many owners beyond the file's number of copies are asked first. They may be selected members, or former
+ * owners.
+ */
 const FURTHER_COUNT = 2;
 
 /** A segment, and what its place on the ring depends on. */
@@ -41,7 +44,7 @@ export class RingCopies {
     this.#options = options;
   }
 
-  /** The first of them is the same for all guests. */
+  /** The members to ask first for a segment. The first of them is the same for all guests. */
   ownersOf({ key: { path, index }, record }: Placed): readonly PeerId[] {
     const place = { path, index, segmented: record.segmented };
     const owners = ownersOfCopies(this.#options.placement(), place, record);
@@ -49,8 +52,8 @@ export class RingCopies {
   }
 
   /**
-   * Asks the owners, and other members for what these lack. Those that hang or are slow are waited for only
-   * if no other has a segment. Never rejects.
+   * Finds the holders of segments. It asks the owners first, and other members for what the owners lack. It
+   * waits for members that hang or are slow only if no other member has a segment. Never rejects.
    */
   async find(segments: readonly Placed[], isForReader = false): Promise<RingCopy[]> {
     const placement = this.#options.placement();
@@ -78,7 +81,7 @@ export class RingCopies {
     const lacking = all.filter(({ copy }) => copy.crc32c === undefined);
     const others = groupBy(lacking, ({ key: { path, index }, record, owners }) => {
       const place = { path, index, segmented: record.segmented };
-      // What no job has loaded is on its owners, or on those of an earlier ring.
+      // A segment that was only read through can be only at its owners, or at those of an earlier ring.
       const peers = record.loadedBy
         ? placement.members
         : peersNear(placement, place, 1 + FURTHER_COUNT);
@@ -93,8 +96,8 @@ export class RingCopies {
   }
 
   /**
-   * Drops those of the segments that this cache has with other bytes than the ring: a load has fetched the
-   * same version anew, because the first bytes were damaged or the store tells no versions.
+   * Drops those of the segments whose bytes in this cache differ from the ring's. That happens if a load has
+   * fetched the same version again, because the first bytes were damaged or the store has no versions.
    * @returns what the ring has of each segment
    */
   async compare(segments: readonly Placed[]): Promise<RingCopy[]> {
@@ -110,7 +113,7 @@ export class RingCopies {
     );
   }
 
-  /** Resolves when this cache has no other bytes of these versions than the ring. */
+  /** Drops the cached segments of these files whose bytes differ from the ring's. */
   async compareFiles(records: readonly FileRecord[]): Promise<void> {
     const cached = records
       .flatMap((record) => [...segmentKeysOf(record)].map((key) => ({ key, record })))

@@ -8,7 +8,10 @@ import type { ClusterId, LogIndex, RaftId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { GuestProgress } from '../versions/loads/guest-marks.ts';
 
-/** A state that changes all the time costs the disk no more than this. */
+/**
+ * After each write, the saver pauses 1 ms for this many characters. That limits the disk load of a state that
+ * changes all the time.
+ */
 const CHARS_PER_MS = 256;
 
 export interface SavedState {
@@ -21,7 +24,7 @@ export interface SavedState {
 }
 
 export interface StateFile {
-  /** Undefined: there is none that this version can use. */
+  /** Undefined: there is no file, or this version cannot use it. */
   read(): Promise<SavedState | undefined>;
   write(saved: SavedState): Promise<void>;
 }
@@ -47,7 +50,7 @@ export class StateSaver {
   request(): void {
     if (this.#closed.signal.aborted) return;
     this.#isDue = true;
-    // Not at once: the log entry that is being applied may still add its mark.
+    // Do not save at once, because the log entry that is being applied may still add its mark.
     this.#running ??= Promise.resolve().then(() => this.#run());
   }
 

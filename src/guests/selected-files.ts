@@ -1,6 +1,7 @@
 /**
- * Says which files select a guest, and brings those records into its catalogue in which its sums differ from the
- * ring's. Other guests are asked if the ring may have lost names.
+ * Finds out which files are selected for a guest, and copies their records into its catalogue. It fetches
+ * records only for the ranges in which its sums differ from the ring's. If the ring may have lost names, it
+ * also asks other guests.
  */
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -41,10 +42,10 @@ export interface Scope {
   /** An empty text stands for all mounts. */
   readonly paths: readonly string[];
   readonly space?: string | undefined;
-  /** Of the snapshot. The count is known once it is published. */
+  /** For a snapshot: its copies and its number of files. That number is known once the snapshot is published. */
   readonly copies?: Copies;
   readonly fileCount?: number;
-  /** A load waits for these files. It has checked them, and has stood in for silent owners. */
+  /** A load waits for these files. That load has checked them, and has used stand-ins for unreachable owners. */
   readonly isOfFill?: true;
 }
 
@@ -62,13 +63,13 @@ export interface SelectedFilesOptions {
   readonly marks: GuestMarks;
   readonly ring: Pick<RingCopies, 'compareFiles'>;
   readonly others: Pick<OtherGuests, 'recordsBelow'>;
-  /** Those of this guest and of the ring. */
+  /** Lists the records of this guest and of the ring together. */
   readonly listRecords: (request: ScanRequest) => Promise<FilePage>;
   readonly laterWrites: LaterWrites;
   readonly mounts: () => readonly string[];
 }
 
-/** For one walk. */
+/** An instance serves one walk through the selections. */
 export class SelectedFiles {
   readonly #options: SelectedFilesOptions;
   readonly #signal: StopSignal;
@@ -85,7 +86,7 @@ export class SelectedFiles {
     );
   }
 
-  /** What readers see at the selected paths, the newest selection first. */
+  /** The snapshots and plain paths that readers get at the selected paths, the newest selection first. */
   async scopes(): Promise<Scope[]> {
     const state = this.#options.state.current;
     const scopes: Scope[] = [];
@@ -103,7 +104,10 @@ export class SelectedFiles {
     return [...new Map(scopes.map((scope) => [JSON.stringify(scope), scope])).values()];
   }
 
-  /** Asks nobody if the guest has all names. @throws if it may still lack some */
+  /**
+   * Fetches the records that the guest lacks. It asks nobody if the guest has all names.
+   * @throws if it may still lack some
+   */
   async fetchNames(scope: Scope): Promise<void> {
     const { state, names } = this.#options;
     const { space, isOfFill } = scope;
@@ -137,8 +141,9 @@ export class SelectedFiles {
   }
 
   /**
-   * From the catalogue.
-   * @param takesAll is offered each shelf whose files are all selected. True: their records are not needed.
+   * Yields the selected records of a scope from the guest's catalogue.
+   * @param takesAll is offered each shelf whose files are all selected. If it returns true, their records are
+   *   not read.
    * @throws after the last page, if the guest cannot serve a file
    */
   async *pagesOf(
@@ -162,12 +167,15 @@ export class SelectedFiles {
       }
     }
     if (!outside) return;
-    // A guest lacks the stores in the members' configuration files.
+    // A guest does not know the stores that only the members' configuration files name.
     const message = `it cannot serve ${outside.path}, because it does not know that store: add the store with 'ringload mount add', or give the guest --mount`;
     throw new RingloadError('path_not_mounted', message);
   }
 
-  /** Tells the shelves of which {@link pagesOf} would give each record, and check none. */
+  /**
+   * Makes a test for shelves that can be taken as a whole: {@link pagesOf} would yield all their records, and
+   * would have to check none.
+   */
   #uniformAt(root: string, { space, isOfFill }: Scope): (shelf: CopyShelf) => boolean {
     const { state, names, labels, marks, mounts } = this.#options;
     const takesAll = space !== undefined || (!isOfFill && !names.choiceAt(root, this.#selections));
@@ -188,7 +196,10 @@ export class SelectedFiles {
     return false;
   }
 
-  /** The plain records below a snapshot's root are kept only to be shared. */
+  /**
+   * Lets the snapshot share this guest's plain records. The guest fetches the plain records below its root
+   * only for this purpose.
+   */
   async #share(scope: Scope): Promise<void> {
     const { sharing, names } = this.#options;
     const {
@@ -252,7 +263,7 @@ export class SelectedFiles {
     return records.filter((_, at) => !own[at]);
   }
 
-  /** @returns whether they had further names */
+  /** Takes the records that only other guests have. @returns whether there were any */
   async #takeFromGuests(scope: Scope): Promise<boolean> {
     const { others } = this.#options;
     let count = 0;
@@ -271,7 +282,10 @@ export class SelectedFiles {
     return selected;
   }
 
-  /** A file selects this guest by its record, or is one that a selection follows. */
+  /**
+   * A file is selected if the selectors in its record match this guest, or if it passes the filters of a
+   * selection that follows its path.
+   */
   #selectedAmong(records: readonly FileRecord[], { isOfFill }: Scope): FileRecord[] {
     const { labels, changes } = this.#options;
     const selects = (record: FileRecord): boolean =>
@@ -279,7 +293,7 @@ export class SelectedFiles {
     return records.filter((record) => selects(record) && !changes.isFreed(record));
   }
 
-  /** Without the plain records that a snapshot hides. */
+  /** Leaves out the plain records that a snapshot hides from readers. */
   async #shownAmong(records: FileRecord[], { space, isOfFill }: Scope): Promise<FileRecord[]> {
     const { state, laterWrites } = this.#options;
     if (space ?? isOfFill) return records;
@@ -298,7 +312,7 @@ export class SelectedFiles {
     return !later || later.items.length + later.trees.length > 0;
   }
 
-  /** Its load may yet find it damaged. */
+  /** Whether the load of the record is still active. That load may yet find the file damaged. */
   #isLoading({ loadedBy, space }: FileRecord): boolean {
     const job = loadedBy && !space ? this.#options.state.current.jobs.get(loadedBy) : undefined;
     return job !== undefined && isActiveState(job.state);

@@ -1,10 +1,11 @@
 /**
- * Keeps on a guest what `--on` and `--replicas all` select. It walks through the selections of the cluster
- * state, the newest first, when the guest starts and when a load, a free or a snapshot has changed one. A load
- * that waits for the guest comes before all others.
+ * Keeps the files on a guest that `--on` and `--replicas all` have selected for it. It walks through the
+ * selections of the cluster state, the newest first. A walk begins when the guest starts, and when a load, a
+ * free or a snapshot has changed a selection. A load that waits for the guest comes before all others.
  *
- * One loop carries out frees, checks marks, fetches names and copies. So a record that was asked for before a
- * mark or a free is in the catalogue when these are dealt with.
+ * One loop carries out frees, checks marks, fetches names and copies segments, one after the other. So if a
+ * record was requested before a mark or a free arrived, it is in the catalogue by the time that mark or free
+ * is dealt with.
  */
 import { copiesOf } from '../base/model/copies.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
@@ -35,10 +36,13 @@ import type { CopyProgress } from './copy-progress.ts';
 
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 300_000;
-/** A load hears of missed copies after so many walks. */
+/** A load is told that copies have failed after this many walks. */
 const FILL_ATTEMPT_COUNT = 4;
 const FILL_HOLD_MS = 500;
-/** A guest that was stalled before a load gets so long for that load, whose files it may be able to copy. */
+/**
+ * A guest that was stalled before a load gets this long before it reports the stall, because it may be able
+ * to copy that load's files.
+ */
 const FILL_TRIAL_MS = 5000;
 const OUTDATED = new RingloadError('cancelled', 'the selected files have changed');
 
@@ -83,10 +87,10 @@ export class SelectionKeeper {
   readonly #closed = new AbortController();
   readonly #fills = new Map<JobId, Fill>();
   readonly #unfollow: () => void;
-  /** Of the walk that runs, or is the next one. */
+  /** Aborts the current or next walk when the selected files have changed. */
   #outdated = new StopController();
   #isWalkDue = true;
-  /** Of the attempts since the last one that was whole or outdated. */
+  /** The number of failed attempts since the last one that was complete or aborted. */
   #failureCount = 0;
   #wake = (): void => undefined;
   #walk: SelectionWalk | undefined;
@@ -118,7 +122,7 @@ export class SelectionKeeper {
     return [...this.#fills.values()].some(isCopying);
   }
 
-  /** That of the last walk, until the one that runs has got further. */
+  /** The figures of the last walk, until the current walk has got further than that one. */
   get tally(): Omit<WalkTally, 'missedBytes' | 'refusedBytes'> {
     const [running, last] = [this.#walk?.tally, this.#lastWalk?.tally];
     const isBehind = last && running && running.selectedBytes < last.selectedBytes;
@@ -130,7 +134,7 @@ export class SelectionKeeper {
     return { selectedBytes, keptBytes, leftOutBytes };
   }
 
-  /** Whether selected files are on their way here, or wait here for the end of their load. */
+  /** Whether selected files are still being copied, or are here and wait for the end of their load. */
   get isCopying(): boolean {
     const hasWork =
       this.#isWalkDue ||
@@ -149,7 +153,7 @@ export class SelectionKeeper {
     return !this.#isWalkDue && this.#lastWalk?.hasExpiring === false;
   }
 
-  /** The cache has more room. */
+  /** Call it when the cache has got more room. */
   grown(): void {
     if ((this.#walk?.tally.leftOutBytes ?? 0) > 0) this.#walkAgain();
   }
@@ -159,12 +163,12 @@ export class SelectionKeeper {
     this.#running ??= this.#run();
   }
 
-  /** Members may be reachable again. */
+  /** Ends the pause before the next attempt. Call it when members may be reachable again. */
   retry(): void {
     this.#wake();
   }
 
-  /** A disk has gone with its segments, or is back with those that it had. */
+  /** Call it when a disk has failed with its segments, or has come back with them. */
   diskChanged(): void {
     this.#options.marks.update({ hasUnknownBytes: true });
     this.#walkAgain();
@@ -241,12 +245,13 @@ export class SelectionKeeper {
       });
       if (isWhole) await woken;
       else await within(clock, backoff(++this.#failureCount, RETRY_MIN_MS, RETRY_MAX_MS), woken);
-      // A load that waits does not inherit the pauses of earlier walks.
+      // An aborted walk resets the pause too, so that a load that waits does not inherit the pauses of
+      // earlier walks.
       if (isWhole || signal.aborted) this.#failureCount = 0;
     }
   }
 
-  /** False: something is left for another attempt. */
+  /** Makes one attempt. Resolves with false if something is left for another one. */
   async #work(signal: StopSignal): Promise<boolean> {
     const { marks, names, logger } = this.#options;
     await carryOutFrees(this.#options);
@@ -284,14 +289,15 @@ export class SelectionKeeper {
     const segments = await this.#options.cache.hashed();
     const walk = (this.#walk = new SelectionWalk(this.#options, signal));
     const failures: string[] = [];
-    /** Resolves with why files are missing that the cache would take. */
+    /** Copies one scope. Resolves with the reason if files are missing for which the cache has room. */
     const take = async (scope: Scope) => {
       const { missedBytes } = walk.tally;
       const thrown = await walk
         .take(selected.pagesOf(scope, (shelf) => walk.takesAll(shelf, segments)))
         .then(() => unlisted.get(scope), toRingloadError);
       signal.throwIfAborted();
-      // A member that is silent is no fault of this guest, which may well have all files.
+      // A retryable error, such as an unreachable member, is no fault of this guest, which may well have all
+      // files.
       if (thrown && !thrown.retryable) walk.obstacle ??= thrown;
       const bytes = walk.tally.missedBytes - missedBytes;
       const missed = `${formatSize(bytes)} were not copied: ${walk.failure?.message ?? 'evicted'}`;
@@ -305,7 +311,7 @@ export class SelectionKeeper {
         const failure = await take(fill.scope);
         endFill(fill, keptOutSince(before, walk), failure);
       }
-      // These come first, so the next attempt does not wait for older selections.
+      // Loads that wait come first, so try them again without walking the older selections.
       if (fills.some(isCopying)) return false;
       for (const scope of scopes) await take(scope);
       walk.releaseEarlier();
@@ -327,7 +333,7 @@ export class SelectionKeeper {
   }
 }
 
-/** Why the cache has not taken files, with their amounts. */
+/** Texts that say how many bytes the cache has not taken since `before`, and why. */
 function keptOutSince(before: WalkTally, { tally, fault = '' }: SelectionWalk): string[] {
   const refusedBytes = tally.refusedBytes - before.refusedBytes;
   const leftOutBytes = tally.leftOutBytes - before.leftOutBytes;
@@ -348,7 +354,7 @@ function endFill(fill: Fill, keptOut: readonly string[], failure: string | undef
   fill.end();
 }
 
-/** It brings its records back. */
+/** Whether a member that was down is on the ring again. It brings its records back. */
 function hasMemberReturned(before: ClusterState, next: ClusterState): boolean {
   const members = before.members === next.members ? [] : [...next.members.values()];
   return members.some((each) => isOnRing(each) && before.members.get(each.id)?.state === 'down');

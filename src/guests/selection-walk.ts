@@ -1,9 +1,9 @@
 /**
- * One walk of a guest through the files that select it. It copies what is missing, and leases
- * all their segments, so that neither readers nor further copies evict them.
+ * One walk of a guest through the files that are selected for it. It copies what is missing, and leases all
+ * their segments, so that neither readers nor further copies evict them.
  *
- * Whole files are taken in the order of the walk while they fit. All guests walk in the same order, so those
- * that come together want the same units at the same time, and pass them on.
+ * It takes whole files in the order of the walk, as long as they fit. All guests walk in the same order, so
+ * guests that start together want the same units at the same time, and can pass them on to each other.
  */
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { RingloadError } from '../base/errors.ts';
@@ -26,9 +26,12 @@ import type { GuestCopies, WantedSegment } from './guest-copies.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 import type { CopyProgress } from './copy-progress.ts';
 
-/** Each walk has a lease that begins with this, and lasts until a later walk is complete or needs the room. */
+/**
+ * The name of each walk's lease begins with this. The lease lasts until a later walk is complete or needs the
+ * room.
+ */
 const KEPT = 'guest';
-/** A lease until the end of the walk. */
+/** The lease for segments that a rule lets expire. It lasts only until the end of the walk. */
 const EXPIRING = 'guest-walk' as JobId;
 
 export interface SelectionWalkOptions {
@@ -41,26 +44,29 @@ export interface SelectionWalkOptions {
   readonly ring: Pick<RingCopies, 'find'>;
   readonly copier: Pick<SegmentCopier, 'inUnits'>;
   readonly copies: Pick<GuestCopies, 'inBackground'>;
-  /** The most that selected files may take. A file that is here stays when the disk has less room than configured. */
+  /**
+   * The most bytes that selected files may take. For a file that is already here, the limit does not shrink
+   * when the disk has less room than configured.
+   */
   readonly roomBytes: (isHere: boolean) => number;
   readonly regionSizeBytes: number;
   /** Undefined while all cache directories are in service. */
   readonly diskFault: () => string | undefined;
   /** Whether a rule lets the file's bytes expire. */
   readonly expires: (path: string) => boolean;
-  /** The paths at which that may change. */
+  /** The paths that have rules. `expires` can change only at these paths. */
   readonly rulePaths: () => readonly string[];
   readonly hasQuota: (path: string) => boolean;
 }
 
-/** Of the selected files. What is in no other count is being copied. */
+/** Bytes of the selected files. Those in none of the other four figures are still being copied. */
 export interface WalkTally {
   selectedBytes: number;
   keptBytes: number;
   leftOutBytes: number;
-  /** No reachable peer has sent them. */
+  /** Bytes that no reachable peer has sent. */
   missedBytes: number;
-  /** A fault of the cache keeps them out. */
+  /** Bytes that the cache cannot store because of a fault. */
   refusedBytes: number;
 }
 
@@ -86,7 +92,7 @@ export class SelectionWalk {
   readonly #signal: StopSignal;
   readonly #lease: JobId;
   readonly #earlier: JobId[];
-  /** Where rules begin and end. */
+  /** The names at which the path of a rule begins or ends. */
   readonly #ruleEdges = new SpanList<Span>();
   #takenBytes = 0;
   #isFull = false;
@@ -111,7 +117,10 @@ export class SelectionWalk {
     this.#signal.throwIfAborted();
   }
 
-  /** Deals with a shelf in memory, if all its files fare alike and none needs a copy. False: they do not. */
+  /**
+   * Handles a whole shelf without reading its records. That works if all its files are cached and fit, or if
+   * none of them fits. Returns false if the caller has to go through the records.
+   */
   takesAll({ keys, bytes, firstPath, lastPath }: CopyShelf, segments: HashedSegments): boolean {
     const { roomBytes, regionSizeBytes, expires } = this.#options;
     const inside = { from: nameAfter(firstPath), to: nameAfter(lastPath) };
@@ -182,7 +191,7 @@ export class SelectionWalk {
     return fits;
   }
 
-  /** Without a fault, the cache is too small. */
+  /** Counts bytes that are not copied. Without a fault, the reason is that the cache is too small. */
   #leaveOut(bytes: number, fault = this.#options.diskFault()): void {
     this.fault = fault ?? this.fault;
     this.tally[fault === undefined ? 'leftOutBytes' : 'refusedBytes'] += bytes;
@@ -211,7 +220,7 @@ export class SelectionWalk {
       if (!failure && this.#keep(segment)) continue;
       this.failure = failure ?? this.failure;
       const hasNoRoom = failure?.code === 'cache_full';
-      // A quota refuses single paths.
+      // A full quota refuses only its own path, so other files may still fit.
       this.#isFull ||= hasNoRoom && !this.#options.hasQuota(segment.key.path);
       if (hasNoRoom) this.#leaveOut(segment.lengthBytes);
       else this.tally.missedBytes += segment.lengthBytes;
@@ -221,7 +230,7 @@ export class SelectionWalk {
     }
   }
 
-  /** False: the segment is not in the cache. */
+  /** Leases a segment. Returns false if it is not in the cache. */
   #keep({ key, lengthBytes }: Wanted): boolean {
     const { cache, expires } = this.#options;
     const isExpiring = expires(key.path);

@@ -1,6 +1,7 @@
 /**
- * Lets a snapshot share the plain records of a guest, as it does on members (`cache/sharing`). Exactly those are
- * frozen that the ring has in the snapshot. So the next snapshot costs a guest only the records that differ.
+ * Lets a snapshot share the plain records of a guest, as it does on members (`cache/sharing`). The guest
+ * freezes exactly those of its plain records that the ring has in the snapshot. So for the next snapshot, it
+ * has to fetch only the records that differ.
  */
 import type { JobId } from '../base/ids.ts';
 import type { Copies } from '../base/model/copies.ts';
@@ -19,7 +20,7 @@ export interface SnapshotSharingOptions extends SharingParts {
 
 export class SnapshotSharing {
   readonly #options: SnapshotSharingOptions;
-  /** Since the comparison began. */
+  /** The names that have changed in the catalogue since the comparison began. */
   #changed: Span[] | undefined;
 
   constructor(options: SnapshotSharingOptions) {
@@ -31,13 +32,19 @@ export class SnapshotSharing {
     });
   }
 
-  /** A snapshot is frozen once, before it has any record here. */
+  /**
+   * Whether the snapshot can still be frozen here. That is possible only before it has any record at this
+   * guest.
+   */
   async mayShare(space: string, root: string): Promise<boolean> {
     const request = requestIn(space, { root, limit: 1 });
     return isSharedSpace(space) && (await this.#options.catalog.scan(request)).length === 0;
   }
 
-  /** Does nothing if an equal record changes meanwhile. Calls must not overlap. */
+  /**
+   * Freezes the records that equal those of the snapshot. It does nothing if one of them changes meanwhile.
+   * Calls must not overlap.
+   */
   async share(query: CopyQuery & { readonly space: string }, copies: Copies): Promise<void> {
     const { ownCopy, catalog, snapshotRecords } = this.#options;
     const { space, root } = query;
@@ -57,7 +64,7 @@ export class SnapshotSharing {
       const sum = await catalog.heldInventory(holder, root);
       const spans = new SpanList<Span>();
       for (const span of equal) spans.put(span);
-      // An earlier attempt may still hold other records.
+      // The count is too high if an earlier attempt still holds other records.
       if (sum.recordCount !== recordCount) return;
       if (changed.some((span) => spans.overlapping(span).length > 0)) return;
       if (await snapshotRecords.freeze({ space, root, copies, sum, holder }))

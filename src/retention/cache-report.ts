@@ -19,7 +19,7 @@ import {
 export interface FreeRequest {
   readonly path: string;
   readonly evenPinned: boolean;
-  /** The principal. */
+  /** The principal that asks for the free. */
   readonly owner?: string;
 }
 
@@ -43,7 +43,7 @@ export const endedTags = optional(
   listOf(object({ root: path, name: text, by: text })),
   'the tags that have ended with their snapshots, if there were any',
 );
-/** Its amounts count each copy. */
+/** The report of a free. Its amounts count every copy of a segment. */
 export const freeReport = object({
   path,
   files: described(count, 'at the start, without those that were only read through'),

@@ -47,7 +47,7 @@ export interface CheckOptions extends LinkLimit {
   };
   readonly network: CatalogueNetwork & Pick<RepairNetwork, 'holds'>;
   readonly placement: CataloguePlacement & Pick<Owners, 'selected'>;
-  /** The ended loads around the path, and whether members have gone since each. Default: none. */
+  /** The ended loads at, above or below the path, and whether members have gone since each. Default: none. */
   readonly loads?: readonly {
     readonly covers: (file: FileRecord) => boolean;
     readonly hasLostMembers: boolean;
@@ -105,7 +105,7 @@ export async function* checkPath(
   };
 }
 
-/** Puts the files of snapshots in the place of those that their directories hide. */
+/** Merges the files of snapshots into the listing, in place of the plain files that the snapshots hide. */
 async function* withSnapshots(
   path: string,
   snapshots: NonNullable<CheckOptions['snapshots']>,
@@ -203,7 +203,7 @@ function foundObject(
 interface FileSum extends Omit<CheckedFile, 'peerBytes'> {
   readonly replicaBytes: number[];
   readonly peerBytes: Map<PeerId, number>;
-  /** Undefined: its copies are on the ring only. */
+  /** The peers that the file's selectors match. Undefined: it has no selectors. */
   readonly selected: readonly SelectedPeer[] | undefined;
 }
 
@@ -276,7 +276,8 @@ class CopyQuery {
       const [holders, lengthBytes] = [holdersIn(segment), segmentLengthOf(record, index)];
       for (const peer of holders)
         file.peerBytes.set(peer, (file.peerBytes.get(peer) ?? 0) + lengthBytes);
-      // Some segments have one copy more than there are selected peers: that of the ring.
+      // A segment may also be at its owner on the ring, which makes one copy more than there are selected
+      // peers.
       const count = Math.min(holders.length, file.selected ? file.replicaBytes.length : Infinity);
       for (let copy = 0; copy < count; copy += 1)
         file.replicaBytes[copy] = (file.replicaBytes[copy] ?? 0) + lengthBytes;
@@ -295,7 +296,7 @@ function addByPeer(sums: Map<PeerId, number>, more: Readonly<Record<PeerId, numb
     sums.set(peer, (sums.get(peer) ?? 0) + bytes);
 }
 
-/** The sums of a large directory are told each time when so many files were added. */
+/** The running totals of a large directory are reported after each this many files. */
 const REPORT_EVERY_COUNT = 10_000;
 
 /** What a check tells before its report: every file, the children of the path, or nothing. */

@@ -1,4 +1,7 @@
-/** Logs what the cache has evicted, summed up by path and cause. Read-through data comes and goes all the time. */
+/**
+ * Logs what the cache has evicted, summed up by path and cause. Read-through data is evicted all the time, so
+ * its lines have the level `debug`.
+ */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Evictions } from '../cache/index/evictions.ts';
@@ -10,7 +13,7 @@ export interface EvictionLogOptions {
 }
 
 const INTERVAL_MS = 10_000;
-/** Further paths of an interval share one line. */
+/** The most lines in one interval. All further paths share one more line. */
 const LINE_MAX_COUNT = 20;
 
 export class EvictionLog {
@@ -24,7 +27,7 @@ export class EvictionLog {
       if (!this.#isClosed) this.#timer ??= options.clock.setTimer(INTERVAL_MS, () => this.#write());
     };
     options.evictions.onFirst(wake);
-    // The start may have evicted already.
+    // The cache may already have evicted during the start.
     wake();
   }
 

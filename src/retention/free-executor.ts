@@ -1,4 +1,4 @@
-/** Deletes on this peer what the cluster has agreed to free, and tells those who wait what has gone. */
+/** Deletes on this peer what the cluster has agreed to free, and tells waiting callers how much was deleted. */
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { withTimeout } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
@@ -92,7 +92,7 @@ export class FreeExecutor {
       this.#remember(number, amounts[position] ?? NOTHING_FREED);
     const last = due.at(-1)?.number ?? 0;
     await notify(last);
-    // Until this peer's own state has the entry, the same free would look open again.
+    // Wait until this peer's own state has the entry. Until then, the same free would look open again.
     await withTimeout(clock, HEAR_MAX_MS, (signal) => this.freed(last, signal));
   }
 

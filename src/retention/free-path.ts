@@ -29,7 +29,7 @@ export interface FreeParts extends CountParts {
     /** A number that grows while the peer deletes. */
     freeSteps(peer: PeerId): Promise<number>;
   };
-  /** Such a member holds up no free. */
+  /** A free counts as complete without a member that is down. */
   readonly isDown: (peer: PeerId) => boolean;
   /**
    * Lets the cluster agree on the free. Resolves with the number of the free, and with the files that the
@@ -43,7 +43,10 @@ export interface FreeParts extends CountParts {
 
 /** Number of files between two progress messages. */
 const PROGRESS_FILE_COUNT = 10_000;
-/** A peer is asked anew while it deletes, since a response may get lost, and so often after its last progress. */
+/**
+ * A peer that is still deleting is asked again, because a response may get lost. It is given up after this
+ * many requests without progress.
+ */
 const ASK_MAX_COUNT = 20;
 
 export async function* freePath(
@@ -119,7 +122,7 @@ function reportOf(
   return { path, files, freed, leased, ...part, pinned, peers: marked, complete };
 }
 
-/** Most paths that are stored. */
+/** The most paths whose results are remembered. */
 const PATH_MAX_COUNT = 100;
 
 interface Entry {

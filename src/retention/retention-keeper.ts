@@ -30,7 +30,7 @@ export interface RetentionOptions {
   readonly book: () => RuleBook;
   /** This peer's share of the ring. */
   readonly share: () => number;
-  /** Pins keep the copies of the ring. On a guest they would let readers fill its disk for good. */
+  /** True at a guest. Pins are meant for the ring's copies, and would let readers fill a guest's disk for good. */
   readonly ignoresPins: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -153,7 +153,8 @@ export function retentionOf(
     return policy;
   };
   const paths = book.rules.map(({ path }) => path).sort();
-  // Without rules every path stays in the group that it has in a cache that was just opened.
+  // Without rules, keep the grouping that a cache has when it is opened, so that no segment changes its
+  // group.
   const groupsKey = paths.length === 0 ? NO_RETENTION.groupsKey : JSON.stringify(paths);
   const pinnedPaths = paths.filter((path) => policyOf(path).rank === RANK_PINNED);
   const groupOf = (path: string): string => book.groupOf(path);

@@ -1,6 +1,7 @@
 /**
- * The one place that says whether the record of a file still holds: under the changes that this peer has
- * applied, and those that it was told of without a quorum. Whether these are all, its lease says.
+ * The one place that says whether the record of a file is still valid. It compares the record with the
+ * changes that this peer has applied from the log, and with those that other peers have announced while there
+ * was no quorum. Whether this peer knows all changes is decided in `leases/currency.ts`.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
@@ -34,7 +35,7 @@ interface Source {
   onChange(listener: () => void): () => void;
 }
 
-/** As in `FileRecord`. */
+/** The fields of a `FileRecord` that say whether it is still valid. */
 interface Stamped extends LoadedPath {
   readonly afterChange?: number;
   readonly isDoubted?: true;
@@ -44,22 +45,28 @@ interface Stamped extends LoadedPath {
 
 export interface LaterChanges {
   readonly files: readonly Change[];
-  /** They stand for changes whose paths the state no longer has. */
+  /** Each mark stands for old changes in one directory, whose paths the state no longer has. */
   readonly marks: readonly ChangeMark[];
 }
 
 export interface ChangeNotice extends LaterChanges {
-  /** Further files that may change or have changed: those of intents, and of changes without a number. */
+  /**
+   * Further files that may change or have changed: those with an open intent, and those whose change is not
+   * in the log yet.
+   */
   readonly unsure: readonly string[];
-  /** The paths of frees, steps, and loads that this peer has missed. Empty text: any path. */
+  /**
+   * Any file below these paths may have changed, by a free, a step or a missed load. An empty text stands for
+   * all paths.
+   */
   readonly roots: readonly string[];
-  /** The same without the steps and the marks of a guest, which change no plain record. Default: `roots`. */
+  /** `roots` without those that change no plain record: steps, and the marks of a guest. Default: `roots`. */
   readonly plainRoots?: readonly string[];
 }
 
-/** Changes that no quorum has ordered yet. */
+/** Changes that were made without a quorum, and so have no number in the log yet. */
 export interface Unordered {
-  /** By path. */
+  /** The changes that have ended, by path. */
   readonly changed: ReadonlyMap<string, ChangeDraft>;
   /** Paths of the writes that are under way. */
   readonly open: ReadonlySet<string>;
@@ -67,7 +74,10 @@ export interface Unordered {
 
 export class ChangesInForce {
   unordered: Unordered = { changed: new Map(), open: new Set() };
-  /** By the marks that only this peer has: see `loads/guest-marks.ts` and `checks/repaired-catalog.ts`. */
+  /**
+   * Each function says whether a mark that only this peer knows puts a record in doubt. See
+   * `loads/guest-marks.ts` and `checks/repaired-catalog.ts`.
+   */
   readonly ownDoubts: ((record: FileRecord) => boolean)[] = [];
   readonly #self: PeerId;
   readonly #source: Source;
@@ -76,14 +86,14 @@ export class ChangesInForce {
   #loadMarks: MarkTable;
   #log = NO_CHANGES;
   #open: ReadonlySet<string> = new Set();
-  /** The newest number, by path. */
+  /** These four tables give the number of the newest change of a path. */
   readonly #files = new Map<string, number>();
   readonly #losses = new Map<string, number>();
   readonly #directories = new Map<string, number>();
   readonly #trees = new Map<string, number>();
   #frees = { of: undefined as unknown, table: new FreeTable(0, []) };
 
-  /** @param compile default: the filters of a load narrow no mark */
+  /** @param compile turns the filters of a load into a test. Default: a mark covers all files at its paths. */
   constructor(self: PeerId, source: Source, compile: CompileFilters = () => () => true) {
     this.#self = self;
     this.#source = source;
@@ -111,12 +121,15 @@ export class ChangesInForce {
     return this.#loadMarks;
   }
 
-  /** Whether a load that this peer has missed puts its own record in doubt. */
+  /** Whether this peer's own record is in doubt, because the peer has missed a load of the file. */
   isBehind(record: FileRecord): boolean {
     return this.loadMarks.isBehind(this.#self, record) || this.ownDoubts.some((it) => it(record));
   }
 
-  /** A record that is in force after these marks, with a number that says so. Doubt from a write stays. */
+  /**
+   * Gives a record that is known to be valid the number of the last of these marks, so that they no longer
+   * put it in doubt. A record that a write has put in doubt is returned unchanged.
+   */
   confirmed(record: FileRecord, marks: readonly LoadMark[]): FileRecord {
     const last = marks.at(-1);
     return last && !this.doubts(record) ? { ...record, afterChange: last.number } : record;
@@ -144,14 +157,14 @@ export class ChangesInForce {
     return this.unordered.open.has(path) || this.hasUnorderedChange(path);
   }
 
-  /** The same, without the writes that are under way. */
+  /** Like {@link isUnordered}, but writes that are still under way do not count. */
   hasUnorderedChange(path: string): boolean {
     const { changed } = this.unordered;
     if (changed.has(path)) return true;
     return changed.size > 0 && pathsUpwards(path).some((above) => changed.get(above)?.isDeep);
   }
 
-  /** Number of the newest change that may have been of this file; 0 if there is none. */
+  /** The number of the newest change that may have affected this file; 0 if there is none. */
   numberOf(path: string, isGuestCopy = false): number {
     const { marks } = this.log;
     let number = this.#numberOfFile(path, isGuestCopy);
@@ -185,7 +198,10 @@ export class ChangesInForce {
     return this.#freeTable().isFreed(record);
   }
 
-  /** Whether this very file was changed or freed after its load had begun. Repair lets go of such a record. */
+  /**
+   * Whether the file was changed or freed after its load had begun. A mark of its directory does not count.
+   * Repair gives such a record up.
+   */
   isOvertaken(record: Stamped): boolean {
     this.#follow();
     return (
@@ -209,12 +225,15 @@ export class ChangesInForce {
     );
   }
 
-  /** Whether this peer may store what was ordered. False: it has to carry out a free of the path first. */
+  /**
+   * Whether this peer may store a file that it was told to load. False if it first has to carry out a free of
+   * the path, or has yet to apply a free that the sender knew.
+   */
   mayStore(ordered: LoadedPath): boolean {
     return this.#freeTable().mayStore(this.#self, ordered);
   }
 
-  /** Resolves when this peer may store what was ordered. @throws the signal's reason */
+  /** Resolves when {@link mayStore} is true. @throws the signal's reason */
   whenMayStore(ordered: LoadedPath, signal: StopSignal): Promise<void> {
     if (this.mayStore(ordered)) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -236,7 +255,10 @@ export class ChangesInForce {
     });
   }
 
-  /** Calls `walk` once this peer owes no free of the root, so that it does not look at what is about to go. */
+  /**
+   * Calls `walk` once this peer has carried out all frees of the path, so that it sees no records that are
+   * about to be deleted.
+   */
   afterFrees(path: string, walk: () => void): void {
     if (this.mayStore({ path })) walk();
     else void this.whenMayStore({ path }, new AbortController().signal).then(walk);
@@ -255,7 +277,7 @@ export class ChangesInForce {
     return { files: changesAfter(log, number).filter(isOfFiles), marks };
   }
 
-  /** Calls the listener for each new state of the log, before anybody can look at that. */
+  /** Calls the listener for each new state of the log, before any method of this class uses that state. */
   onChange(listener: (news: ChangeNotice) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -265,7 +287,7 @@ export class ChangesInForce {
   keepCurrent(memory: {
     forget(path: string, removed?: string): void;
     forgetBelow(root: string): void;
-    /** It has nothing of snapshots. Default false. */
+    /** True if `memory` has nothing of snapshots, and so can ignore steps. Default false. */
     readonly isPlain?: boolean;
   }): void {
     this.onChange(({ files, unsure, marks, roots: all, plainRoots = all }) => {
@@ -293,7 +315,7 @@ export class ChangesInForce {
     return this.#frees.table;
   }
 
-  /** @returns the paths of the new marks that wait for this peer */
+  /** Rebuilds the table of marks. @returns the paths of the loads that this peer has newly missed */
   #takeMarks(marks: readonly LoadMark[]): readonly string[] {
     if (marks === this.#loadMarks.marks) return [];
     const known = new Set(this.#loadMarks.of(this.#self).map(({ filters }) => filters));
@@ -327,7 +349,8 @@ export class ChangesInForce {
     this.#open = new Set(open);
     const steps = added.flatMap(({ kind, path }) => (kind === 'step' ? path : []));
     const roots = added.flatMap((it) => (isOfFiles(it) || it.kind === 'step' ? [] : it.path));
-    // A fold leaves nothing of the frees and steps that this peer has missed.
+    // The log has been folded past this peer's position, so frees and steps of any path may be missing from
+    // it.
     if (before.recent.length > 0 && added.length === log.recent.length) roots.push('');
     for (const root of missed) roots.push(root);
     const news = { ...later, unsure, roots: [...roots, ...steps], plainRoots: roots };

@@ -1,33 +1,36 @@
 /**
  * The one place that decides which version of a file is served. Reads, listings and copies ask it, at members
  * and at guests. Serving threads get only the records for which it says `serve` or `snapshot`.
- * `docs/design/versions.md` has it as a table, which a test compares with it for all facts.
+ * `docs/design/versions.md` shows the rule as a table, and a test checks that the two agree.
  *
- * A fact that is left out has its ordinary value. `away` is known only with the store's response, so a
- * read that has gone to the store decides a second time.
+ * A fact that is left out has its ordinary value. `away` is known only once the store has responded, so a
+ * read that has asked the store calls `decide` a second time.
  */
 import type { Freshness } from '../base/model/path-rule.ts';
 import { isCorrupt, type FileRecord } from '../cache/file-catalog.ts';
 import type { Standing } from '../cluster/state/records/changes.ts';
 
 /**
- * What members that do not respond have of a file.
+ * What the unreachable members have of a file.
  * - `unknown`: they may have its loaded version, and nobody can tell which that is.
- * - `other`: another version than the store's, and one of them is not down yet.
- * - `lost`: the same, and all of them are down.
+ * - `other`: they have another version than the store, and at least one of them is not down yet.
+ * - `lost`: they have another version than the store, and all of them are down.
  */
 export type Away = 'unknown' | 'other' | 'lost';
 
 export interface FileFacts {
-  /** Of the best record at the peers that respond. Without one, a file that is being written is `changing` too. */
+  /**
+   * The state of the best record at the peers that respond. A file that is being written is `changing` even
+   * without a record.
+   */
   readonly record?: 'holds' | 'doubted' | 'changing' | 'corrupt' | undefined;
   /** A snapshot covers the path. `overwritten`: the file was written through a peer since. */
   readonly snapshot?: 'shown' | 'overwritten' | undefined;
   /** The file is the source of a copy. */
   readonly isCopied?: boolean;
-  /** Only if a rule or the mount states it. */
+  /** Present only if a rule or the store's mount sets a freshness. */
   readonly freshness?: Freshness | undefined;
-  /** This peer may have missed a write, and the store has not failed to respond. */
+  /** This peer may have missed a write. It is false once the store has failed to respond. */
   readonly mayLackWrites?: boolean;
   readonly away?: Away | undefined;
 }
@@ -67,14 +70,14 @@ interface Standings {
   standingOf(record: FileRecord): Standing;
 }
 
-/** @param changes absent: there are none */
+/** @param changes Default: no change has happened. */
 export function recordFactOf(record: FileRecord, changes?: Standings): FileFacts['record'] {
   const standing = changes?.standingOf(record) ?? 'holds';
   if (standing === 'freed') return undefined;
   return isCorrupt(record) ? 'corrupt' : standing;
 }
 
-/** Whether the record is served where no rule or snapshot comes before it. */
+/** Whether readers get the version of this record, if no rule of freshness and no snapshot applies. */
 export function isInForce(record: FileRecord, changes?: Standings): boolean {
   return decide({ record: recordFactOf(record, changes) }) === 'serve';
 }

@@ -1,6 +1,6 @@
 /**
- * Compares two listings that are in the order of paths. It holds one page of each, whatever their length.
- * A file counts as replaced if its version or its size differs.
+ * Compares two listings that are sorted by path. It keeps only one page of each in memory. A file counts as
+ * replaced if its version or its size differs.
  */
 import type { ChangeTotals, FileChange } from '../base/model/file-changes.ts';
 import { comparePaths } from '../stores/path.ts';
@@ -21,7 +21,7 @@ export class FileComparison {
   } satisfies ChangeTotals;
 
   readonly #pages: AsyncIterator<readonly ComparedFile[]>;
-  /** Of the earlier listing. Undefined after its end. */
+  /** The current page of the earlier listing. Undefined after its end. */
   #page: readonly ComparedFile[] | undefined = [];
   #at = 0;
 

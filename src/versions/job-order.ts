@@ -1,8 +1,8 @@
-/** Which of two jobs has loaded later. */
+/** Orders jobs by when they have loaded, so that two records of a file can be compared. */
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { JobOrder } from './record-order.ts';
 
-/** @param positionsOf orders the jobs whose passes have no numbers, from 0 on */
+/** @param positionsOf gives each job whose passes have no numbers a position, counted from 0 */
 export function jobOrderOf(
   state: () => ClusterState,
   positionsOf: (jobs: ClusterState['jobs']) => JobOrder | undefined,

@@ -1,4 +1,4 @@
-/** Takes the records that other members offer to this one: in repair, in moves, and after missed loads. */
+/** Stores the records that other members send to this one: in repair, in moves, and after it has missed a load. */
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { RingloadError } from '../base/errors.ts';
 import { isSpace } from '../base/model/snapshot-path.ts';
@@ -28,7 +28,10 @@ export class OfferedRecords {
     this.#options = options;
   }
 
-  /** Whether a change has overtaken the record, or all its snapshots are gone. */
+  /**
+   * Whether the record is of no more use: its file was changed or freed after the load, or all its snapshots
+   * are removed.
+   */
   isFreed(record: FileRef): boolean {
     const { changes, state } = this.#options;
     if (record.space === undefined) return changes.isOvertaken(record);
@@ -48,14 +51,17 @@ export class OfferedRecords {
     return outcome;
   }
 
-  /** The same for records that their sender may delete afterwards. @throws overloaded */
+  /** Like {@link store}, for records that the sender may delete afterwards. @throws overloaded */
   async takeOver(records: readonly FileRecord[]): Promise<OfferOutcome> {
     if (records.every((record) => this.#options.changes.mayStore(record)))
       return this.store(records);
     throw new RingloadError('overloaded', 'this peer must first remove freed files from its cache');
   }
 
-  /** Refuses older records of these files, which a stand-in may be sending, although this peer keeps none. */
+  /**
+   * Makes this peer refuse older records of these files from now on, although it keeps no record of them. A
+   * stand-in may still be sending such records.
+   */
   supersede(records: readonly FileRecord[]): void {
     for (const { path, loadNumber = 0 } of records) this.#superseded.set(path, loadNumber);
   }

@@ -1,10 +1,11 @@
 /**
- * Decides which of two records of a file is in force when homes disagree.
+ * Decides which of two records of a file is valid when its homes disagree.
  *
- * The record with the higher number of a pass wins, so no clock decides. Records without a number are the
- * oldest, and go by their jobs. The modification time comes last, because an object may be replaced by an
- * older one, or twice within a second.
- * The order is total: all homes choose the same record, whichever peer offers first.
+ * The record from the pass with the higher number wins, so no clock is involved. Records without a number
+ * count as the oldest, and are ordered by their jobs. The modification time decides last, because an object
+ * may be replaced by an older one, or twice within a second.
+ *
+ * The order is total, so all homes choose the same record, whichever peer sends its record first.
  */
 import { isSameCopies, withCopiesOf } from '../base/model/copies.ts';
 import type { JobId } from '../base/ids.ts';
@@ -20,12 +21,15 @@ import {
 } from '../cache/file-catalog.ts';
 import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
 
-/** The number of a job's newest pass; between -1 and 0 for a job without numbers. Undefined: it is forgotten. */
+/**
+ * Gives the number of a job's newest pass, or a value between -1 and 0 if its passes have no numbers.
+ * Undefined: the cluster has forgotten the job.
+ */
 export type JobOrder = (job: JobId) => number | undefined;
 
-/** Lower than that of every remembered job. */
+/** The age of a record whose job is forgotten. It is lower than that of every known job. */
 const FORGOTTEN = -1;
-/** For files that were read through without a job. */
+/** The age of a record that a read-through has made. */
 const NO_JOB = -2;
 
 /** The record that a home keeps when it knows `known` and is offered `offered`. */
@@ -36,14 +40,15 @@ export function mergeRecords(
 ): FileRecord {
   if (known.version === offered.version && isCorrupt(known) !== isCorrupt(offered)) {
     const [marked, other] = isCorrupt(known) ? [known, offered] : [offered, known];
-    // The load that has marked a file takes that back if its second fetch is sound.
+    // A load that has marked a version as corrupt takes the mark back if its second fetch is intact.
     const lead = compareLoads(other, marked, orderOf);
     return lead > 0 || (lead === 0 && other.comparison !== undefined) ? other : marked;
   }
   if (isSameContent(known, offered)) {
     const isWider = offered.replicaCount > known.replicaCount;
     const [wider, other] = isWider ? [offered, known] : [known, offered];
-    // If the homes disagree on a link, a target wins over none: it grants fewer rights.
+    // If the homes disagree on whether the file is a symbolic link, the link wins, because it grants fewer
+    // rights.
     const linkTarget = [known, offered]
       .flatMap((each) => each.linkTarget ?? [])
       .sort()
@@ -51,7 +56,7 @@ export function mergeRecords(
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
     const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
-    // If the store has had this version twice, it has the time that the later pass has seen.
+    // If the store has had this version twice, keep the modification time that the later pass has seen.
     const { mtimeMs, loadNumber = 0 } = other;
     const lead = loadNumber - (wider.loadNumber ?? 0) || mtimeMs - wider.mtimeMs;
     const isRetimed = lead > 0 && mtimeMs !== wider.mtimeMs;
@@ -88,7 +93,7 @@ export function firstNumberOf({ firstNumber, loadNumber = 0 }: FileRecord): numb
   return firstNumber ?? loadNumber;
 }
 
-/** The same object if unchanged. */
+/** The record with this first number. Returns the same object if nothing changes. */
 export function withFirstNumber(record: FileRecord, firstNumber: number): FileRecord {
   return firstNumberOf(record) === firstNumber ? record : { ...record, firstNumber };
 }
@@ -123,7 +128,7 @@ function compareTexts(a: string, b: string): number {
 export interface OfferOutcome {
   /** Stored records that changed because of the offer. */
   readonly taken: readonly FileRecord[];
-  /** Records that are newer than the offered ones: the offering peer is outdated. */
+  /** This peer's records that are newer than the offered ones, so the offering peer is outdated. */
   readonly kept: readonly FileRecord[];
 }
 
@@ -145,7 +150,7 @@ export async function storeOffered(
     if (isFreed(offered)) continue;
     const found = news.get(nameOf(offered)) ?? stored[at];
     const known = found && isFreed(found) ? undefined : found;
-    // What a shared snapshot has of a file never changes.
+    // The record of a file in a shared snapshot never changes.
     if (known && isSharedSpace(known.space)) continue;
     const merged = known ? mergeRecords(known, offered, orderOf) : offered;
     if (merged !== known) news.set(nameOf(merged), merged);
@@ -161,7 +166,7 @@ export async function storeOffered(
   }
   const taken = [...news.values()];
   if (taken.length > 0) await catalog.putAll(taken);
-  // A free may have come in the meantime and searched for records before these were stored.
+  // A free may have run meanwhile, and searched the catalogue before these records were stored.
   const late = taken.filter(isFreed).map(nameOf);
   if (late.length > 0) await catalog.deleteAll(late);
   return { taken, kept };

@@ -1,13 +1,15 @@
 /**
- * Carries out the ordered changes in the catalogue of this peer. Readers do not wait for it: they doubt
- * an overtaken record from the moment when the change is applied.
+ * Applies the changes of the log to this peer's catalogue, which is called *sweeping*. Readers do not wait
+ * for it, because they doubt an outdated record as soon as the peer knows of the change.
  *
- * The record of a changed file is deleted. It is only flagged while a running load counts on it, unless
- * the change has removed its very version; if the change has removed another version; and if all that this
- * peer knows is a mark of its directory. The records of a witness are only flagged.
+ * The record of a changed file is normally deleted. In these cases it is only flagged as doubted:
+ * - A running load counts on the record, and the change is not the removal of this version.
+ * - The change is the removal of another version.
+ * - The log has only a mark of the file's directory, so this file may be unchanged.
+ * - This peer keeps the record as a witness.
  *
- * `swept-changes.json` keeps how far this peer has come, so only a member that was away for long doubts
- * its records under the marks.
+ * `swept-changes.json` stores how far the sweep has come. So after a restart, the marks of old changes put
+ * records in doubt only at a member that was down for a long time.
  */
 import { sleep, type Clock } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
@@ -22,7 +24,7 @@ import { RootSet } from '../cluster/state/root-set.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
 const PAGE_MAX_COUNT = 1000;
-/** A restart sweeps so many changes again. They are few enough for the state to have their paths. */
+/** A restart sweeps up to this many changes again. They are few enough that the state still has their paths. */
 const UNSAVED_MAX_COUNT = 1000;
 const RETRY_MS = 5000;
 
@@ -39,7 +41,10 @@ export interface RecordSweepOptions {
 export class RecordSweep {
   readonly #options: RecordSweepOptions;
   readonly #closed = new AbortController();
-  /** Taken as they are applied: the state may fold their paths before a slow sweep gets there. */
+  /**
+   * Changes are queued as they are applied, because the state may fold their paths away before a slow sweep
+   * reaches them.
+   */
   readonly #waiting: (LaterChanges & { readonly last: number })[] = [];
   #saved: number;
   #running: Promise<void> | undefined;
@@ -48,7 +53,8 @@ export class RecordSweep {
     const { catalog, changes } = options;
     this.#options = options;
     const { last } = changes.log;
-    // After a power cut the log may be applied less far than before, and would let old records in.
+    // After a power cut, the log may be applied less far than it was swept. Old records could then be stored
+    // unflagged.
     if (catalog.swept > last) this.#goBackTo(last);
     this.#saved = catalog.swept;
     this.#take(changes.since(catalog.swept));
@@ -57,7 +63,7 @@ export class RecordSweep {
     });
   }
 
-  /** The catalogue may have records again that were swept. */
+  /** Sweeps all changes again. Call it if records that were swept may have come back. */
   restart(): void {
     this.#waiting.length = 0;
     this.#goBackTo(0);
@@ -91,7 +97,8 @@ export class RecordSweep {
     do {
       const taken = [...this.#waiting];
       try {
-        // What is stored after these writes was admitted with the changes in view.
+        // Wait for the catalogue's open writes. Records that are stored later are checked against these
+        // changes anyway.
         await catalog.settled();
         await this.#sweepFiles(taken.flatMap(({ files }) => files));
         await this.#sweepMarks(taken.flatMap(({ marks }) => marks));
@@ -114,7 +121,7 @@ export class RecordSweep {
     const { catalog, state } = this.#options;
     for (let at = 0; at < files.length; at += PAGE_MAX_COUNT) {
       const byPath = groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => [path]);
-      // A start sweeps changes again, which may be older than the record.
+      // After a start, changes are swept again, so some may be older than the record.
       const isKept = ({ path, version, afterChange = 0 }: FileRecord): boolean =>
         byPath
           .get(path)
@@ -132,7 +139,7 @@ export class RecordSweep {
   async #sweepMarks(marks: LaterChanges['marks']): Promise<void> {
     const { catalog, changes } = this.#options;
     for (const path of new Set(marks.map((mark) => mark.path))) {
-      // What a free deletes need not be flagged first.
+      // Let frees finish first, because the records that they delete need no flag.
       await changes.whenMayStore({ path }, this.#closed.signal);
       for (const root of namesOf(path)) {
         let page: readonly FileRecord[] = [];
@@ -159,7 +166,10 @@ function namesOf(path: string): string[] {
   return [path, nameOf({ path, space: WITNESS_SPACE })];
 }
 
-/** Whether a running job may load the path. One with an index file, which is not read here, may load any. */
+/**
+ * Whether a running job may load the path. A job with an index file may load any path, because that file is
+ * not read here.
+ */
 export function isInUse({ jobs }: ClusterState, path: string): boolean {
   return activeJobsIn(jobs).some(
     ({ spec }) => spec.index !== undefined || RootSet.of(spec.paths ?? [spec.path]).covers(path),

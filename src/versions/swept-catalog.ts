@@ -1,13 +1,16 @@
 /**
- * The catalogue of this peer under the order of changes. Every record passes here, whether a load,
- * repair or a verification stores it.
+ * Wraps this peer's catalogue, so that each record is checked against the log of changes. Every record passes
+ * here, whether a load, repair or a verification stores it.
  *
- * Invariant: a stored record is flagged as doubted, or no change up to the number `swept` has overtaken
- * it. A record that comes late is flagged as it is stored, and `RecordSweep` sees to those that are
- * there. So the catalogue can vouch for a record under a mark of its directory: it hands the record out
- * with the number `swept`, and no peer doubts it. The same holds for the records of a witness that have `isSwept`.
+ * Invariant: if a change up to the number `swept` has outdated a stored record, the record is flagged as
+ * doubted. A record that arrives after the change is flagged as it is stored, and `RecordSweep` deals with
+ * those that were already there.
  *
- * No sweep finds the symbolic links to a changed file. Their records are flagged as they are read.
+ * An unflagged record is therefore valid up to `swept`, even if the log has only a mark of its directory
+ * left. The catalogue returns it with `afterChange` set to `swept`, so no peer doubts it. The same holds for
+ * a witness's records that have `isSwept`.
+ *
+ * The sweep cannot find the symbolic links to a changed file. Their records are flagged when they are read.
  */
 import type { JobId } from '../base/ids.ts';
 import {
@@ -32,7 +35,7 @@ export class SweptCatalog implements FileCatalog {
   readonly #inner: FileCatalog;
   readonly #changes: ChangesInForce;
   readonly #writing = new Set<Promise<unknown>>();
-  /** Present while other writes have to wait. */
+  /** Present while {@link alone} makes other writes wait. */
   #exclusive: Promise<unknown> | undefined;
 
   constructor(inner: FileCatalog, changes: ChangesInForce, swept: number) {
@@ -41,7 +44,7 @@ export class SweptCatalog implements FileCatalog {
     this.swept = swept;
   }
 
-  /** The listener is called when records have got the number of a pass without a write. */
+  /** The listener is called when a pass has stamped unchanged records with its number, without rewriting them. */
   onConfirmed(listener: (unchanged: Unchanged, loadNumber: number) => void): void {
     this.#confirmListeners.push(listener);
   }
@@ -79,7 +82,7 @@ export class SweptCatalog implements FileCatalog {
     return (await this.#inner.scan(request)).map((record) => this.judged(record, swept));
   }
 
-  /** As if this peer had missed no load. */
+  /** Like {@link scan}, but ignores the loads that this peer has missed. */
   async scanUnmarked(request: ScanRequest): Promise<readonly FileRecord[]> {
     const { swept } = this;
     return (await this.#inner.scan(request)).map((record) => this.#underChanges(record, swept));
@@ -133,14 +136,14 @@ export class SweptCatalog implements FileCatalog {
   }
 
   /**
-   * A stored record as it is handed out: flagged if it is doubted, and otherwise with a number that no
-   * change of its path exceeds.
-   * @param swept as it was before the record was read
+   * A stored record as callers get it. It is flagged if it is in doubt. Otherwise its `afterChange` is at
+   * least the number of the last change of its path.
+   * @param swept the value of `swept` before the record was read
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
     const changes = this.#changes;
     if (isSweptWitness(record)) return this.#asWitnessed(record, swept);
-    // The peer that asks may not have been told.
+    // The peer that asks may not know of these doubts, so the record has to carry the flag.
     if (
       record.space === undefined &&
       (changes.isUnordered(record.path) || changes.isBehind(record))
@@ -149,7 +152,10 @@ export class SweptCatalog implements FileCatalog {
     return this.#underChanges(record, swept);
   }
 
-  /** A higher number would also say that its owner has missed no load. */
+  /**
+   * Like {@link judged}, for a witness's record. If its owner has missed a load, the record keeps its
+   * `afterChange`, because a higher one would hide that.
+   */
   #asWitnessed(record: WitnessedRecord, swept: number): FileRecord {
     const { space: _, heldAt, ...plain } = record;
     const changes = this.#changes;
@@ -178,8 +184,8 @@ export class SweptCatalog implements FileCatalog {
   }
 
   /**
-   * Replaces the doubted ones of these records, while nothing else is written.
-   * @param decide gives the record to store; undefined: the record is deleted
+   * Replaces those of these records that are doubted. Nothing else is written meanwhile.
+   * @param decide returns the record to store, or undefined to delete it
    */
   revise(
     paths: readonly string[],
@@ -223,7 +229,10 @@ export class SweptCatalog implements FileCatalog {
     if (!this.#changes.isFreed(record)) this.onDoubted(record.path);
   }
 
-  /** The record with the flag that its number calls for. The same object if it has that. */
+  /**
+   * Sets or clears `isDoubted`, as the record's `afterChange` and the log require. Returns the same object if
+   * nothing changes.
+   */
   #admitted(record: FileRecord): FileRecord {
     if (record.space !== undefined && !isSweptWitness(record)) return record;
     const { path, afterChange = 0, linkTarget, isGuestCopy } = record;

@@ -1,4 +1,7 @@
-/** `guest-state.json` in the data directory. A guest whose file is damaged starts as a new one does. */
+/**
+ * Reads and writes `guest-state.json` in the data directory. If the file is damaged, the guest starts like a
+ * new one.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32c } from '@node-rs/crc32';
@@ -9,7 +12,7 @@ import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../cluster/state/cluster-fo
 import type { SavedState, StateFile } from '../saved-state.ts';
 
 interface Stored {
-  /** A version has to read this cluster format to use the file. */
+  /** A release can use the file only if it knows this cluster format. */
   readonly format: number;
   readonly crc32c: number;
   readonly saved: SavedState;

@@ -1,4 +1,7 @@
-/** What the loads after a certain point in the log can have done to one file. Those of other names do not matter. */
+/**
+ * Says whether the loads after a certain point in the log can have loaded one file. Loads whose paths or
+ * filters leave its name out do not count.
+ */
 import { choosesByName, type LoadFilters } from '../../base/model/load-filters.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { reachOf } from '../../cluster/state/records/guests.ts';
@@ -31,7 +34,10 @@ export function mayBeLoadedAfter(
   );
 }
 
-/** Whether such a pass has loaded the file, unless the store has deleted it. */
+/**
+ * Whether a pass with a higher number has surely seen the file, and so has loaded it unless the store has
+ * deleted it.
+ */
 export function isListedAfter(
   state: ClusterState,
   marks: Names,

@@ -17,13 +17,13 @@ interface Filtering {
   readonly compileFilters: CompileFilters;
 }
 
-/** Of records, each counted once. */
+/** A count and a sum of digests, in which each file counts once. */
 export interface FileSum {
   readonly fileCount: number;
   readonly digest: string;
 }
 
-/** Whether the paths and filters of the load have a file. */
+/** Makes a test for whether the paths and filters of the load accept a file. */
 export function takerOf(
   { compileFilters }: Filtering,
   { paths, filters = {} }: PathRecord,
@@ -32,14 +32,15 @@ export function takerOf(
   return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
 }
 
-/** Whether the load has brought the bytes of every file that its paths and filters take. */
+/** Whether the load has succeeded, and its paths and filters say exactly which files it has taken. */
 export function isComplete({ filters, state }: PathRecord): boolean {
   return filters !== undefined && state === 'SUCCEEDED';
 }
 
 /**
- * Whether a complete load has surely had this version. Later loads make new records in place of those of a lost
- * member, so after a loss the time of the file tells, unless a free may have taken it.
+ * Makes a test for whether a complete load has surely loaded the version of a record. Normally the record's
+ * first number tells. After a member was lost, later loads replace its records with new ones that have higher
+ * numbers. A file then also counts if it is older than the load, unless a free may have removed it.
  */
 export function takenBy(state: ClusterState, load: PathRecord): (record: FileRecord) => boolean {
   if (!isComplete(load)) return () => false;
@@ -48,7 +49,10 @@ export function takenBy(state: ClusterState, load: PathRecord): (record: FileRec
   return (record) => firstNumberOf(record) <= load.number || record.mtimeMs < beganMs;
 }
 
-/** False for a file that only a load of metadata may have brought. */
+/**
+ * Makes a test for whether a file's bytes belong in the caches. It is false if a load with `--metadata-only`
+ * may be the only one that has brought the file.
+ */
 export function bytesWantedBy(
   options: Filtering,
   state: ClusterState,
@@ -57,7 +61,7 @@ export function bytesWantedBy(
 ): (record: FileRecord) => boolean {
   const ofMetadata = loadedPathsOf(state)
     .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
-    // The load has asked for the bytes of all that earlier ones have brought.
+    // A complete load has asked for the bytes of all files that earlier loads of metadata have brought.
     .filter(({ number }) => !isComplete(load) || number >= load.number)
     .map((other) => takerOf(options, other));
   const isOfItsPass = (record: FileRecord): boolean =>
@@ -66,7 +70,10 @@ export function bytesWantedBy(
   return (record) => wasTaken(record) || !ofMetadata.some((takes) => takes(record));
 }
 
-/** For a record that does not show the load's number: a later load may have changed that, or it never had one. */
+/**
+ * Whether the load may have taken a record that does not have the load's number. A later load may have
+ * replaced that number, and the loads of removed snapshots never gave one.
+ */
 export function mayHaveTaken(load: PathRecord, { loadNumber = 0 }: FileRecord): boolean {
   return load.wasSnapshot === true || loadNumber > load.number;
 }
@@ -90,9 +97,11 @@ export function withFileSum(one: FileSum, other: FileSum | undefined): FileSum {
 }
 
 /**
- * Whether later loads have only added files. Undefined if nobody can tell: the files of other loads look like those of
- * one that has not chosen by paths and filters.
- * @param found of the records that the load would take, and that are not later than it
+ * Whether the load still has all its files, so that later loads have only added some. Undefined if nobody can
+ * tell, because the load has not chosen its files by paths and filters, and those of other loads look the
+ * same.
+ * @param found the sum of the records that the load's paths and filters accept, and that are not later than
+ *   the load
  */
 export function hasItsFiles(load: PathRecord, found: FileSum): boolean | undefined {
   if (found.digest === load.proof?.files?.digest) return true;

@@ -1,10 +1,12 @@
 /**
- * The last resort for records that a kept path has lost, and that no witness can vouch for (`witnessed-names.ts`).
+ * The last resort for records that a kept path has lost, and that no witness can confirm
+ * (`witnessed-names.ts`). It *guesses* the records, in three tries:
+ * - from the records of witnesses, and for a snapshot also from the plain records;
+ * - from these together with a listing of the store;
+ * - from the listing alone, because those records may be outdated.
  *
- * It *guesses* them: from the records of witnesses, for a snapshot also from the plain ones, and then from a listing.
- * Last it takes the listing alone, since those records may be outdated.
- * Guesses count only if they exactly complete the digest of the load. So no file comes back that the load has not
- * seen, and none in another version.
+ * Guesses are accepted only if the known and the guessed records add up to exactly the digest of the load. So
+ * no file comes back that the load has not seen, and none comes back in another version.
  */
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { copiesOf } from '../../base/model/copies.ts';
@@ -38,7 +40,7 @@ export interface LostNamesOptions extends CountParts {
   readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly compileFilters: CompileFilters;
-  /** For a path of which neither a record nor the job is left. */
+  /** The segment size to assume if neither a record of the path nor its job is left. */
   readonly defaultSegmentBytes: number;
   readonly ring: RingView;
   readonly calls: WitnessesOptions['calls'];
@@ -53,7 +55,11 @@ type Source = (root: string) => Records;
 const PAGE_COUNT = 1000;
 const LIST_MAX_MS = 60_000;
 
-/** False if no guess completes the digest. @throws what the store or a home throws */
+/**
+ * Guesses the lost records, and sends them to their homes. Resolves with false if no guess completes the
+ * digest.
+ * @throws what the store or a home throws
+ */
 export async function restoreNames(
   options: LostNamesOptions,
   watched: WatchedPath,
@@ -62,7 +68,7 @@ export async function restoreNames(
   const proof = snapshot
     ? { digest: snapshot.digest, atMs: snapshot.createdAtMs }
     : load.proof?.files;
-  // A free wins.
+  // Never guess after a free, which could bring freed files back.
   if (!proof || load?.proof?.lastFree) return false;
   const hints = snapshot
     ? [recordsOf(options, undefined), recordsOf(options, WITNESS_SPACE)]
@@ -96,11 +102,11 @@ export async function restoreNames(
 }
 
 interface Attempt {
-  /** The first one that has a name decides. */
+  /** If several sources have a record of a path, the first one is used. */
   readonly sources: readonly Source[];
-  /** Such a file is left out. */
+  /** Whether a file has come after the load, and so is left out. */
   readonly isLater: (file: FileRecord) => boolean;
-  /** It gets the known files and the guessed ones. */
+  /** The digests of the known and the guessed files are added to this. */
   readonly sum: DigestSum;
 }
 
@@ -126,7 +132,7 @@ async function* guessesOf(
   if (page.length > 0) yield page;
 }
 
-/** For each path, what each stream has of it. */
+/** Merges sorted streams. For each path, it yields the record that each stream has of it. */
 async function* byPath(streams: readonly Records[]): AsyncGenerator<(FileRecord | undefined)[]> {
   const heads = await Promise.all(streams.map(async (stream) => (await stream.next()).value));
   for (;;) {
@@ -148,7 +154,10 @@ function recordsOf({ network, placement }: CountParts, space: string | undefined
   };
 }
 
-/** Without the files that a load has passed over while their owner was away: the store may have deleted them. */
+/**
+ * The records of witnesses. A file is left out if a later load has covered it while its owner was
+ * unreachable, because the store may have deleted it.
+ */
 function witnessedOf(options: LostNamesOptions): Source {
   const { state, changes } = options;
   return async function* (root): Records {
@@ -180,7 +189,7 @@ async function* listed(
   }
 }
 
-/** As its load has stored it, so that later writes and frees cover it. */
+/** Rebuilds the record as its load has stored it, so that later writes and frees apply to it. */
 function recordOf(
   file: FileRecord,
   { load, snapshot }: WatchedPath,

@@ -60,26 +60,29 @@ export interface PathCareOptions
   };
 }
 
-/** Empty if the path is whole. */
+/** What a path lacks. It has no `lacks` if the path is whole. */
 export interface PathLack {
-  /** `proof`: nothing is known to be missing. `versions`: readers have switched to those of the store. */
+  /**
+   * `proof`: nothing is known to be missing, but the path cannot be proved whole. `versions`: readers have
+   * switched to newer versions of the store.
+   */
   readonly lacks?: 'names' | 'bytes' | 'copies' | 'proof' | 'versions';
   readonly reason?: string;
-  /** A file that lacks something, or the first of the paths that may. */
+  /** A file that lacks something. If none is known, the first of the load's paths that may lack something. */
   readonly at?: string | undefined;
-  /** Its names are lost or unproved. */
+  /** Names of the path are lost, or it cannot be proved that none is. */
   readonly mayLackNames?: true;
   readonly loss?: LostFiles | undefined;
-  /** It leaves out records that are yet to be compared with the store. */
+  /** The result is provisional, because some records are yet to be compared with the store. */
   readonly hasDoubts?: boolean;
-  /** The holding of its load does not say what the count has shown. */
+  /** The count has shown something that the load's holding does not say yet. */
   readonly isNews?: boolean;
 }
 
 interface JudgedNames {
   readonly verdict: NameVerdict;
   readonly facts: NameFacts;
-  /** Undefined if the files may lie anywhere, or `hasDoubts`. */
+  /** Undefined if the files may lie in any store, or if `hasDoubts` is true. */
   readonly fileCount: number | undefined;
   readonly hasDoubts: boolean;
   /** The highest `lostUpTo` of a member. */
@@ -104,7 +107,7 @@ export class PathCare {
   readonly #ring: RepairPlacement;
   readonly #peers: readonly PeerId[];
 
-  /** For the present ring. Its methods throw if that changes, or a member fails. */
+  /** An instance works under the present ring. Its methods throw if the ring changes, or if a member fails. */
   constructor(options: PathCareOptions, watched: WatchedPath, signal: StopSignal) {
     this.#options = options;
     this.#watched = watched;
@@ -141,7 +144,10 @@ export class PathCare {
     return names.lacks ? names : { ...names, ...ofLater };
   }
 
-  /** Later versions without their bytes are no lack if they have replaced no file of the load. */
+  /**
+   * Judges the files that a later load has brought without their bytes. They count as a lack only if they
+   * have replaced a file of this load.
+   */
   async #lackOfLater(
     load: PathRecord,
     { unasked, foreign, unknown }: LeftFiles,
@@ -155,12 +161,12 @@ export class PathCare {
       at === foreign
         ? `files such as ${at} are not fully cached; ${ONLY_OWN_FILES}`
         : `files such as ${at} were last loaded without their bytes`;
-    // If the earlier records are exactly those of the load, the unknown one is among them.
+    // If the earlier records are exactly those of the load, the `unknown` file is surely one of its files.
     const isSure = hasAll === true || (hasAll === false && later !== undefined);
     return { lacks: isSure ? 'versions' : 'proof', reason, at };
   }
 
-  /** All files of the load count, also where only some are pinned. */
+  /** Whether later loads have only added files. It looks at all files of the load, even if only some are pinned. */
   async #hasItsFiles(load: PathRecord): Promise<boolean | undefined> {
     if (!knowsDataSets(this.#options.state.current)) return undefined;
     const { sum } = await new PathCare(this.#options, watchedLoadOf(load), this.#signal).#askAll(
@@ -169,7 +175,10 @@ export class PathCare {
     return sum && hasItsFiles(load, sum);
   }
 
-  /** Witnesses bring back the lost records whose versions the store still has. Resolves with why some stay lost. */
+  /**
+   * Has the witnesses bring back the lost records whose versions the store still has. Resolves with the
+   * reason if some stay lost.
+   */
   async askWitnesses(): Promise<string | undefined> {
     const { load } = this.#watched;
     const isHeld = load?.state === 'SUCCEEDED' && knowsDataSets(this.#options.state.current);
@@ -177,7 +186,7 @@ export class PathCare {
     return this.#textOf((await this.#askAll('names', facts)).refusal);
   }
 
-  /** Of a load that has SUCCEEDED. */
+  /** Decides whether a load that has succeeded still has all its names. */
   async judgeNames(load: PathRecord): Promise<JudgedNames> {
     const state = this.#options.state.current;
     const { fileCount, hasDoubts } = await this.#countAt(load.paths);
@@ -196,13 +205,16 @@ export class PathCare {
     return { verdict, facts, fileCount, hasDoubts: hasDoubts || isRepairing, repairedUpTo };
   }
 
-  /** False if the lost names are still unknown. */
+  /** Tries to guess the lost records (`lost-names.ts`). Resolves with false if they are still unknown. */
   guessNames(): Promise<boolean> {
     const [state, placement, signal] = [this.#options.state.current, this.#ring, this.#signal];
     return restoreNames({ ...this.#options, state, placement, signal }, this.#watched);
   }
 
-  /** Resolves with why something stays lost. @param refused why witnesses have not brought back all names */
+  /**
+   * Restores what the path lacks. Resolves with the reason if something stays lost.
+   * @param refused the reason why the witnesses have not brought back all names
+   */
   async restore({ lacks }: PathLack, refused: string | undefined): Promise<string | undefined> {
     const hasNames = lacks !== 'names' || (await this.guessNames());
     const { refusal } = this.#watched.load?.metadataOnly ? {} : await this.#askAll('fetch');
@@ -257,7 +269,10 @@ export class PathCare {
     return { ...common, lacks: 'proof', reason: MAY_HAVE_LOST, at, mayLackNames: true };
   }
 
-  /** False if the load does not take the name, or a later one has brought the file again or found it deleted. */
+  /**
+   * Whether the load lacks a file whose readers have switched to the store's version. It does not if its
+   * filters leave the name out, or if a later load has brought the file again or found it deleted.
+   */
   async #lacks({ paths, filters }: PathRecord, { path, number }: GivenUpFile): Promise<boolean> {
     if (path.endsWith('/')) return true;
     const { state, changes } = this.#options;
@@ -290,7 +305,10 @@ export class PathCare {
     return { facts, repairedUpTo, isRepairing: repairedUpTo === Number.MAX_SAFE_INTEGER };
   }
 
-  /** A doubted record may yet go, for a change that the log has already. */
+  /**
+   * Counts the loaded files at these paths. It gives up at a doubted record, which may still be deleted for a
+   * change that is already in the log.
+   */
   async #countAt(paths: readonly string[]): Promise<Pick<JudgedNames, 'fileCount' | 'hasDoubts'>> {
     const { members } = this.#options.state.current;
     if (paths[0] === '') return { fileCount: undefined, hasDoubts: false };
@@ -322,7 +340,10 @@ export class PathCare {
       : `${REFUSALS[result]} ${path}`;
   }
 
-  /** All members work side by side. A count ends at the first missing file. */
+  /**
+   * Has all members carry out a task at the same time, and merges their replies. A count ends at the first
+   * missing file.
+   */
   async #askAll(task: MendRequest['task'], facts?: LossFacts): Promise<Omit<MendReply, 'next'>> {
     const { load, snapshot, roots, isKept } = this.#watched;
     const common = {

@@ -1,6 +1,7 @@
 /**
- * A member's part in the state of a loaded path. It goes through its own records, a page for each request, and reads
- * only the shelves that lack a first segment or have later ones.
+ * A member's part in counting and restoring a loaded path (`path-care.ts`). The member goes through its own
+ * records, one page for each request. It reads only the shelves in which a first segment is missing, or a
+ * file has several segments.
  */
 import { type Clock, pollUntil } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -50,35 +51,42 @@ export interface MendRequest {
   readonly root: string;
   readonly span: Span;
   readonly jobId: JobId;
-  /** Of a snapshot. Absent: the plain files of the job's load are meant. */
+  /** The space of a snapshot. Absent: the plain files of the job's load are meant. */
   readonly space?: string | undefined;
-  /** Only pinned ones. */
+  /** Only pinned files are meant. */
   readonly isKept: boolean;
   /**
-   * - `names`: the member brings back the lost records of which it is the witness.
-   * - `testify`, from cluster format 10 on: it only counts them.
-   * - `sum`, from that format on: it adds up the records that are not later than the load, if it is their first home.
+   * What the member has to do.
+   * - `count`: find files that lack bytes or copies.
+   * - `fetch`: also restore these.
+   * - `names`: bring back the lost records of which it is the witness.
+   * - `testify`, from cluster format 10 on: only count those lost records.
+   * - `sum`, from cluster format 10 on: add up the records that are not later than the load, if it is their
+   *   first home.
    */
   readonly task: 'count' | 'fetch' | 'names' | 'testify' | 'sum';
-  /** Absent: only the versions that the store has now come back. */
+  /** What the leader knows of the loss. Absent: only versions that the store has now come back. */
   readonly facts?: LossFacts | undefined;
   readonly epoch: number;
 }
 
-/** An example of each kind of file that lacks bytes which are not fetched. */
+/** Files that lack bytes, and that restoring does not fetch. Each field has one example of its kind. */
 export interface LeftFiles {
-  /** A later version that a load of metadata or of a part may have brought. */
+  /** A version from after the load, which a load with `--metadata-only` or `--fit` may have brought. */
   readonly unasked?: string | undefined;
-  /** A later version that another principal has loaded below the pin of a team with a limit. */
+  /** A version from after the load, which another principal has loaded below the pin of a team with `maxKept`. */
   readonly foreign?: string | undefined;
-  /** An earlier version, of which a later partial load hides whether the load has taken it. */
+  /**
+   * An earlier version that may or may not belong to the load. A later partial load has made it impossible to
+   * tell.
+   */
   readonly unknown?: string | undefined;
 }
 
 export interface MendReply extends LeftFiles {
-  /** Where the span goes on. */
+  /** The name at which the next request goes on. */
   readonly next: string;
-  /** A file with bytes in no cache, and one with too few copies. */
+  /** `missing` is a file with bytes that no cache has, and `thin` is a file with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
   readonly sum?: FileSum | undefined;
@@ -100,15 +108,15 @@ export interface PathMenderOptions {
 
 interface Page extends Pick<MendReply, 'next'> {
   readonly records: readonly FileRecord[];
-  /** Those of them whose bytes are not fetched. */
+  /** The records whose bytes are not fetched. */
   readonly unasked?: ReadonlySet<FileRecord>;
-  /** Those of which the load may have asked for more bytes than are fetched. */
+  /** The records of which the load may have asked for more bytes than are fetched. */
   readonly unsure?: ReadonlySet<FileRecord>;
 }
 
-/** Of records, of their segments, and of shelves. */
+/** The most records, segments or shelves that one request deals with. */
 const PAGE_COUNT = 1000;
-/** So long it waits for the state that the leader has. */
+/** How long a member waits until it has the ring and the load that the leader's request names. */
 const LAG_MAX_MS = 1000;
 
 /** @throws overloaded if this member has another state of the cluster */
@@ -132,7 +140,8 @@ export async function mendPath(
     const takes = (record: FileRecord): boolean =>
       isOfLoad?.(record) !== false && (!request.isKept || witnesses.isKept(record.path));
     if (task === 'testify') return testify(witnessed, { root, span, takes, facts });
-    // A witness hears nothing of a load that gives a file several copies.
+    // A witness is not told when a later load gives the file several copies, so take the copies from the
+    // load.
     const asLoaded = (record: FileRecord): FileRecord => ({
       ...(load?.filters && firstNumberOf(record) <= load.number
         ? withCopiesOf(record, load)
@@ -153,7 +162,7 @@ export async function mendPath(
   return { ...found, ...left, next, missing: lacking[0]?.path };
 }
 
-/** Finds files that lack bytes which nobody fetches, and tells why. */
+/** Finds out which of these files lack bytes, and gives an example for each reason why they are not fetched. */
 async function leftAmong(
   { pages, state }: PathMenderOptions,
   { isKept }: MendRequest,
@@ -187,7 +196,10 @@ async function careFor(
   return { refusal, thin, lacking };
 }
 
-/** A witness does not know the job of a record. It matters below a pin, where the data of others is not kept. */
+/**
+ * The job to which a restored record is credited, which a witness does not know. It matters below a team's
+ * pin, which does not keep what others have loaded.
+ */
 function loaderOf(state: ClusterState, record: FileRecord): JobId | undefined {
   const others = othersAt(state, record.path);
   if (!others || firstNumberOf(record) <= others.afterChange) return undefined;
@@ -197,7 +209,10 @@ function loaderOf(state: ClusterState, record: FileRecord): JobId | undefined {
   );
 }
 
-/** The files whose first segment this member lacks, and those with later ones of which it is the first home. */
+/**
+ * One page of the files to check: those whose first segment this member lacks, and those with several
+ * segments of which it is the first home.
+ */
 async function plainPage(
   options: PathMenderOptions,
   { root, span, isKept }: MendRequest,
@@ -211,7 +226,8 @@ async function plainPage(
   const isOpen = (record: FileRecord): boolean =>
     (record.sizeBytes > 0 && !segments.has(hashSegmentKey(segmentKeyOf(record, 0)))) ||
     (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
-  // A later load with `fit` has changed the part of the record.
+  // A later load with `--fit` may have narrowed the record's part, but the files of this load need all their
+  // bytes.
   const [wasTaken, isLater] = [takenBy(state, load), laterThan(state, load)];
   const asLoaded = (it: FileRecord): FileRecord => (wasTaken(it) ? withPart(it) : it);
   // A later version may have a size that the filters leave out.
@@ -281,7 +297,7 @@ async function snapshotPage(
   return { records, next: last ? nameAfter(last.path) : span.to };
 }
 
-/** So that a request for large files ends within its deadline. */
+/** Shortens a page to about `PAGE_COUNT` segments, so that a request for large files ends within its deadline. */
 function cut(page: Page): Page {
   const { records } = page;
   let count = 0;
@@ -291,8 +307,9 @@ function cut(page: Page): Page {
 }
 
 /**
- * A peer gives a segment up when no home has its record and the store has another version. If the record comes
- * back, such a copy must not count unless it is protected again.
+ * Makes each question about a copy also tell its holder to revive the copy if it is retired. A peer retires a
+ * segment if no home has its record and the store has another version. When the record comes back, such a
+ * copy may count only if it is protected again.
  */
 function relyingOnCopies(pages: PageOptions): PageOptions {
   const holds: RepairNetwork['holds'] = (peer, keys) =>

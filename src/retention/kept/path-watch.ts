@@ -1,11 +1,12 @@
 /**
  * The leader's duty to know the state of each loaded path, and to restore the kept ones from the store.
  *
- * A kept path is counted when a member goes or loses data, when it is pinned, and about every ten minutes; many
- * snapshots take turns at that. Any other path may be evicted at any time. It is counted when a member goes, and when somebody asks.
+ * A kept path is counted when a member goes or loses data, when it is pinned, and about every ten minutes. If
+ * there are many snapshots, they take turns in that regular count. Any other path may be evicted at any time,
+ * so it is counted only when a member goes, and when somebody asks.
  *
- * Counts wait until all members respond and have repaired under the present ring: what moves may be missed, and a
- * member that restarts still has its data.
+ * Counts wait until all members respond and have finished repair under the present ring. A count could miss
+ * data that is still moving, and a member that only restarts still has its data.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { within, backoff } from '../../base/clock.ts';
@@ -53,7 +54,7 @@ export interface PathWatchOptions extends RecountsOptions {
   readonly self: PeerId;
   readonly leader: () => PeerId | undefined;
   readonly calls: RecountsOptions['calls'] & {
-    /** Segments may be back that members count as missing. */
+    /** Tells the members that segments which they count as missing may be back. */
     readonly pathRestored: Call<null>;
   };
   /** False: kept paths are only counted. */
@@ -62,7 +63,7 @@ export interface PathWatchOptions extends RecountsOptions {
 
 export interface PathReport {
   readonly keptPaths?: readonly KeptPath[];
-  /** Snapshots without a known fault that `keptPaths` leaves out. */
+  /** The number of snapshots that `keptPaths` leaves out. None of them has a known fault. */
   readonly unlistedSnapshots?: number;
   readonly losses?: readonly LostFiles[];
   readonly lossesUncounted?: true;
@@ -70,15 +71,15 @@ export interface PathReport {
 
 interface Entry {
   watched: WatchedPath;
-  /** No other kept load stands for it. */
+  /** False if another kept load covers this one, and is reported and restored in its place. */
   isMain: boolean;
-  /** Aborts when what is known of it is void. */
+  /** Aborted when the entry is dropped or replaced, which ends its count. */
   readonly stop: StopController;
   finding?: PathLack | undefined;
   /** Why restoring has not helped. */
   failure?: string | undefined;
   failureCount: number;
-  /** Of a load that has FAILED, whose names nobody counts: witnesses have brought back all that they know. */
+  /** For a failed load, whose names nobody counts: the witnesses have brought back all that they know. */
   hasAskedWitnesses?: boolean;
   dueMs: number;
   /** A path that is not kept is counted again for a caller after this time. */
@@ -86,14 +87,17 @@ interface Entry {
   counting?: Promise<void> | undefined;
 }
 
-/** Work is repeated after so many times its own duration, at the earliest. */
+/** The result of a count stays fresh for this many times as long as the count took. */
 const REST_FACTOR = 30;
 const RETRY_MS = { min: 2000, max: 600_000 };
-/** Of a caller that asks for states. */
+/** How long a caller that asks for states waits for their counts. */
 const PATIENCE_MS = 1000;
-/** After so many attempts a path is short although none has failed. */
+/**
+ * After this many attempts to restore it, a path that still lacks something is `short`, even if no attempt
+ * had an error.
+ */
 const STUCK_COUNT = 4;
-/** A path has the worst state of its loads. */
+/** The states from best to worst. A path has the worst state of its loads. */
 const BEST_FIRST = ['whole', 'unproved', 'restoring', 'short'];
 const UNCOUNTED = unproved('it has not been counted yet');
 
@@ -101,10 +105,10 @@ export class PathWatch {
   readonly #options: PathWatchOptions;
   readonly #duty: Duty;
   readonly #recounts: Recounts;
-  /** Of loads. */
+  /** The entries of plain loads, by their key. */
   #entries = new Map<string, Entry>();
   readonly #snapshots = new SnapshotEntries<Entry>();
-  /** Undefined unless this peer leads. */
+  /** The last cluster state that was followed. Undefined unless this peer leads. */
   #seen: ClusterState | undefined;
   #peers: readonly PeerId[] = [];
 
@@ -119,7 +123,7 @@ export class PathWatch {
     for (const { stop } of [...this.#entries.values(), ...this.#snapshots.all()]) stop.abort();
   }
 
-  /** Data at these paths may be lost. @param paths default: all */
+  /** Has these paths counted again, because their data may be lost. @param paths default: all */
   doubt(paths: readonly string[] = ['']): void {
     for (const entry of this.#entries.values())
       if (overlap(entry.watched.paths, paths)) [entry.dueMs, entry.freshUntilMs] = [0, 0];
@@ -127,7 +131,7 @@ export class PathWatch {
     if (this.#entries.size + this.#snapshots.size > 0) this.#duty.request();
   }
 
-  /** Empty unless this peer leads. It asks nobody. */
+  /** The known states of the kept paths. It asks no member, and is empty unless this peer leads. */
   report(): PathReport {
     this.#follow();
     const listed = this.#snapshots.listed(({ finding, failure }) => !!(finding?.lacks ?? failure));
@@ -148,7 +152,10 @@ export class PathWatch {
     };
   }
 
-  /** Of loads that have succeeded, and of snapshots. A count that takes longer than a moment goes on for the next caller. */
+  /**
+   * The states of successful loads and of snapshots, by job. A count that takes too long is reported as
+   * `unproved`, and goes on for the next caller.
+   */
   async conditionsOf(jobIds: readonly JobId[]): Promise<LoadCondition[]> {
     const { clock } = this.#options;
     this.#follow();
@@ -192,7 +199,10 @@ export class PathWatch {
     };
   }
 
-  /** Of a path that a team with a limit has pinned, and that another principal has loaded last. */
+  /**
+   * The state of a path that a team with `maxKept` has pinned, if it is `short` of files that another
+   * principal has loaded last.
+   */
   #lackOfOthers({ watched: { load, paths, isPart }, finding }: Entry): PathCondition | undefined {
     if (!isPart || finding?.lacks || !load.paths.every((it) => paths.includes(it)))
       return undefined;
@@ -267,7 +277,7 @@ export class PathWatch {
             dueMs: 0,
             freshUntilMs: 0,
           };
-      // Its verdict has just proved it.
+      // A load that has just ended needs no count, because its verdict has checked it.
       if (isSameRing && !known && !knownJobs.has(jobOf(watched)))
         Object.assign(entry, {
           finding: watched.load?.state === 'FAILED' ? findingOfUnfinished(watched.load) : {},
@@ -282,9 +292,10 @@ export class PathWatch {
     for (const it of all) this.#entries.set(it.key, entryOf(it, old.get(it.key)));
     this.#snapshots.follow(sets, entryOf, !isSameRing);
     for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
-    // Such a load replaces versions, and does not bring all their bytes.
+    // A new partial load replaces versions without all their bytes, so other loads of its paths are counted
+    // again.
     for (const it of all) if (leavesBytesOut(it) && !knownJobs.has(jobOf(it))) this.doubt(it.paths);
-    // What is not kept any more makes room.
+    // A path that was unpinned makes room, so retry the paths that could not be restored.
     if (
       [...old].some(
         ([key, entry]) => isKept(entry) && !this.#entries.has(key) && before?.rules !== now?.rules,
@@ -313,7 +324,7 @@ export class PathWatch {
     return this.#peers.every((peer) => responses.get(peer)?.epoch === placement().epoch);
   }
 
-  /** All are counted first, so that each has its state while one is restored. */
+  /** Counts all due paths before it restores any, so that each has a state while another is being restored. */
   async #round(signal: StopSignal): Promise<boolean> {
     const { clock, logger } = this.#options;
     this.#follow();
@@ -369,13 +380,14 @@ export class PathWatch {
     const isOpen = entry.failure ?? (isKept(entry) ? isLacking(entry) : entry.finding?.loss);
     entry.failureCount = isOpen ? entry.failureCount + 1 : 0;
     const pauseMs = isOpen ? backoff(entry.failureCount, RETRY_MS.min, RETRY_MS.max) : RETRY_MS.max;
-    // The first attempt may have been long because it has restored much.
+    // The duration counts only from the second attempt on. The first may have been long because it restored
+    // much.
     const restMs = entry.failureCount > 1 ? 2 * (clock.nowMs() - beganMs) : 0;
-    // A doubt may have come meanwhile.
+    // Keep an earlier time that `doubt` may have set meanwhile.
     entry.dueMs = Math.min(entry.dueMs, clock.nowMs() + Math.max(pauseMs, restMs));
   }
 
-  /** Resolves with why the path stays short. */
+  /** Restores a kept path. Resolves with the reason if it stays `short`. */
   async #restore(entry: Entry): Promise<string | undefined> {
     const { state, logger, calls, proposer, placement } = this.#options;
     const { watched, stop } = entry;
@@ -388,7 +400,7 @@ export class PathWatch {
     if (entry.finding?.lacks === 'names' || entry.finding?.mayLackNames || isUncounted) {
       failure = await care.askWitnesses();
       await this.#count(entry);
-      // A witness may have gone too.
+      // If several members have gone, one may have been the witness of another, so guess the names.
       const goneCount = [...state.current.members.values()].filter((it) => !isOnRing(it)).length;
       const isUnproved = entry.finding?.mayLackNames && entry.finding.lacks !== 'names';
       if (goneCount > 1 && isUnproved && (await care.guessNames())) await this.#count(entry);
@@ -413,7 +425,7 @@ function isKept({ watched, isMain }: Entry): boolean {
   return watched.isKept && isMain;
 }
 
-/** So that a large one cannot take the time of all. */
+/** Sorts by the number of files, so that one large path cannot delay all others. */
 function smallFirst(entries: Entry[]): Entry[] {
   const countOf = ({ watched }: Entry): number => (watched.load ?? watched.snapshot).fileCount;
   return entries.sort((a, b) => countOf(a) - countOf(b));
@@ -427,7 +439,7 @@ function isLacking({ finding }: Entry): boolean {
   return ['names', 'bytes', 'copies'].includes(finding?.lacks ?? '');
 }
 
-/** Whether a load, a free or a reader may have ended what the path was found to lack, or has added to it. */
+/** Whether the last count is outdated, because a load, a free or a reader may have changed what the path lacks. */
 function isOvertaken({ finding, watched }: Entry, { load }: WatchedPath): boolean {
   const [before, now] = [watched.load?.held, load?.held];
   if (before === now) return false;

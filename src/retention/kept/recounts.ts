@@ -1,9 +1,10 @@
 /**
- * The leader's duty to keep the holdings of the loaded paths current (`records/holdings.ts`). It counts the names of
- * a path again when nothing has changed there since its last round, and notes what members that went have left open.
+ * The leader's duty to keep the holdings of the loaded paths current (`records/holdings.ts`). It counts the
+ * names of a path again once nothing has changed there for a whole round. It also notes in the holding which
+ * names may have gone with lost members.
  *
- * A new count must not hide a loss. So it is made only when repair has finished, and only if no name is lost. A path
- * with a loss keeps its old count until the files are restored, loaded again or freed.
+ * A new count must not hide a loss. So it is made only when repair has finished, and only if no name is lost.
+ * A path with a loss keeps its old count until the files are restored, loaded again or freed.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { errorText } from '../../base/errors.ts';
@@ -40,7 +41,7 @@ export interface RecountsOptions extends PathCareOptions {
   readonly logger: Logger;
 }
 
-/** Of the loads in one entry of the log. */
+/** The most loads in one entry of the log. */
 const BATCH_MAX_COUNT = 256;
 
 export class Recounts {
@@ -48,7 +49,7 @@ export class Recounts {
   readonly #duty: Duty;
   /** The loads of which a count has shown more than their holdings say. */
   readonly #named = new Set<JobId>();
-  /** Undefined unless this peer leads a cluster that has holdings. */
+  /** The current state. Undefined unless this peer leads, and the cluster format has holdings. */
   #state: ClusterState | undefined;
   /** The newest change at the start of the last round. */
   #lastChange = 0;
@@ -58,7 +59,11 @@ export class Recounts {
     this.#duty = options.loop.add({ isRoutine: true, round: (_, signal) => this.#round(signal) });
   }
 
-  /** Rounds get rarer while writes go on, so a write itself costs nothing. @param now undefined: another peer leads */
+  /**
+   * Starts a round if the state calls for one. Writes do not hurry the rounds, which get rarer while writes
+   * go on.
+   * @param now undefined if another peer leads
+   */
   follow(now: ClusterState | undefined): void {
     const before = this.#state;
     const state = (this.#state = now && knowsDataSets(now) ? now : undefined);
@@ -121,7 +126,7 @@ export class Recounts {
       const { verdict, facts, fileCount, hasDoubts } = names;
       if (hasDoubts) continue;
       repairedUpTo = Math.max(repairedUpTo, names.repairedUpTo);
-      // What witnesses have told, they tell again.
+      // Only a loss that a count has shown needs its number stored. Witnesses can be asked again.
       const lost = verdict.names === 'lost' && !verdict.example && { fileCount: verdict.lostCount };
       found.push({
         jobId: load.jobId,
@@ -144,7 +149,10 @@ export class Recounts {
   }
 }
 
-/** Whether all members have carried out what has happened at the paths of the load. */
+/**
+ * Whether the paths of the load are quiet: no change after `lastChange`, no active load, and no free that a
+ * member has yet to carry out.
+ */
 function rests({ paths }: PathRecord, state: ClusterState, lastChange: number): boolean {
   const isOwed = ({ waitsFor }: Pick<ClusterState['frees'][number], 'waitsFor'>): boolean =>
     waitsFor.some((id) => hasCatalogue(state.members.get(id)));

@@ -1,6 +1,7 @@
 /**
- * What the leader's watch knows of each snapshot. There may be tens of thousands, so a change of the state
- * touches only those of its directory, and an entry that is in order *rests* until its directory has its turn.
+ * What `path-watch.ts` knows of each snapshot. There may be tens of thousands, so a change of the state
+ * touches only the entries of its directory. An entry that is in order *rests*: no round looks at it until
+ * its directory has its turn.
  */
 import type { JobId } from '../../base/ids.ts';
 import type { StopController } from '../../base/stop-signal.ts';
@@ -16,16 +17,16 @@ interface SnapshotEntry {
 }
 
 const TURN_MS = 600_000;
-/** A report lists the snapshots of so many directories in full. */
+/** Up to this many snapshot directories, a report lists all snapshots. */
 const LISTED_ROOT_MAX_COUNT = 512;
-/** Beyond that, it lists so many of the newest. */
+/** With more directories, a report lists the faulty ones and this many of the newest snapshots. */
 const NEWEST_COUNT = 500;
 
 export class SnapshotEntries<Entry extends SnapshotEntry> {
   /** The oldest is first. */
   readonly #bySpace = new Map<string, Entry>();
   readonly #byJob = new Map<JobId, Entry>();
-  /** All that do not rest. */
+  /** The entries that do not rest. */
   readonly #awake = new Set<Entry>();
   readonly #turns = new Turns();
   #turnMs: number | undefined;
@@ -44,8 +45,9 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
   }
 
   /**
-   * @param entryOf gives the entry that is known, or one that takes its place
-   * @param isAll also for the snapshots that have not changed
+   * Updates the entries for a new state.
+   * @param entryOf returns the known entry, or a new one that replaces it
+   * @param isAll true: `entryOf` is also called for the snapshots that have not changed
    */
   follow(
     sets: SnapshotSets,
@@ -75,7 +77,7 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
     }
   }
 
-  /** Those that may be due or not in order, with those whose turn has come. The newest is first. */
+  /** The entries that do not rest, including those whose turn has just come. The newest is first. */
   awake(nowMs: number): Entry[] {
     if (nowMs >= (this.#turnMs ??= nowMs + TURN_MS)) {
       this.#turnMs = nowMs + TURN_MS;
@@ -97,7 +99,10 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
     for (const entry of this.#awake) if (isInOrder(entry)) this.#awake.delete(entry);
   }
 
-  /** For a report, the newest first. A remedy may depend on the other snapshots of a faulty one's directory. */
+  /**
+   * The entries for a report, the newest first. A faulty snapshot comes with the others of its directory,
+   * because the remedy may depend on them.
+   */
   listed(isFaulty: (entry: Entry) => boolean): Entry[] {
     if (this.#sets.size <= LISTED_ROOT_MAX_COUNT)
       return this.#entriesOf(this.#sets.values()).reverse();

@@ -1,4 +1,7 @@
-/** The loads and snapshots that have a state, and which of them are *kept*: pinned, or a snapshot. Pure. */
+/**
+ * Lists the loads and snapshots whose state the leader watches, and says which of them are *kept*: pinned, or
+ * a snapshot. Pure.
+ */
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   loadedPathsOf,
@@ -20,13 +23,13 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import { othersAt } from '../../cluster/state/narrow-pins.ts';
 
 export type WatchedPath = {
-  /** It changes with each run, and with each pin that matters. */
+  /** The key changes with each run of the load, and when other parts of the load are pinned. */
   readonly key: string;
-  /** What users call it. */
+  /** The path that reports show. */
   readonly path: string;
-  /** All that are meant. */
+  /** All paths of the load, or its pinned parts. */
   readonly paths: readonly string[];
-  /** Its files lie below these few. */
+  /** A few directories that contain all of `paths`. */
   readonly roots: readonly string[];
   readonly isKept: boolean;
 } & (
@@ -39,7 +42,7 @@ export type WatchedPath = {
     }
 );
 
-/** By the paths of a load, which may be thousands. */
+/** Remembers the roots of each list of paths, because a load may have thousands of paths. */
 const knownRoots = new WeakMap<readonly string[], readonly string[]>();
 
 function rootsOf(paths: readonly string[]): readonly string[] {
@@ -75,7 +78,10 @@ export function watchedLoadsOf(state: ClusterState): WatchedPath[] {
   });
 }
 
-/** Whether the load has FAILED, and later ones have brought all files of its paths. These stand for it. */
+/**
+ * Whether the load has failed, and later loads have brought all files of its paths. Those are then kept in
+ * its place.
+ */
 function isMadeGood(state: ClusterState, load: PathRecord): boolean {
   const isLoadedLater = (path: string): boolean => {
     const above = recordsThatMayCover(state, path);
@@ -102,12 +108,15 @@ export function isBehindSnapshots(state: ClusterState, { load, paths }: WatchedP
   });
 }
 
-/** The one of its paths that has the file which lacks something. A remedy names this path. */
+/** The path of the load that contains the file. A remedy names this path. */
 export function pathWith({ paths, path }: WatchedPath, file = ''): string {
   return paths.find((it) => isAtOrBelow(it, file)) ?? path;
 }
 
-/** Without the loads that a later one repeats, and those of single files within another. In their order. */
+/**
+ * Leaves out each load that a later full load covers, and each load of single files within another full load.
+ * The order stays.
+ */
 export function mainLoadsAmong(loads: readonly PathRecord[]): PathRecord[] {
   const lastAt = new Map<string, number>();
   for (const [at, load] of loads.entries())
@@ -122,7 +131,10 @@ export function mainLoadsAmong(loads: readonly PathRecord[]): PathRecord[] {
   });
 }
 
-/** Whether the loads would not fit into the limit of any pin above the path. Restoring would then end that pin. */
+/**
+ * Whether the loads are too large for the `maxKept` of every pin above the path. Restoring them would then
+ * suspend these pins.
+ */
 export function exceedsLimits(state: ClusterState, path: string, limitsOf: LimitsOf): boolean {
   const loads = mainLoadsAmong(loadedPathsOf(state)).filter(
     (it) => it.proof && !it.metadataOnly && !it.part,

@@ -1,9 +1,9 @@
 /**
- * A witness's part in finding and restoring lost names, a page for each request.
+ * A witness's part in finding and restoring lost names, one page for each request.
  *
- * A file comes back if its home lacks it, no change has overtaken the record, and the store has that version. If the
- * store has replaced the version, the record also has to be the last one that was loaded: a bucket with versioning
- * would give an outdated one as well.
+ * A file comes back if its home lacks the record, no change has outdated the record, and the store has that
+ * version. If the store has replaced the version, the record must also be the last one that was loaded,
+ * because a bucket with versioning would deliver an outdated version just as well.
  */
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -41,10 +41,13 @@ export interface WitnessedNamesOptions extends Pick<
 export interface LossFacts {
   /** The members whose names may be missing. */
   readonly missed: readonly PeerId[];
-  /** The witnesses have the last versions of the records of these members, and of those from this pass on. */
+  /**
+   * The witnesses surely have the last loaded version if its owner is in `sure`, or its number is at least
+   * `surePass`.
+   */
   readonly sure: readonly PeerId[];
   readonly surePass?: number | undefined;
-  /** They have heard of all that the passes before this one have loaded. */
+  /** The witnesses have the records of all passes before this one. */
   readonly unwitnessedFrom?: number | undefined;
   /** Nothing is missing below these paths. */
   readonly renewed: readonly string[];
@@ -57,7 +60,7 @@ export interface WitnessedPage {
   readonly facts: LossFacts | undefined;
 }
 
-/** A record as its owner had it. */
+/** A witnessed record, in the form in which its owner had it. */
 interface Lost {
   readonly record: FileRecord;
   readonly heldAt: PeerId;
@@ -68,7 +71,10 @@ const LOOKUPS_AT_ONCE = 32;
 
 const named = (path: string): string => nameOf({ path, space: WITNESS_SPACE });
 
-/** It asks no store. Resolves also with the path at which the span goes on. */
+/**
+ * Counts the lost records of one page, without asking the store. `next` is the path at which the next page
+ * begins.
+ */
 export async function testify(
   options: WitnessedNamesOptions,
   page: WitnessedPage,
@@ -81,8 +87,9 @@ export async function testify(
 }
 
 /**
- * Gives the homes the records that they lack. Resolves also with a file whose version the store does not give.
- * @param asLoaded adds what a witness does not know
+ * Sends the homes the records of one page that they lack. `gone` is a file whose loaded version the store no
+ * longer gives.
+ * @param asLoaded adds the fields that a witness does not know
  */
 export async function bringBack(
   options: WitnessedNamesOptions,
@@ -107,7 +114,8 @@ export async function bringBack(
     if (await givesVersion(record)) found.push(record);
     else gone ??= record.path;
   });
-  // A free that has ended meanwhile is forgotten, but has deleted these.
+  // A free may have run meanwhile and left the state again. It has then deleted the witnessed records, so
+  // read them once more.
   const left = await catalog.getAll(found.map(({ path }) => named(path)));
   await handToHomes(
     options,
@@ -145,7 +153,10 @@ async function lostIn(
   return { next: last ? nameAfter(last.path) : span.to, lost };
 }
 
-/** False if a load has passed over the file without its owner: it would have a record if the store had it. */
+/**
+ * Whether the file counts as lost. It does not if a later load has covered it without its owner, because that
+ * load would have made a record if the store had the file.
+ */
 function isMissed(
   { changes, state }: WitnessedNamesOptions,
   { facts }: WitnessedPage,
@@ -174,7 +185,11 @@ function isSure(
   );
 }
 
-/** A former witness keeps what it was told. @throws if a member fails */
+/**
+ * Keeps the records of which no member has witnessed a newer one. That can happen because a former witness
+ * keeps its old records.
+ * @throws if a member fails
+ */
 async function newestAmong(
   { calls, ring }: WitnessedNamesOptions,
   records: readonly FileRecord[],

@@ -1,10 +1,11 @@
 /**
- * Makes reads at guests count on the ring. A guest hands what its clients have read to its upstream member.
- * That member adds the figures to its own, so they outlast the guest. It passes the names of the segments on
- * to all members, and those that hold a copy count a read.
+ * Makes reads at guests count on the ring. A guest reports what its clients have read to its upstream member.
+ * That member adds the figures to its own, so they outlast the guest. It also passes the names of the
+ * segments on to all members, and those with a copy count a read of it, which keeps the copy from becoming
+ * idle.
  *
- * All guests share one budget of names, and name their other segments in later reports. A guest without
- * readers sends nothing.
+ * All guests share one budget for the names in a round of reports. A guest that has read more segments names
+ * them in later reports. A guest without readers sends nothing.
  */
 import { call, type BoundCalls } from '../../base/calls/peer-call.ts';
 import { repeat, within, type Clock, type Timer } from '../../base/clock.ts';
@@ -15,10 +16,13 @@ import type { BookPages, ReadBook } from './read-book.ts';
 
 const REPORT_MS = 2000;
 const LAST_REPORT_MAX_MS = 500;
-/** Segments that all guests together name in one round of reports: 700 million a day. */
+/** The most segments that all guests together name in one round of reports. That makes 700 million a day. */
 const NAME_BUDGET_COUNT = 16_384;
 const NAME_MIN_COUNT = 64;
-/** A member collects names so long for each member, so that each gets about ten calls a second at most. */
+/**
+ * A member collects names for this time, multiplied by the number of members. So each member gets about ten
+ * calls a second at most.
+ */
 const COLLECT_MS = 100;
 const GUEST_MAX_COUNT = 10_000;
 
@@ -52,12 +56,12 @@ export interface UseReporterOptions extends UseOptions {
   readonly totals: () => Promise<Counters>;
 }
 
-/** The part of a guest. */
+/** The guest's side: it sends the reports. */
 export class UseReporter {
   readonly #options: UseReporterOptions;
   readonly #takeSegments: (maxCount: number) => string[];
   readonly #timer: Timer;
-  /** Stays known while the guest stops. */
+  /** The last known upstream member. It is remembered for the final report when the guest stops. */
   #upstream: PeerId | undefined;
   #unsent: UseReport | undefined;
   #sending = Promise.resolve();
@@ -113,7 +117,7 @@ export interface UseCollectorOptions extends UseOptions {
   readonly onAmounts: (amounts: Counters) => void;
 }
 
-/** The part of a member. */
+/** The member's side: it takes the reports, and passes the names on. */
 export class UseCollector {
   readonly #options: UseCollectorOptions;
   readonly #lastNumbers = new BoundedMap<PeerId, number>(GUEST_MAX_COUNT);

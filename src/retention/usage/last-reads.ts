@@ -1,6 +1,6 @@
 /**
- * When this peer has last handed out bytes below each path. It follows the reports of the threads, so a read
- * costs nothing more, and counts up to a second later than it happened.
+ * Remembers when this peer has last handed out bytes below each path. It uses the reports that serving
+ * threads send anyway, so it adds no cost to a read. A read is noted up to a second after it happened.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { UsagePaths } from '../../base/model/read-tally.ts';
@@ -8,31 +8,37 @@ import { isWithin } from '../../cluster/state/records/guests.ts';
 
 const PATH_MAX_COUNT = 4096;
 
-/** The time of a path for which a mount has only got the places of bytes. */
+/**
+ * The time that is noted if a FUSE mount has only been told where the bytes of a path are, and has reported
+ * no read.
+ */
 export const ONLY_LENT = -Infinity;
 
 export class LastReads {
-  /** The paths that the tables have dropped were read by then. */
+  /** The latest time among the paths that the full tables have dropped. Any file may have been read until then. */
   #droppedMs: number | undefined;
-  /** By the paths of usage that are in force. Each stands only for the files that count toward it. */
+  /**
+   * The times by the current list of usage paths (`named-paths.ts`). A path covers only the files that no
+   * inner path covers.
+   */
   readonly #current = this.#newTable();
-  /** By the paths of earlier lists. Each stands for all files below it. */
+  /** The times by the paths of earlier lists. A path covers all files below it. */
   readonly #earlier = this.#newTable();
 
-  /** @param isCurrent the path is of the list that is in force */
+  /** @param isCurrent whether the path is from the current list of usage paths */
   note(path: string, isCurrent: boolean, atMs: number): void {
     raise(isCurrent ? this.#current : this.#earlier, path, atMs);
   }
 
-  /** Another list of paths comes into force. */
+  /** Call it when the list of usage paths changes. */
   changePaths(): void {
     for (const [path, atMs] of this.#current) raise(this.#earlier, path, atMs);
     this.#current.clear();
   }
 
   /**
-   * The last time at which the file may have been read. Undefined: it has not.
-   * @param root a snapshot directory, whose versioned paths count too
+   * The last time at which the file may have been read. Undefined: it has not been read.
+   * @param root a snapshot directory. Reads at its versioned paths count too.
    */
   of(file: string, paths: UsagePaths, root?: string): number | undefined {
     const own = paths.of(file);

@@ -1,15 +1,22 @@
 /**
- * The paths by which usage is shown: all snapshot directories, and some thousand others that somebody has
- * named. Each serving thread has them too, so it is told only of those that come and go.
+ * The paths by which usage is shown: all snapshot directories, and up to a few thousand paths of rules,
+ * principals, schedules and loads. Each serving thread has a copy of the list, and is told only which paths
+ * are added and removed.
  */
 import type { NamedChange } from '../../base/model/read-tally.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { isProved } from '../../cluster/state/records/loaded-paths.ts';
 
-/** Beside the snapshot directories. Each peer responds with a row for each path. */
+/**
+ * The most paths besides the snapshot directories. There is a limit because each peer responds with a row for
+ * each path.
+ */
 const NAMED_MAX_COUNT = 2500;
-/** The paths of a longer list are mostly single files. They count toward the directories above them. */
+/**
+ * A load with more paths than this adds none of them. They are mostly single files, which count toward the
+ * directories above them.
+ */
 const LISTED_MAX_COUNT = 16;
 
 export class NamedPaths {
@@ -33,7 +40,7 @@ export class NamedPaths {
   }
 }
 
-/** If there are too many, those of the oldest loads are left out. */
+/** The paths besides the snapshot directories. If there are too many, those of the oldest loads are left out. */
 function othersIn(state: ClusterState, ofPrincipals: readonly string[]): Set<string> {
   const all = new Set<string>();
   const add = (paths: Iterable<string>): void => {
@@ -50,7 +57,10 @@ function othersIn(state: ClusterState, ofPrincipals: readonly string[]): Set<str
   return all;
 }
 
-/** Most changes of the state are checkpoints of known jobs, and renewals of holds. */
+/**
+ * A quick test that the list of paths is unchanged. That is the usual case, because most changes of the state
+ * are checkpoints of known jobs, and renewals of holds.
+ */
 export function namesSamePaths(before: ClusterState, next: ClusterState): boolean {
   const { jobs } = before;
   const parts = ['rules', 'loadedPaths', 'schedules'] as const;

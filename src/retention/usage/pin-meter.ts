@@ -18,7 +18,10 @@ import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 
-/** The bytes of one cache, by the innermost rule of their paths. With an owner: those of its pin if it were narrowed. */
+/**
+ * The bytes in one cache, by the innermost rule of their paths. A row with an owner has the bytes that this
+ * owner's pin would keep if it were narrowed to the owner's own data.
+ */
 export type BytesByRule = readonly (readonly [path: string, bytes: number, owner?: string])[];
 
 export interface PinMeterOptions {
@@ -31,13 +34,13 @@ export interface PinMeterOptions {
 }
 
 const ROUND_MS = 2000;
-/** Larger clusters are measured more rarely, so that the leader gets as many responses in a second. */
+/** A cluster with more members is measured less often, so that the leader gets no more responses in a second. */
 const ROUND_MEMBER_COUNT = 50;
 
 export class PinMeter {
   readonly #options: PinMeterOptions;
   readonly #unsubscribe: () => void;
-  /** The last response of a member stands while it is silent. */
+  /** The last response of each member. It keeps counting while the member is unreachable. */
   readonly #responses = new Map<PeerId, BytesByRule>();
   #timer: Timer | undefined;
   #tickCount = 0;
@@ -132,7 +135,7 @@ export function bytesByRuleOf(
   return [...cache.spaceByGroup(), ...narrowed];
 }
 
-/** Each byte counts for the innermost of the paths. */
+/** Adds the bytes up by path. Each byte counts only for the innermost path that contains it. */
 function sizesOf(paths: readonly string[], padded: BytesByRule): [string, number][] {
   const innermost = new UsagePaths({ named: paths, mounts: [] });
   const sizes = new Map(paths.map((path) => [path, 0]));

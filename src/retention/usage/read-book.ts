@@ -24,7 +24,7 @@ export interface ReadSums {
 
 export interface BookedReads extends ReadSums {
   readonly principal: string;
-  /** Empty: paths that the book has forgotten. */
+  /** Empty for the sum of the paths that the book has dropped. */
   readonly path: string;
 }
 
@@ -41,7 +41,10 @@ export interface BookPages {
 
 export const NO_READS: ReadSums = { hits: 0, misses: 0, hitBytes: 0, storeBytes: 0 };
 
-/** Beyond it, the pair of principal and path that was read longest ago counts only for its principal. */
+/**
+ * The most pairs of principal and path. Beyond that, the pair that was read longest ago is added to a sum for
+ * its principal.
+ */
 const PAIR_MAX_COUNT = 4096;
 
 export function sumOfReads(left: ReadSums, right: ReadSums): ReadSums {
@@ -70,9 +73,9 @@ export class ReadBook {
   readonly #listeners: ((change: UsagePathChange) => void)[] = [];
   readonly #enteredListeners: ((reads: BookedReads) => void)[] = [];
   readonly #collectors: (() => Promise<void>)[] = [];
-  /** Of the reads that the main thread serves. */
+  /** Counts the reads that the main thread serves. */
   readonly #tally = new ReadTally();
-  /** By principal. */
+  /** The sums of the dropped pairs, by principal. */
   readonly #forgotten = new Map<string, BookedReads>();
   readonly #pairs = new BoundedMap<string, BookedReads>(PAIR_MAX_COUNT, {
     onDrop: (_key, { principal, ...reads }) => {
@@ -121,7 +124,7 @@ export class ReadBook {
     this.add(this.#tally.take());
   }
 
-  /** @param collect resolves when some threads have reported all their reads */
+  /** Registers a group of threads. @param collect resolves when these threads have reported all their reads */
   onCollect(collect: () => Promise<void>): void {
     this.#collectors.push(collect);
   }
@@ -153,24 +156,24 @@ export class ReadBook {
     }
   }
 
-  /** For bytes of the file that count for no reader. */
+  /** Notes the time at which bytes of the file were handed out, without counting a read for any principal. */
   noteRead(file: string): void {
     this.#last.note(this.paths.of(file), true, this.#clock.nowMs());
   }
 
-  /** As {@link LastReads.of}, by the monotonic clock. It has only the reads at this very peer. */
+  /** See {@link LastReads.of}. The time is by the monotonic clock, and the reads of guests do not count. */
   lastReadOf(file: string, root?: string): number | undefined {
     return this.#last.of(file, this.paths, root);
   }
 
-  /** Empties the book of a guest, for that of a member. */
+  /** Empties the book of a guest, and returns its content for the upstream member. */
   take(): BookPages {
     const pages = { reads: this.all(), lookups: this.lookups() };
     for (const map of [this.#pairs, this.#forgotten, this.#lookups]) map.clear();
     return pages;
   }
 
-  /** The guest has counted these reads in its own metrics. */
+  /** Adds the report of a guest. No metric is updated, because the guest has counted these reads in its own. */
   merge({ reads, lookups }: BookPages): void {
     for (const each of reads) this.#enter(each);
     for (const { path, count } of lookups)
@@ -195,7 +198,7 @@ export class ReadBook {
     this.#lookups.set(path, (this.#lookups.get(path) ?? 0) + 1);
   }
 
-  /** Of the paths that still have no rule of freshness. */
+  /** The lookups of the paths that still have no rule of freshness. */
   lookups(): BookedLookups[] {
     return [...this.#lookups].flatMap(([path, count]) =>
       this.#hasFreshness(path) ? [] : { path, count },

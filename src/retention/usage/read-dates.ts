@@ -18,7 +18,10 @@ export interface StoredReadDates {
   readonly dates: readonly ReadDate[];
 }
 
-/** About 50,000 pairs of principal and path. Beyond it, those that were read longest ago are forgotten. */
+/**
+ * The room for about 50,000 pairs of principal and path. Beyond that, those that were read longest ago are
+ * forgotten.
+ */
 const MAX_CHARS = 4 * MIB;
 const DATE_CHARS = 24;
 const SAVE_AFTER_MS = 60_000;
@@ -29,7 +32,7 @@ export class ReadDates {
   readonly #dates = new BoundedMap<string, ReadDate>(MAX_CHARS, {
     weightOf: ([principal, path]) => principal.length + path.length + DATE_CHARS,
   });
-  /** Runs while the file lacks a time. */
+  /** This timer runs while some time has not been saved to the file yet. */
   #timer: Timer | undefined;
   #saved = Promise.resolve();
   #isClosed = false;
@@ -49,7 +52,7 @@ export class ReadDates {
     });
   }
 
-  /** The reads in the book, and without counts those of which only the time is left. */
+  /** The reads in the book, and then the pairs of which only the time is known, with counts of 0. */
   withBook(): BookedReads[] {
     const booked = this.#book.all();
     const known = new Set(booked.map(({ principal, path }) => keyOf(principal, path)));

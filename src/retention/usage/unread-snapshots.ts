@@ -1,4 +1,4 @@
-/** The snapshot directories that are the first to remove when the caches lack room. Pure. */
+/** Chooses the snapshot directories that a user should remove first when the caches lack room. Pure. */
 import {
   UNREAD_DAYS,
   type LargestSnapshots,
@@ -16,7 +16,7 @@ import type { PeerUsage } from './read-book.ts';
 interface Choice {
   readonly wallMs: number;
   readonly isShown: (root: string) => boolean;
-  /** The bytes of such a path stay protected without their snapshots. */
+  /** Removing the snapshots of a pinned path makes no room, because the pin still protects their bytes. */
   readonly isPinned: (path: string) => boolean;
 }
 
@@ -24,9 +24,9 @@ const NAMED_MAX_COUNT = 5;
 const DAY_MS = 86_400_000;
 
 /**
- * The largest that nobody has lately read, and that nobody holds, loads, pins or has tagged. One that is new and was never
- * read may wait for its first job, so it comes after the others.
- * @param peers with the reads of all principals
+ * The largest directories that nobody has read lately, and that nobody holds, loads, pins or has tagged. A
+ * new directory that was never read may be waiting for its first job, so it comes after the others.
+ * @param peers their usage must include the reads of all principals
  */
 export function unreadSnapshotsOf(
   state: SnapshotState,

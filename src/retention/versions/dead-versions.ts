@@ -1,18 +1,20 @@
 /**
- * Finds the segments of versions that are no longer in force, and retires them, pinned or not: their room
- * is free, and open files can read them until it is used.
- * `version-judge.ts` decides; this file only chooses what to look at, and when.
+ * Finds the segments of versions that have been replaced or deleted, and *retires* them, pinned or not. The
+ * room of a retired segment counts as free, but open files can read the segment until that room is needed.
  *
- * - A home that replaces or deletes a record reports it to all peers, which look its segments up.
- *   They do so a second later, or before they evict anything.
- * - A file that was only read through has no record, and the index has no names. So after writes the
- *   index logs are searched for the written paths.
- * - Nor has a version that was loaded only in part. So the logs are searched for reported paths too,
- *   and a home also reports that the load of another version has begun.
- * - Reports are not stored. Instead a peer *sweeps* all its segments when a start or a stop may have lost
- *   some (`restarts.ts`), and when a home says that it could not reach this peer.
+ * `version-judge.ts` decides whether a version is dead. This file only chooses what to look at, and when.
  *
- * Memory is bounded: what does not fit leads to a sweep.
+ * - A home that replaces or deletes a record reports that to all peers. They look the old segments up a
+ *   second later, or before they evict anything.
+ * - A file that was only read through has no record, and the segment index in memory has no paths. So after
+ *   writes, the index logs on the disk are searched for the written paths.
+ * - A version that was loaded only in part has no record either. So the logs are searched for reported paths
+ *   too, and a home also reports when the load of another version begins.
+ * - Reports are not stored. Instead a peer *sweeps*, which means that it checks all its segments. It does
+ *   that when a start or a stop may have lost reports (`restarts.ts`), and when a home says that it could not
+ *   reach this peer.
+ *
+ * Memory is bounded: if a queue is full, the peer sweeps.
  */
 import { within, type Clock, type Timer } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -28,7 +30,10 @@ import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import type { CachedVersion, VersionJudge } from './version-judge.ts';
 
 interface Replaced extends Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'> {
-  /** The version that a load has begun. Then the size is 0, because `version` is still in force. */
+  /**
+   * Present if a load of this version has only begun. `version` is then still valid, and `sizeBytes` is 0 so
+   * that none of its segments is looked up.
+   */
   readonly loading?: string;
 }
 
@@ -45,15 +50,24 @@ export interface DeadVersionsOptions {
   readonly logger: Logger;
 }
 
-/** Between two rounds. A request that has found a record just before its replacement has so long to begin. */
+/**
+ * The pause between two rounds. A request that has found a record just before it was replaced has this long
+ * to begin its read.
+ */
 const ROUND_MS = 1000;
-/** Verdicts that stay open are asked for ever more rarely, up to so many rounds apart. */
+/** Versions with the verdict `later` are judged again at growing intervals, of up to this many rounds. */
 const RETRY_MAX_ROUNDS = 16;
 /** A search of the index logs is followed by a pause of so many times its duration. */
 const SEARCH_PAUSE_FACTOR = 50;
-/** An eviction waits so long for verdicts. After that none waits until these have come. */
+/**
+ * The longest time that an eviction waits for verdicts. If they take longer, no eviction waits again until
+ * they have come.
+ */
 const EVICTION_WAIT_MS = 1000;
-/** Evictions ask again for open verdicts after so many times the duration of the last attempt. */
+/**
+ * An eviction has the `later` versions judged again only after this many times the duration of the last
+ * attempt.
+ */
 const RETRY_PAUSE_FACTOR = 10;
 const BATCH_MAX_COUNT = 256;
 const WAITING_MAX_COUNT = 50_000;
@@ -64,12 +78,15 @@ export class DeadVersions {
   #reporting: Promise<void> = Promise.resolve();
   /** Members that have missed a report of this peer. */
   readonly #missed = new Set<PeerId>();
-  /** Reported since the last round, and before it. */
+  /**
+   * The versions that were reported since the last round, and those from before it, which the next round
+   * judges.
+   */
   #fresh: Replaced[] = [];
   #due: Replaced[] = [];
   /** Paths to search for, each with the versions that the search leaves alone. */
   #wanted = new Map<string, readonly string[]>();
-  /** Of the writes that wait for a round, the paths that they have deleted. */
+  /** The written paths that wait for a round, and whose last write was a delete. */
   readonly #deleted = new BoundedMap<string, true>(WAITING_MAX_COUNT);
   /** Roots to sweep. Empty text: all segments. */
   #unswept = new Set<string>();
@@ -79,9 +96,12 @@ export class DeadVersions {
   /** Versions whose verdict is open, or that a job leases. */
   #later = new Map<string, CachedVersion>();
   #retry = { pauseRounds: 1, leftRounds: 0 };
-  /** When an eviction may ask for them again. */
+  /** The earliest time at which an eviction may have the versions in `#later` judged again. */
   #retryAtMs = 0;
-  /** Present while verdicts on reported and open versions are under way. They wait for no search. */
+  /**
+   * Present while reported and `later` versions are being judged. That never waits for a search of the index
+   * logs.
+   */
   #judging: Promise<void> | undefined;
   #isJudgingSlow = false;
   #droppedCount = 0;
@@ -105,15 +125,16 @@ export class DeadVersions {
     });
   }
 
-  /** The catalogue of this peer no longer has these records. */
+  /** Reports to all peers that this peer's catalogue no longer has these records. */
   replaced(records: readonly FileRecord[]): void {
     for (const { path, version, sizeBytes, segmentSizeBytes } of records)
       this.#notify({ path, version, sizeBytes, segmentSizeBytes });
   }
 
   /**
-   * A load stores a file of which this home has the record `old`, or none. Resolves when all
-   * reachable peers know it. A first load of a path that is not pinned is not worth a search.
+   * Reports that a load has begun to store a file. `old` is the record that this home has of it, if any.
+   * Resolves when all reachable peers know it. The first load of a file that is not pinned is not reported,
+   * because it is not worth a search.
    */
   async loading({ path, version, segmentSizeBytes }: FileRecord, old?: FileRecord): Promise<void> {
     if (!old && !this.#options.isPinned(path)) return;
@@ -139,7 +160,10 @@ export class DeadVersions {
     this.#wake();
   }
 
-  /** Retires at once what is reported, and what has stopped being needed. Undefined: nothing waits. */
+  /**
+   * Judges the reported and `later` versions at once, so that dead ones make room before anything is evicted.
+   * Undefined: the eviction need not wait.
+   */
   beforeEviction(): Promise<void> | undefined {
     if (this.#isJudgingSlow) return undefined;
     const { clock } = this.#options;
@@ -157,7 +181,7 @@ export class DeadVersions {
     });
   }
 
-  /** For a cache that is full: does at once what is waiting. True if that has retired a segment. */
+  /** Runs a round at once, for a cache that is full. Resolves with true if that has retired a segment. */
   async makeRoom(): Promise<boolean> {
     const before = this.#droppedCount;
     await (this.#hurried ??= this.#inTurn(() => {
@@ -168,9 +192,9 @@ export class DeadVersions {
   }
 
   /**
-   * Reports still go out afterwards.
-   * @param onLateWork called for each report that comes too late for the result
-   * @returns the paths that a sweep would have to look at again. Empty text: any
+   * Stops judging. This peer's own reports are still sent afterwards.
+   * @param onLateWork called for each report that arrives too late to be in the result
+   * @returns the paths that the next start has to sweep. An empty text stands for all paths.
    */
   close(onLateWork?: () => void): string[] {
     this.#isClosed = true;
@@ -190,7 +214,8 @@ export class DeadVersions {
   }
 
   #want(path: string, spared: readonly string[]): void {
-    // After a write no version is spared.
+    // An empty list comes from a write, after which all versions are checked. A later report must not narrow
+    // that.
     if (this.#wanted.get(path)?.length === 0) return;
     if (this.#wanted.size < WAITING_MAX_COUNT) this.#wanted.set(path, spared);
     else this.#unswept.add('');
@@ -268,7 +293,7 @@ export class DeadVersions {
     this.#searchAtMs = clock.nowMs() + SEARCH_PAUSE_FACTOR * (clock.nowMs() - beganMs - judgingMs);
   }
 
-  /** Never rejects. @param retries whether the open verdicts are asked for too */
+  /** Judges the reported versions. Never rejects. @param retries whether the versions in `#later` are judged too */
   #judgeKnown(reported: readonly Replaced[], retries: boolean): Promise<void> {
     const paths = pathsOf(reported);
     this.#underWay.add(paths);
@@ -309,7 +334,10 @@ export class DeadVersions {
     }
   }
 
-  /** Each segment by itself: those of a file do not follow each other in the index logs. */
+  /**
+   * Searches the index logs. It yields each segment by itself, because those of one file do not follow each
+   * other there.
+   */
   async *#search(
     wanted: ReadonlyMap<string, readonly string[]>,
     unswept: ReadonlySet<string>,
@@ -358,7 +386,10 @@ export class DeadVersions {
     );
   }
 
-  /** False if a job leases a segment: its inventory counts on it. */
+  /**
+   * Retires the segments of a version. Resolves with false if a job leases one of them, because the job's
+   * inventory counts on it.
+   */
   async #retire(version: CachedVersion): Promise<boolean> {
     const outcomes = await Promise.all(
       version.indexes.map((index) => this.#options.cache.retire(segmentKeyOf(version, index))),

@@ -1,10 +1,12 @@
 /**
- * Decides which starts and stops call for a sweep of the segments (`dead-versions.ts`).
+ * Decides which starts and stops require a sweep of the segments (`dead-versions.ts`).
  *
- * - A process that ends may lose reports. So a member sweeps when another one has started again or left,
- *   unless that has said at its stop, or in its drain, that it owes this member no report.
- * - A member forgets what it has retired, and what it had yet to look at. A clean stop leaves a note
- *   of these files. The next start then looks only at them, and at those that were written since.
+ * - A process that ends may lose reports that it had yet to send. So a member sweeps when another member has
+ *   restarted or left. It need not if the other one has said, when it stopped or drained, that all its
+ *   reports have reached this member.
+ * - At a restart, a member forgets which segments it has retired, and which it had yet to look at. A clean
+ *   stop leaves a note with the paths of these files. The next start then looks only at them, and at the
+ *   files that were written since.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -21,10 +23,13 @@ import type { SegmentCache } from '../../cache/segment-cache.ts';
 export type Start = readonly [peer: PeerId, generation: number];
 
 export interface StopNote {
-  /** The note holds only for the start that describes itself with this text. */
+  /**
+   * The note is valid only if the next start has the same description: peer, generation, cache directories
+   * and snapshots.
+   */
   readonly holdsFor: string;
   readonly starts: readonly Start[];
-  /** Those of them that have ended and owe no report. */
+  /** The starts that have ended, and whose reports have all arrived. */
   readonly settled: readonly Start[];
   readonly lastChange: number;
   readonly roots: readonly string[];
@@ -61,7 +66,7 @@ export class Restarts {
       start: [self, generation],
     } = this.#options;
     const { members, jobs, rules } = state.current;
-    // Before that the state may be an old one from this peer's log.
+    // Until the state has this start's generation, it may be an old state from this peer's log.
     if (members.get(self)?.generation !== generation || members === this.#members) return;
     const others = [...members.values()].filter(
       (member) => isPresent(member) && member.id !== self,
@@ -71,13 +76,14 @@ export class Restarts {
       now.get(peer) === known ||
       (this.#settled.get(peer) === known && (now.get(peer) ?? 0) <= known + 1);
     const hasAllReports = (this.#starts ?? this.#takeNote())?.every(owesNothing) === true;
-    // Only a load or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
+    // A sweep can find a dead version only if there is a load or a pin. The new cluster of `ringload run` has
+    // neither, so it skips the sweep.
     if (!hasAllReports && (jobs.size + rules.size > 0 || hasEndedLoads(state.current)))
       dead.sweep();
     for (const peer of this.#settled.keys()) if (!now.has(peer)) this.#settled.delete(peer);
     const isDraining = (id: PeerId, all?: typeof members): boolean =>
       all?.get(id)?.state === 'draining';
-    // One that takes its place again may owe reports again.
+    // A member whose drain is cancelled makes new reports, so it no longer counts as settled.
     for (const { id, state: standing } of others)
       if (standing === 'up' && this.#drained.delete(id)) this.#settled.delete(id);
       else if (standing === 'draining') this.#drained.add(id);

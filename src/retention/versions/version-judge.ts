@@ -1,19 +1,18 @@
 /**
- * Decides whether this peer may drop a version of a file. No other code makes that decision for
- * replaced versions.
+ * The one place that decides whether this peer may drop a version of a file because it was replaced.
  *
  * | the version | verdict |
  * |---|---|
- * | is held, as by a snapshot, or a home has its record | alive |
- * | is held only by a pass that has made no snapshot yet, and may have replaced its own record since | later |
- * | was replaced at a home by another record, or an earlier load than the record's has stored it | dead |
- * | has no such proof, and the file was just deleted through a peer | dead, so that a delete costs no further request to the store |
- * | has no such proof, and a free drops it | alive, so that a free costs no request to the store |
- * | has no such proof: it may be newer than the record, or was only read through | dead if the store has another one or none. The store is asked only for pinned files and reported ones; eviction takes the rest |
- * | is dead, and a response of any peer still needs it | later |
+ * | belongs to a snapshot, or a home has its record | alive |
+ * | is leased only by a pass that has not published its snapshot yet, and that may have replaced its own record since | later |
+ * | was replaced by another record at a home, or was stored by an earlier load than the file's record | dead |
+ * | is not proved dead by that, and the file was just deleted through a peer | dead, so that a delete costs no further request to the store |
+ * | is not proved dead by that, and a free is about to drop it | alive, so that a free costs no request to the store |
+ * | is not proved dead by that: it may be newer than the record, or was only read through | dead if the store has another version or none. The store is asked only about pinned and reported files, and eviction takes care of the rest. |
+ * | is dead, but a response at some peer is still sending it | later |
  *
- * Whatever cannot be asked makes the verdict `later`. A wrong `dead` costs a fetch and never a wrong
- * byte, because the key of a segment has its version.
+ * If a peer or the store that is needed does not respond, the verdict is `later`. A wrong `dead` costs a
+ * fetch but never serves a wrong byte, because the key of a segment contains its version.
  */
 import { homesOf } from '../../base/model/copies.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -36,9 +35,12 @@ import { isSpace } from '../../base/model/snapshot-path.ts';
 /** A version of which this peer has segments. */
 export interface CachedVersion extends VersionName {
   readonly segmentSizeBytes: number;
-  /** Of the segments here. */
+  /** The indexes of the segments that this peer has. */
   readonly indexes: readonly number[];
-  /** Why it is looked at: a home has given up its record, a write or a load has changed the file, or neither. */
+  /**
+   * Why the version is judged. `replaced`: a home has given up its record. `changed`: a write or a load has
+   * changed the file. `sweep`: a sweep has found it.
+   */
   readonly cause: 'replaced' | 'changed' | 'sweep';
   readonly loadedBy?: JobId | undefined;
   /** The last change of the file is a delete through a peer. */
@@ -55,7 +57,7 @@ export interface VersionJudgeOptions {
   };
   readonly catalog: Pick<FileCatalog, 'getAll'>;
   readonly reads: Pick<OpenReads, 'has'>;
-  /** A host responds for the readers of its guests too. */
+  /** An upstream member responds for the readers of its guests too. */
   readonly guests: { readonly host?: GuestHost };
   readonly ring: RingView;
   readonly state: ReplicatedState;
@@ -70,7 +72,7 @@ export interface VersionJudgeOptions {
 const PARALLEL_COUNT = 8;
 const GUEST_DEADLINE_MS = 2000;
 
-/** The records in force of a file. Undefined: its first home is silent, and no other peer has one. */
+/** The valid records of a file. Undefined: its first home has not responded, and no other home has a record. */
 type InForce = readonly FileRecord[] | undefined;
 
 export class VersionJudge {
@@ -126,7 +128,10 @@ export class VersionJudge {
     return (await versionAtStore(path)) === version ? 'alive' : 'dead';
   }
 
-  /** The records of the homes; of other peers only while they have yet to hand theirs over. */
+  /**
+   * The records of each file at its homes. Those of other peers count only if no home has one that is free of
+   * doubt, because they may not have been handed over yet.
+   */
   async #recordsInForce(paths: readonly string[]): Promise<Map<string, InForce>> {
     const placement = this.#options.ring.readPlacement();
     const { calls, self } = this.#options;
@@ -163,7 +168,10 @@ export class VersionJudge {
     return (await this.#options.catalog.getAll(paths)).filter((record) => record !== undefined);
   }
 
-  /** Only a response that goes on in a further segment counts, so the first one is never waited for. */
+  /**
+   * The versions that a response at some peer is still sending. Only a response that goes on to a later
+   * segment counts, so a first segment is never waited for.
+   */
   async #stillRead(dead: readonly CachedVersion[]): Promise<CachedVersion[]> {
     const asked = dead.filter(({ indexes }) => indexes.some((index) => index > 0));
     if (asked.length === 0) return [];

@@ -1,4 +1,4 @@
-/** The records of a member that has missed passes, as the checker finds and settles them. */
+/** Tells the record checker how to find and update the records of a member that has missed passes. */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
@@ -15,17 +15,20 @@ export interface BehindRecordsOptions {
   readonly self: PeerId;
   readonly changes: ChangesInForce;
   readonly catalog: Pick<SweptCatalog, 'revise'>;
-  /** The call also has the files that were read through. */
+  /** Unlike a scan of the catalogue, this call also returns the files that were read through. */
   readonly calls: { readonly deletedCandidates: Call<ScanRequest, Records> };
   readonly offered: OfferedRecords;
-  /** Removes these versions through the log, so that a member which is away brings back no other old one. */
+  /**
+   * Removes these versions by a change in the log, so that an unreachable member cannot bring an old version
+   * back later.
+   */
   readonly remove: (records: Records) => Promise<void>;
   readonly stores: Pick<UnderStores, 'mounts'>;
 }
 
 const PAGE_MAX_COUNT = 256;
 
-/** After this check, the marks doubt no record of the member. */
+/** The check of all records of this member that these marks put in doubt. */
 export function behindRecords(options: BehindRecordsOptions, marks: MarkTable): Check {
   const { self, changes, catalog, calls, offered, remove, stores } = options;
   const roots = marks.of(self).flatMap(({ paths }) => paths);

@@ -1,28 +1,33 @@
 /**
- * The rule for what becomes of a record in doubt, at members and at guests. The first row that fits decides.
+ * The rule for what happens to a record that is in doubt, at members and at guests. The first row that fits
+ * decides.
  *
  * | facts | the record |
  * |---|---|
- * | a peer has one that holds, with the same content or from a pass that is no earlier | is replaced by that |
- * | a member checks a mark, and a peer near the file is silent but not down | waits |
+ * | another peer has a valid record, with the same content or from a pass that is no earlier | is replaced by that one |
+ * | a member checks a mark, and a peer near the file is unreachable but not down | waits |
  * | a guest checks a mark, and the first metadata owner does not respond | waits |
- * | a guest checks a mark, and a change of the file has followed, or a snapshot covers it | goes |
+ * | a guest checks a mark, and the file has changed since, or a snapshot covers it | goes |
  * | the cause is `run` | stays |
  * | the cause is `frees` | stays if its path is still loaded |
  * | the store has its version, or cannot prove that the file is absent | stays |
  * | the cause is `change` | goes |
- * | the store will never confirm it | goes |
- * | the store has another version | goes if the filters of a missed pass take that |
+ * | the store refuses the lookup with an error that will not pass | goes |
+ * | the store has another version | goes if the filters of a missed pass accept that version |
  * | the store has deleted the file | goes unless each missed pass would have kept it |
  *
- * That silent peer may have the loaded version, even if the store has gone back to the member's. And a member
- * removes a record through the log, which would also take the loaded version from that peer.
+ * In the second row, the unreachable peer may have the loaded version, even if the store has gone back to the
+ * version of this member. A member removes a record by a change in the log, which would remove the loaded
+ * version at that peer too.
  */
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 
-/** `change`: the log has a later change of the file or its directory. See `guest-marks.ts` for the others. */
+/**
+ * Why a record is in doubt. `change`: the log has a later change of the file or its directory.
+ * `loads/guest-marks.ts` explains the others.
+ */
 export type DoubtCause = 'change' | 'pass' | 'run' | 'frees';
 export type Stored = UfsObject | 'absent' | 'unproved' | 'refused';
 export type Fate = 'replaced' | 'stays' | 'goes' | 'waits';
@@ -30,7 +35,10 @@ export type Fate = 'replaced' | 'stays' | 'goes' | 'waits';
 export interface Facts {
   readonly record: FileRecord;
   readonly cause: DoubtCause;
-  /** The record in force at the peers. Null: there is none, and the first metadata owner has not responded. */
+  /**
+   * The valid record that other peers have. Null: none was found, and the first metadata owner has not
+   * responded.
+   */
   readonly other: FileRecord | null | undefined;
   readonly hasSilentPeer: boolean;
   readonly isGuest: boolean;
@@ -38,11 +46,11 @@ export interface Facts {
   readonly isCovered: boolean;
   readonly isPinned: () => boolean;
   readonly isStillLoaded: () => boolean;
-  /** The missed passes whose filters take such a file. */
+  /** The missed passes whose filters accept this file. */
   readonly passesOver: (file: UfsObject) => readonly Pick<LoadMark, 'keeps'>[];
 }
 
-/** Undefined: the store has to be asked. */
+/** Decides by what other peers have. Undefined: the store has to be asked. */
 export function fateByPeers(facts: Facts): Fate | undefined {
   const { record, cause, other } = facts;
   const isNoEarlier = (other?.loadNumber ?? 0) >= (record.loadNumber ?? 0);

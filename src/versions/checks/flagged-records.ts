@@ -1,6 +1,7 @@
 /**
  * Hands the records that a change has flagged as doubted to the checker, in the background. A record whose
- * version is confirmed counts again. Any other is deleted, when no running load counts on it.
+ * version is confirmed becomes valid again. Any other record is deleted as soon as no running load counts on
+ * it.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
@@ -10,7 +11,7 @@ import type { CheckedRecords, RecordChecker } from './record-checker.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isInUse } from '../record-sweep.ts';
 
-/** Beyond so many paths, a walk through the catalogue finds the others. */
+/** If more paths than this wait, the others are found later by a walk through the catalogue. */
 const WAITING_MAX_COUNT = 10_000;
 const BATCH_MAX_COUNT = 256;
 const PAUSE_MS = 20;
@@ -69,7 +70,10 @@ export class FlaggedRecords {
     this.#isRunning = false;
   }
 
-  /** The catalogue reports each flagged record that is read. */
+  /**
+   * Reads one more page of the catalogue. That is enough, because the catalogue calls `onDoubted` for each
+   * flagged record that is read.
+   */
   async #walkOn(): Promise<boolean> {
     if (!this.#walk && !this.#hasOverflowed) return true;
     if (!this.#walk) this.#hasOverflowed = false;
@@ -79,11 +83,11 @@ export class FlaggedRecords {
     return true;
   }
 
-  /** False if all records have to wait. */
+  /** Checks some of the waiting records. Resolves with false if none of them could be decided. */
   async #checkBatch(): Promise<boolean> {
     const { catalog, changes, checker } = this.#options;
     const paths = [...this.#waiting].slice(0, BATCH_MAX_COUNT);
-    // Before anybody is asked, as a load does it.
+    // Take the number before asking anybody, as a load does, so that a later change doubts the record again.
     const afterChange = changes.log.last;
     await catalog.settled();
     const doubted = (await catalog.getAll(paths)).flatMap((each) =>
@@ -94,7 +98,8 @@ export class FlaggedRecords {
       const found = new Map(staying);
       for (const other of taken) found.set(other.path, other);
       for (const { path } of going) found.set(path, undefined);
-      // What has to wait goes to the end, and what is flagged again from here on is noted again.
+      // Undecided paths move to the end of the queue. The others leave it, so that a new flag queues them
+      // again.
       for (const path of paths) this.#waiting.delete(path);
       for (const { path } of doubted) if (!found.has(path)) this.#waiting.add(path);
       if (found.size === 0) return;
@@ -113,7 +118,7 @@ export class FlaggedRecords {
     return hasSettled;
   }
 
-  /** @param found the version in force of each file */
+  /** @param found the valid version of each file, by path */
   #revise(found: CheckedRecords['staying'], afterChange: number): Promise<void> {
     const { catalog } = this.#options;
     return catalog.revise([...found.keys()], (record) => {

@@ -1,6 +1,7 @@
 /**
- * Checks the records that this peer doubts: at the other peers first, which needs no store, and the remaining
- * ones at the store. It loads nothing. `fate.ts` has the rule, and each caller stores the results.
+ * Checks the records that this peer doubts. It asks other peers first, which works without the store, and
+ * asks the store about the remaining records. It loads nothing. `fate.ts` has the rule, and each caller
+ * stores the results.
  */
 import { withTimeout, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -32,9 +33,9 @@ export interface RecordCheckerOptions extends RingSearch {
 }
 
 export interface CheckedRecords {
-  /** The records of other peers that replace the own ones. */
+  /** Records of other peers that replace those of this peer. */
   readonly taken: FileRecord[];
-  /** By path, with what the store has said of the file. */
+  /** The paths whose records stay, each with the store's object if the store has sent one. */
   readonly staying: Map<string, UfsObject | undefined>;
   readonly going: FileRecord[];
 }
@@ -46,7 +47,7 @@ export interface Check {
   /** The records to check. */
   readonly pagesBelow: (root: string) => AsyncIterable<Records> | Iterable<Records>;
   readonly marksOver: (record: FileRecord) => readonly Pick<LoadMark, 'filters' | 'keeps'>[];
-  /** Gets the findings of each page. They lack the records that have to wait. */
+  /** Stores the results of one page. Records that have to wait are not among them. */
   readonly settle: (findings: CheckedRecords, isHeldUp: boolean) => Promise<void>;
 }
 
@@ -56,7 +57,7 @@ interface Obstacles {
   storeFailureCount: number;
 }
 
-/** After as many failures, a check goes on without the store. */
+/** The number of lookups at a time. After as many failures, a check stops asking the store. */
 const PARALLEL_COUNT = 16;
 const LOOKUP_TIMEOUT_MS = 20_000;
 
@@ -72,7 +73,7 @@ export class RecordChecker {
     this.#closed.abort(new RingloadError('cancelled', 'this peer is shutting down'));
   }
 
-  /** Settles all that can be settled. @throws why the other records have to wait */
+  /** Decides all records that can be decided now. @throws the reason why the others have to wait */
   async run(check: Check): Promise<void> {
     const obstacles: Obstacles = { storeFailureCount: 0 };
     const roots = new Set(check.roots);
@@ -151,7 +152,10 @@ export class RecordChecker {
     };
   }
 
-  /** Asks the store as a read does after a change, and otherwise as the missed load would have. */
+  /**
+   * After a change, the store is asked as a read would ask it. Otherwise it is asked by a listing, as the
+   * missed load would have done.
+   */
   #lookUpFor(cause: DoubtCause, root: string): (path: string) => Promise<Stored> {
     const { objectAtStore, stores, clock } = this.#options;
     if (cause === 'change') return async (path) => (await objectAtStore(path)) ?? 'absent';

@@ -1,9 +1,13 @@
 /**
- * A catalogue that has lost a table shows the records that this table had replaced or deleted. Its peer therefore
- * counts as having missed every change and every load: it sweeps the changes again, and doubts each record that is
- * older than a load of its file. Only the peer itself knows these marks, and hands such records out as doubted.
+ * Deals with a catalogue whose database was damaged and repaired. If the database has lost one of its table
+ * files, records come back that this table had replaced or deleted.
  *
- * That such a peer has no record of a file proves nothing until the file is loaded again, so readers ask for that.
+ * The peer therefore acts as if it had missed every change and every load. It sweeps all changes again, and
+ * doubts each record that is older than a load of its file. No other peer knows of these doubts, so such
+ * records are flagged when they are sent.
+ *
+ * The peer may also have lost records. If it has no record of a file, that proves nothing until the file is
+ * loaded again, which readers learn from `lostUpTo`.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { CatalogRepairs } from '../../cache/file-catalog.ts';
@@ -24,7 +28,10 @@ export interface RepairedCatalogOptions {
 export class RepairedCatalog {
   readonly #options: RepairedCatalogOptions;
   #known: { readonly runs: unknown; readonly marks: MarkTable } | undefined;
-  /** Of the runs that had ended when the check began. A later verdict counts the records that are left. */
+  /**
+   * The highest pass number of the runs that had ended when the check began. Later runs count only the
+   * records that are left.
+   */
   #lastPass: number | undefined;
 
   constructor(options: RepairedCatalogOptions) {
@@ -38,7 +45,8 @@ export class RepairedCatalog {
       changes.notice({ roots: [''] });
     };
     if (this.isDue) sweep.restart();
-    // A peer that starts learns of the loads one by one, when its threads may have records already.
+    // A peer that starts learns of the loads one by one, and its threads may already have records that these
+    // put in doubt.
     let runs = state.current.loadedPaths;
     state.onChange(() => {
       if (this.isDue && runs !== state.current.loadedPaths) changes.notice({ roots: [''] });
@@ -57,14 +65,17 @@ export class RepairedCatalog {
       : (this.#options.repairs?.lostUpTo ?? 0);
   }
 
-  /** The listener hears of a repair while the peer runs. */
+  /** Calls the listener if the database is repaired while the peer runs. */
   onDue(listener: () => void): void {
     this.#options.changes.onChange(({ roots }) => {
       if (this.isDue && roots.includes('')) listener();
     });
   }
 
-  /** Ends the doubt. @param run checks the records that are behind these marks */
+  /**
+   * Checks the doubted records, and then notes that the catalogue is trusted again.
+   * @param run checks the records that these marks put in doubt
+   */
   async check(run: (marks: MarkTable) => Promise<void>): Promise<void> {
     const { repairs } = this.#options;
     while (repairs && this.isDue) {

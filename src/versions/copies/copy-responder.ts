@@ -1,7 +1,7 @@
 /**
- * The member's side when a peer compares its copy of a path with the ring (`own-copy.ts`). The caller counts as
- * one more home of each file that it has chosen. So the balances cancel out only if the homes agree on all files,
- * and the caller has exactly the chosen ones.
+ * The member's side when a peer compares its copy of a path with the ring (`own-copy.ts`). In the sums, the
+ * caller counts as one more home of each file that it has chosen. So the balances (`sums/shelf-sum.ts`) add
+ * up to zero only if the homes agree on all files, and the caller has exactly the chosen ones.
  */
 import { pollUntil } from '../../base/clock.ts';
 import { hashOfText } from '../../base/collections/change-marks.ts';
@@ -20,7 +20,10 @@ import { type Subtree, type ViewParts, Views } from './views.ts';
 import type { LastingFilters } from '../../base/model/load-filters.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 
-/** A file is chosen if its record selects these labels, or if it passes the filters of one of these paths. */
+/**
+ * The files that a guest wants. A file is chosen if the selectors in its record match these labels, or if it
+ * is below one of these paths and passes the filters.
+ */
 export interface FileChoice {
   readonly labels: readonly string[];
   readonly followed: readonly {
@@ -49,14 +52,14 @@ export interface CopySum extends MemberSum {
 
 export interface CopyItemsRequest extends CopyRequest {
   readonly span: Span;
-  /** The {@link itemOf} each record that the caller has in the span. */
+  /** The result of {@link itemOf} for each record that the caller has in the span. */
   readonly items: readonly string[];
 }
 
 export interface CopyItems {
-  /** The places of the items that this member has as a home, each with its `loadNumber`. */
+  /** The items whose records this member has as a home: the position in `items`, and the record's `loadNumber`. */
   readonly confirmed: readonly (readonly [number, number])[];
-  /** The paths that the caller lacks, or has otherwise. */
+  /** The paths that the caller lacks, or of which its record differs. */
   readonly differing: readonly string[];
 }
 
@@ -69,11 +72,11 @@ export interface CopyResponderOptions extends ViewParts {
 export type CompileChoice = (filters: LastingFilters) => (record: FileRecord) => boolean;
 type ChosenShelf = Omit<CopySum, 'cuts'> & { readonly recordCount: number };
 
-/** A span with no more records is not split. */
+/** A span with at most this many records is not split. */
 const FEW_COUNT = 256;
 const PART_COUNT = 16;
 const ITEM_MAX_COUNT = 8192;
-/** After this time a member names the parts of a span in place of its sum. */
+/** A member that has not summed a span within this time responds with a place at which to split it. */
 const WORK_MAX_MS = 1000;
 
 export class CopyResponder {
@@ -101,7 +104,7 @@ export class CopyResponder {
     return sums;
   }
 
-  /** Null: the span has too many records. @throws as {@link sums} */
+  /** Compares a span file by file. Null: the span has too many records. @throws the same as {@link sums} */
   async items(request: CopyItemsRequest): Promise<CopyItems | null> {
     const { self, compileFilters } = this.#options;
     const { space, span, items, choice } = request;
@@ -123,7 +126,7 @@ export class CopyResponder {
     return { confirmed, differing };
   }
 
-  /** A pass has found these records unchanged. */
+  /** Updates the sums in memory after a pass has stamped these records with its number. */
   confirmed({ spans, except }: Unchanged, loadNumber: number): void {
     const joined: Span[] = [];
     for (const span of spans) appendSpan(joined, span);
@@ -182,7 +185,8 @@ export class CopyResponder {
           (it) => present.has(it),
         );
         const [isFirst, isOther] = [homes[0] === self, !isChosen(record)];
-        // With a weight of its own, the caller's record cannot stand in for that of a home.
+        // Homes weigh 2 and the caller weighs 1, so the caller's record cannot make up for one that a home
+        // lacks.
         const weight = isFirst ? 2 * (homes.length - 1) + Number(!isOther) : -2;
         addDigest(sum.balance, copyDigestOf(record, space !== undefined), weight);
         sum.fileCount += Number(isFirst);
@@ -216,7 +220,7 @@ export function chooserOf(
     );
 }
 
-/** Stands for the name of a record, and for its content. */
+/** A short text for a record: the hash of its path, and the digest of its content. */
 export function itemOf(record: FileRecord, space: string | undefined): string {
   return [hashOfText(record.path), ...copyDigestOf(record, space !== undefined)].join();
 }

@@ -1,4 +1,7 @@
-/** What a peer with a copy of a whole path remembers of one shelf, in 16 bytes for each segment. Pure. */
+/**
+ * The summary of one shelf that a peer keeps in memory if it has a copy of a whole path. It takes 16 bytes
+ * for each segment. Pure.
+ */
 import { hashOfText } from '../../base/collections/change-marks.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { halfOf, listedDigestText } from '../../cache/digest.ts';
@@ -8,23 +11,23 @@ import { segmentKeysOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { type NameSum, nameSumOf } from '../loads/whole-names.ts';
 import { firstNumberOf } from '../record-order.ts';
 
-/** Two words. */
+/** A digest of 64 bits, as two 32-bit words. */
 export type CopyDigest = [number, number];
 
 export type RecordOrigin = Pick<FileRecord, 'on' | 'loadedBy' | 'firstNumber' | 'loadNumber'>;
 
 export class CopyShelf {
   readonly recordCount: number;
-  /** Of the sound records. */
+  /** The sum of the records that a load has made and that are valid. */
   readonly names: NameSum;
-  /** To compare with the plain records of the ring, and with those of a snapshot. */
+  /** The first digest is compared with the ring's plain records, and the second with the records of a snapshot. */
   readonly plainDigest: CopyDigest = [0, 0];
   readonly frozenDigest: CopyDigest = [0, 0];
   /** The key hashes of all segments that belong in the caches. */
   readonly keys: Uint32Array;
-  /** Of these segments: in all, and of the smallest and the largest file. */
+  /** The bytes of these segments: their total, and those of the smallest and the largest file. */
   readonly bytes = { all: 0, min: Infinity, max: 0 };
-  /** One record for each load and selection that has brought some. */
+  /** One record as an example for each combination of job, pass and selectors on the shelf. */
   readonly origins: readonly RecordOrigin[];
   readonly firstPath: string;
   readonly lastPath: string;
@@ -60,7 +63,7 @@ export class CopyShelf {
   }
 }
 
-/** @param isFrozen it has only what a snapshot keeps of a record */
+/** @param isFrozen true: the digest covers only the fields that a snapshot keeps of a record */
 export function copyDigestOf(record: FileRecord, isFrozen: boolean): CopyDigest {
   const text = listedDigestText(record);
   const digest: CopyDigest = [halfOf(text, 0), halfOf(text, text.length / 2)];
@@ -72,7 +75,10 @@ export function addDigest(sum: CopyDigest, [high, low]: Readonly<CopyDigest>, we
   sum[1] = (sum[1] + Math.imul(weight, low)) | 0;
 }
 
-/** A load that has found the cached bytes damaged has changed `comparison`. */
+/**
+ * Adds the fields that only plain records have. `comparison` changes if a load has found the cached bytes
+ * damaged.
+ */
 function asPlain(
   [high, low]: CopyDigest,
   { replicaCount, on = [], comparison }: FileRecord,

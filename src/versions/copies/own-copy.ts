@@ -1,9 +1,12 @@
 /**
- * The sums of a peer that should have all files of a path, or all chosen ones: a guest, or a member that is probed.
- * It takes part in the comparison of `sums/ring-sums.ts` as one more home. Where a short range differs, digests tell
- * which of its files do, so no record of an equal file is sent.
+ * Compares this peer's copy of a path with the ring. It is for a peer that should have all files of the path,
+ * or all chosen ones: a guest, or a member whose readiness is probed.
  *
- * What is unknown is never equal. So a member that fails or is behind costs only time.
+ * The peer takes part in the comparison of `sums/ring-sums.ts` as one more home. If a short range differs,
+ * the peers compare a digest of each file in it, so the records of equal files are never sent.
+ *
+ * A range that cannot be compared counts as different. So a member that fails or lags makes the comparison
+ * slower, but never wrong.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -37,40 +40,46 @@ export interface OwnCopyOptions extends ViewParts {
     readonly copySums: Pick<Call<CopySumsRequest, readonly CopySum[]>, 'askAll'>;
     readonly copyItems: Pick<Call<CopyItemsRequest, CopyItems | null>, 'askAll'>;
   };
-  /** The members whose sums stand for the ring at a root. None: sums prove nothing there. */
+  /** The members whose sums represent the ring at a root. Empty: sums cannot be used there. */
   readonly peersAt: (root: string) => readonly PeerId[];
 }
 
 export interface CopyQuery extends ChosenFiles, NameQuery {
   /** Default: those of `peersAt`. */
   readonly peers?: readonly PeerId[];
-  /** This peer's plain records are compared with the snapshot. */
+  /** Compare this peer's plain records with the ring's records of the snapshot. */
   readonly isOfPlain?: true;
-  /** The caller wants to know which records the passes from this number on have found. */
+  /** Also report which records the passes from this number on have found. See {@link Differences.numbered}. */
   readonly fromPass?: number;
   /** Called after each step. It may throw. */
   readonly onStep?: () => void;
 }
 
-/** Together the spans make up the subtree. */
+/** The result of a comparison. `equal` and `unequal` together cover all names at and below the root. */
 export interface Differences {
   readonly equal: Span[];
   readonly unequal: Span[];
   /** At and below these paths, the equal spans have files that are not chosen. */
   others: string[];
-  /** With `fromPass`: the equal spans in which all records have one such number. */
+  /**
+   * Only with `fromPass`: the equal spans in which the ring's records all have the same `loadNumber`, of at
+   * least `fromPass`.
+   */
   readonly numbered: (Span & { readonly loadNumber: number })[];
 }
 
 class Heard {
   others: string[] = [];
   hasFailed = false;
-  /** The highest number in the span that was last asked for, by its beginning. */
+  /** The highest `loadNumber` in each span that was asked for, by the span's first name. */
   readonly numbers = new Map<string, number>();
 }
 
 const ITEM_MAX_COUNT = 1000;
-/** With more places that differ among so many items, one listing costs less than a request for each. */
+/**
+ * If one page of items differs in more separate ranges than this, one listing of the page costs less than a
+ * request for each range.
+ */
 const RUN_MAX_COUNT = 64;
 
 export class OwnCopy {
@@ -90,12 +99,15 @@ export class OwnCopy {
     for (const span of spans) yield* this.#views.within(this.#viewOf(space), root, span);
   }
 
-  /** A snapshot has come to share exactly the plain records of these shelves, and no others. */
+  /** Reuses the sums of plain shelves for a snapshot that consists of exactly their records. */
   share(space: string, shelves: readonly Shelf<CopyShelf>[]): void {
     this.#viewOf(space).shelves.replace(shelves);
   }
 
-  /** A range has a sum if this peer has the same records there as all homes. */
+  /**
+   * Yields the ranges of names at the root. A range has a sum if this peer has the same records there as all
+   * homes.
+   */
   ranges(query: CopyQuery, heard = new Heard()): AsyncIterable<RingRange> {
     const { state, peersAt } = this.#options;
     const { root, needsNames, peers = peersAt(root) } = query;
@@ -124,7 +136,7 @@ export class OwnCopy {
     return found;
   }
 
-  /** The responses of the members, with the part of this peer as a further one. */
+  /** Asks the members for their sums, and adds this peer's sums as one more response. */
   async #sums(query: CopyQuery, request: SumsRequest, heard: Heard) {
     const { self, calls } = this.#options;
     const { space, choice, fromPass = Infinity } = query;
@@ -150,7 +162,7 @@ export class OwnCopy {
         query.onStep?.();
       }
     }
-    // A peer that wants all files, and has none in a span, gains nothing by its parts.
+    // If this peer wants all files and has none in a span, splitting the span finds nothing equal.
     const isUncut = (at: number): boolean => !choice && own[at]?.isEmpty === true;
     for (const [peer, sums] of responses)
       all.set(
@@ -221,8 +233,8 @@ function ownSideOf({ root, space, isOfPlain }: CopyQuery): Subtree {
 }
 
 /**
- * The spans of the files that differ, and of those too that lack the highest number.
- * Undefined: there are too many.
+ * `unequal` has the spans of the files that differ. `older` has these and also the files that lack the
+ * highest `loadNumber`. Undefined: there are too many spans.
  */
 function judgeItems(
   records: readonly FileRecord[],

@@ -1,6 +1,7 @@
 /**
- * Shelves for several views of one catalogue. A view has the plain records, or those of one snapshot. Its spans
- * are of paths, without the space, so views can be compared and can share shelves.
+ * Keeps the shelves of several views of one catalogue. A *view* has either the plain records, or those of one
+ * snapshot. Its spans are ranges of paths without the snapshot's space, so two views can be compared and can
+ * share shelves.
  */
 import { type Clock, sleep } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -22,7 +23,7 @@ import type { ReplicatedState } from '../../cluster/membership/consensus/replica
 /** The records at and below a path. */
 export interface Subtree {
   readonly root: string;
-  /** Absent: the plain ones. */
+  /** The space of a snapshot. Absent: the plain records are meant. */
   readonly space?: string | undefined;
 }
 
@@ -39,7 +40,7 @@ export interface CatalogView<Sum> {
 }
 
 const VIEW_MAX_COUNT = 1024;
-/** Other work runs after so many shelves. */
+/** A walk lets other work run after this many shelves. */
 const TURN_COUNT = 32;
 
 export class Views<Sum> {
@@ -70,7 +71,7 @@ export class Views<Sum> {
     return [...this.#all.values()].filter(({ space }) => space === undefined);
   }
 
-  /** @param variant stands for all that `sumOf` depends on */
+  /** Finds or creates a view. @param variant a text that differs whenever `sumOf` would give other sums */
   of(
     space: string | undefined,
     sumOf: (records: readonly FileRecord[]) => Sum,
@@ -82,7 +83,8 @@ export class Views<Sum> {
       shelves: new Shelves({
         scan: this.#scanOf(space),
         sumOf,
-        // A doubt may end without a write, and no change names the links to a file.
+        // The sums of such records can change without notice: a doubt may end without a write, and a change
+        // of a file does not name the links to it.
         isPassing: (record) => !space && (!!record.linkTarget || !this.isSound(record, space)),
       }),
     };
@@ -90,7 +92,7 @@ export class Views<Sum> {
     return view;
   }
 
-  /** @param span of the root itself, or below it */
+  /** @param span either the root's own name, or a range below the root */
   async *within(view: CatalogView<Sum>, root: string, span: Span): AsyncGenerator<Shelf<Sum>> {
     if (span.to === nameAfter(root)) {
       yield await view.shelves.at(root);

@@ -1,15 +1,18 @@
 /**
- * The one place that says whether this peer may serve. It holds for members and guests, and for all paths.
+ * The one place that says whether this peer may serve. The rule is the same for members and guests, and for
+ * all paths.
  *
  * | the peer | a read |
  * |---|---|
  * | has a lease | is served at once |
  * | reaches a majority of the voters | is served when the peer has applied their logs (`log-proof.ts`), or fails |
- * | has reached no majority in a whole attempt: it is *cut off* | is served from the last applied state and says so, or is refused |
+ * | has reached no majority during a whole attempt, and so is *cut off* | is served from the last applied state with a warning, or is refused |
  *
- * An attempt counts only for the reads that came before it began, and only the time in which this process
- * runs. A cut-off peer makes one attempt after another. A pause ends that state as it ends a lease, because
- * the others may be back: reads then wait for a new attempt.
+ * An *attempt* is one try to reach the leader or the voters. Its success counts only for the reads that came
+ * before it began, and its timeout counts only the time in which this process runs.
+ *
+ * A cut-off peer makes one attempt after another. If its process is paused for as long as a lease lasts, it
+ * no longer counts as cut off, because the other peers may be back. Reads then wait for a new attempt.
  */
 import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -18,7 +21,7 @@ import type { ShortTimers } from '../../base/short-timers.ts';
 import { LogProof, type LogProofOptions } from './log-proof.ts';
 import { CATCH_UP_MAX_MS, LEASE_MS, type ReadLease } from './read-lease.ts';
 
-/** Time between two looks at an attempt: while voters are missing, and while log entries are. */
+/** How often an attempt is checked: while no majority has responded, and while this peer lacks log entries. */
 const TICK_MS = { alone: 100, behind: 10 };
 
 export const CUT_OFF =
@@ -41,7 +44,7 @@ interface Reader {
 export class Currency {
   /** Called when {@link phase} or {@link servesCutOffForMs} has changed. */
   onProgress: () => void = () => undefined;
-  /** As `watchCutOff` wants it. */
+  /** Starts at 0, and grows when the peer is cut off and again when that ends. `watchCutOff` reads it. */
   phase = 0;
   /** The peer was cut off, and has not been current since. */
   isUnproven = false;
@@ -73,7 +76,7 @@ export class Currency {
     return this.#options.whenCutOff === 'refuse' && this.isCutOff;
   }
 
-  /** For so long other threads may serve as a cut-off peer does. Not positive: they may not. */
+  /** How much longer other threads may serve under the rules for a cut-off peer. Zero or less: they may not. */
   get servesCutOffForMs(): number {
     const { whenCutOff, clock } = this.#options;
     return whenCutOff === 'serve' ? this.#cutOffUntilMs - clock.nowMs() : 0;
@@ -102,9 +105,9 @@ export class Currency {
   }
 
   /**
-   * Resolves when this peer has applied all that was acknowledged before the call, or is cut off.
-   * Undefined: that is so already.
-   * @param isCovered whether the lease is enough for this reader. Default: whenever there is one.
+   * Resolves when this peer has applied all changes that were acknowledged before the call, or is cut off.
+   * Returns undefined if there is nothing to wait for.
+   * @param isCovered whether the lease is enough for this reader. Default: any lease is enough.
    * @throws no_leader if the peer reaches a majority and cannot catch up
    */
   catchUp(isCovered = this.#hasLease): Promise<void> | undefined {
@@ -148,7 +151,7 @@ export class Currency {
     this.#isRunning = false;
   }
 
-  /** Undefined: the attempt was given up, and shows nothing. */
+  /** Makes one attempt. Undefined: it was given up, and proves nothing. */
   async #attempt(readers: readonly Reader[]): Promise<LogProof['outcome'] | undefined> {
     const { lease, clock, timers } = this.#options;
     const proof = (this.#proof = new LogProof(this.#options));

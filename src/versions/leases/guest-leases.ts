@@ -1,9 +1,10 @@
 /**
- * The leases of guests. A host gives each of its guests what is left of its own lease, and tells the leader
- * that it has applied a change only when its guests have applied it too, or their leases have ended.
+ * The leases of guests. An upstream member gives each of its guests what is left of its own lease. It tells
+ * the leader that it has applied a change only when its guests have applied it too, or their leases have
+ * ended.
  *
- * So the leader knows nothing of guests. The lease of a guest ends no later than that of its host, for which
- * the leader waits at most, and a new leader that waits for every member has waited for every guest.
+ * So the leader need not know of guests. A guest's lease ends no later than that of its upstream member, and
+ * a leader that has waited for the lease of every member has also waited for every guest.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { pollUntil, type Clock } from '../../base/clock.ts';
@@ -13,7 +14,7 @@ import type { ChangesInForce } from '../changes-in-force.ts';
 import { DRIFT_MAX_SHARE, GRANT_MS } from './lease-grants.ts';
 import type { LeaseGrant, ReadLease } from './read-lease.ts';
 
-/** How long a guest's request waits for the lease of its host. */
+/** How long a guest's request waits for the upstream member to get a lease. */
 const WAIT_MS = 1000;
 
 export interface GuestLeasesOptions {
@@ -35,7 +36,7 @@ export function shareLease(options: GuestLeasesOptions): void {
     await pollUntil(clock, WAIT_MS, () => lease.leftMs > 0);
     const { changed, open } = changes.unordered;
     const forMs = lease.leftMs;
-    // Guests are not told of writes that the log lacks.
+    // Guests are not told of writes that the log lacks, so they get no lease while there are any.
     if (forMs <= 0 || changed.size + open.size > 0)
       throw new RingloadError('no_leader', 'this peer has no lease to share');
     host.noteLease(guest, forMs * (1 + DRIFT_MAX_SHARE));

@@ -1,4 +1,7 @@
-/** Requests to the leader that end when another peer leads, so that a paused leader holds nobody up. */
+/**
+ * Sends requests to the leader, and gives them up when the leader changes. So nobody keeps waiting for a
+ * leader that is paused.
+ */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 
@@ -24,7 +27,7 @@ export class LeaderLine {
     });
   }
 
-  /** @throws no_leader, and as `request` */
+  /** @throws no_leader, or whatever `request` throws */
   ask<T>(request: (leader: PeerId) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const leader = this.#leader();

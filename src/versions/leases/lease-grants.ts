@@ -1,10 +1,10 @@
 /**
- * The leader's half of the order of changes. It grants leases, commits groups of changes, and responds to
- * the writer when each holder of a lease has applied the group or its lease has run out.
+ * The leader's side of leases. It grants them, and commits groups of changes. It acknowledges a group to its
+ * writer when each peer with a lease has applied the group, or that lease has run out.
  *
- * Grants are not replicated. A leader grants a lease only after a majority has confirmed its term, so all
- * leases of earlier leaders began before the election of this one. It therefore takes every member for a
- * holder during the time of one lease.
+ * Grants are not in the log, so a new leader does not know who has a lease. A leader grants one only after a
+ * majority has confirmed its term, so all leases of earlier leaders began before the last election. A new
+ * leader therefore assumes, for the duration of one lease, that every member has one.
  */
 import { sleep, within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -22,7 +22,10 @@ export const GRANT_MS = LEASE_MS * (1 + DRIFT_MAX_SHARE);
 const RETRY_MS = 100;
 /** A confirmation of the term costs a message to every voter, so renewals share one. */
 const CONFIRM_PAUSE_MS = 250;
-/** A reader waits for a first lease. It gets a confirmation of its own, unless so many are under way. */
+/**
+ * A reader waits for a peer's first lease, so that request gets a confirmation of its own, unless this many
+ * are under way.
+ */
 const CONFIRMING_MAX_COUNT = 16;
 
 export interface LeaseGrantsOptions {
@@ -42,7 +45,7 @@ export interface LeaseGrantsOptions {
   readonly changes: ChangesInForce;
   readonly voters: Voters;
   readonly members: () => readonly PeerId[];
-  /** Such a member gets no lease, because every write would wait for it. Its reads ask the voters. */
+  /** A slow member gets no lease, because every write would wait for it. It serves reads by asking the voters. */
   readonly isSlow: (member: PeerId) => boolean;
   readonly clock: Clock;
 }
@@ -50,13 +53,13 @@ export interface LeaseGrantsOptions {
 export class LeaseGrants {
   readonly #options: LeaseGrantsOptions;
   readonly #untilMs = new Map<PeerId, number>();
-  /** Until then any member may take itself for current. */
+  /** Until this time, any member may still have a lease from an earlier leader. */
   #allUntilMs = -Infinity;
-  /** The next confirmation, until it begins. */
+  /** The next shared confirmation of the term. Requests can join it until it begins. */
   #confirmation: Promise<void> | undefined;
   #confirmedMs = -Infinity;
   #confirmingCount = 0;
-  /** In this term, this leader has applied all that earlier leaders have committed. */
+  /** The term in which this leader is known to have applied all that earlier leaders have committed. */
   #caughtUpTerm: number | undefined;
 
   constructor(options: LeaseGrantsOptions) {
@@ -78,7 +81,8 @@ export class LeaseGrants {
         throw new RingloadError('overloaded', 'a slow member gets no lease');
       const isRenewal = clock.nowMs() < (this.#untilMs.get(from) ?? -Infinity);
       const mayWait = isRenewal || this.#confirmingCount >= CONFIRMING_MAX_COUNT;
-      // The holder counts from before its request. One write then outwaits all leases of a peer that is cut off.
+      // The holder counts its lease from before its request, so the leader can count from here. One write
+      // then waits long enough for all leases of a peer that is cut off.
       this.#untilMs.set(from, clock.nowMs() + GRANT_MS);
       await (mayWait ? this.#confirmTogether() : this.#confirmTerm());
       return changes.log.revision;
@@ -114,7 +118,8 @@ export class LeaseGrants {
   async #order(group: ChangeGroup): Promise<void> {
     const { proposer, changes, members, clock } = this.#options;
     await proposer.commitAsLeader({ kind: 'changes.add', ...group });
-    // A lease that is granted from here on begins with this revision.
+    // A lease that is granted later begins only when its holder has applied this revision, so nobody waits
+    // for it.
     const { revision } = changes.log;
     const nowMs = clock.nowMs();
     for (const [peer, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(peer);

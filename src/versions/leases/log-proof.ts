@@ -1,11 +1,13 @@
 /**
- * One attempt to show that this peer has applied all that was committed before the attempt began.
+ * One attempt to prove that this peer has applied all entries that were committed before the attempt began.
  *
- * A committed entry is in the logs of a majority of the voters. So this peer has applied all of them if the
- * logs of some majority end no later than its own last applied entry. That needs no leader. Voters change one
- * at a time, so a majority of those that this peer knows includes a voter with the next committed entry.
+ * A committed entry is in the logs of a majority of the voters. So the proof holds if the logs of some
+ * majority end no later than the last entry that this peer has applied. That needs no leader. This peer's
+ * list of voters may be outdated. But voters change one at a time, so any majority of that list includes a
+ * voter that has the next committed entry.
  *
- * The leader can also name the entry, which spares a large cluster the links to the voters.
+ * The leader can also name the last committed entry. In a large cluster, that saves opening links to the
+ * voters.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { Voters } from './voters.ts';
@@ -29,7 +31,12 @@ export class LogProof {
     this.#options = options;
   }
 
-  /** `behind`: the leader or a majority has responded, with entries that this peer has not applied. */
+  /**
+   * The result so far.
+   * - `current`: the proof holds.
+   * - `behind`: the leader or a majority has responded, and has entries that this peer has not applied.
+   * - `alone`: neither has responded.
+   */
   get outcome(): 'current' | 'behind' | 'alone' {
     const { voters, appliedIndex } = this.#options;
     const lastIndexes = voters.ids().flatMap((voter) => this.#lastIndexes.get(voter) ?? []);
@@ -49,7 +56,7 @@ export class LogProof {
     );
   }
 
-  /** A further call repeats the requests that have failed. */
+  /** Asks each voter for the end of its log. A further call repeats only the requests that have failed. */
   askVoters(): void {
     const { voters } = this.#options;
     for (const voter of voters.ids()) {

@@ -1,10 +1,12 @@
 /**
- * The lease under which this peer is current: it has applied every change that was acknowledged.
+ * This peer's lease. While it lasts, the peer has applied every change that was acknowledged.
  *
- * The leader grants a lease with its revision of the changes, and acknowledges no later change before the
- * holder has applied it or the lease has run out. The holder counts the lease from before its request, by
- * its monotonic clock, so no delay and no pause can lengthen it. A peer asks for leases while a mount takes
- * writes, and for a while after each read. So an idle peer of read-only stores sends nothing for them.
+ * The leader grants a lease together with its revision of the changes. It acknowledges no later change before
+ * the holder has applied it or the lease has run out. The holder counts the lease from before its request, by
+ * its monotonic clock, so no delay and no pause can make it longer.
+ *
+ * A peer renews its lease while some store accepts writes, and for a while after each read. So an idle peer
+ * whose stores are read-only sends no such requests.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -19,14 +21,17 @@ const RETRY_MS = 100;
 export const CATCH_UP_MAX_MS = 30_000;
 const WANTED_MS = 30_000;
 
-/** A lease for so long from before its request, which begins when that revision is applied. */
+/**
+ * A lease. It ends `forMs` after the holder has sent its request, and is usable once the holder has applied
+ * `revision`.
+ */
 export interface LeaseGrant {
   readonly revision: number;
   readonly forMs: number;
 }
 
 export interface ReadLeaseOptions {
-  /** Of a guest, whose `line` leads to its host: see `guest-leases.ts`. */
+  /** Present at a guest, whose `line` leads to its upstream member and not to the leader. See `guest-leases.ts`. */
   readonly askHost: ((host: PeerId) => Promise<LeaseGrant>) | undefined;
   readonly calls: {
     readonly changesLease: Call<null, number>;
@@ -34,7 +39,7 @@ export interface ReadLeaseOptions {
   };
   readonly changes: ChangesInForce;
   readonly line: LeaderLine;
-  /** What the leader has to wait for, too, when this peer has applied a revision. */
+  /** This peer tells the leader that it has applied a revision only when this has resolved too. */
   readonly afterApplied: () => Promise<unknown> | undefined;
   /** The mounts on which this peer takes writes. */
   readonly writableMounts: () => readonly string[];
@@ -42,7 +47,7 @@ export interface ReadLeaseOptions {
 }
 
 export class ReadLease {
-  /** The first request after a time without reads is under way. */
+  /** True while the first request for a lease is under way, after a time without one. */
   isExpected = false;
   /** Called when {@link mounts} has changed. */
   onMounts: () => void = () => undefined;
@@ -78,7 +83,7 @@ export class ReadLease {
     return this.#mounts;
   }
 
-  /** Not positive without a lease. */
+  /** How much longer the lease lasts. Zero or less: there is none. */
   get leftMs(): number {
     return this.#untilMs - this.#options.clock.nowMs();
   }
@@ -88,7 +93,7 @@ export class ReadLease {
     this.#listeners.push(listener);
   }
 
-  /** The mount that takes writes of the path. */
+  /** The mount that contains the path, if it accepts writes. */
   mountOf(path: string): string | undefined {
     return this.#mounts.find((mount) => isAtOrBelow(mount, path));
   }
@@ -104,13 +109,13 @@ export class ReadLease {
     if (!this.#isRenewing) void this.#renewWhileNeeded();
   }
 
-  /** Keeps the lease for a while, also if no mount takes writes. */
+  /** Gets a lease and renews it for a while, even if no mount accepts writes. */
   want(): void {
     this.#wantedUntilMs = this.#options.clock.nowMs() + WANTED_MS;
     if (!this.#isRenewing) void this.#renewWhileNeeded();
   }
 
-  /** Gives up the lease, and one that is on its way. */
+  /** Gives up the lease, and ignores the response to a request that is under way. */
   drop(): void {
     this.#dropCount += 1;
     this.#untilMs = -Infinity;
@@ -139,7 +144,8 @@ export class ReadLease {
     const { revision, forMs } = askHost
       ? await askHost(leader)
       : { revision: await calls.changesLease.ask(leader, null), forMs: LEASE_MS };
-    // A peer that lags asks for no further lease: each one would make writes wait for it.
+    // A peer that lags waits here and asks for no further lease, because each lease would make writes wait
+    // for it.
     if (!(await this.#applied(revision, CATCH_UP_MAX_MS))) return false;
     if (dropCount !== this.#dropCount) return false;
     this.#untilMs = Math.max(this.#untilMs, askedMs + forMs);

@@ -3,19 +3,22 @@ import type { PeerId } from '../../base/ids.ts';
 
 export interface VoterReport {
   readonly term: number;
-  /** Of the last entry in the voter's log, committed or not. */
+  /** The index of the last entry in the voter's log, committed or not. */
   readonly lastIndex: number;
 }
 
 export interface Voters {
-  /** It lacks a voter that the cluster state does not name. */
+  /** The ids of the voters. A voter that the cluster state does not name is left out. */
   ids(): readonly PeerId[];
   /** How many voters are a majority. */
   quorum(): number;
   ask(voter: PeerId): Promise<VoterReport>;
 }
 
-/** Whether no leader of a later term was elected before this call. A silent minority does not delay it. */
+/**
+ * Whether a majority confirms that no leader of a later term was elected before this call. It does not wait
+ * for the other voters.
+ */
 export function isLatestTerm(voters: Voters, term: number): Promise<boolean> {
   let missingCount = voters.quorum();
   return new Promise((resolve) => {

@@ -1,8 +1,9 @@
 /**
- * Removes the record of a file from the members that a load with fewer copies does not make its homes.
+ * When a load gives a file fewer copies than it had, some members are no longer its homes. This module
+ * removes the file's record from them.
  *
- * They would serve the old version until the pass ends. They must not keep the new record either: it does not
- * name them, so a later load that is stopped would leave it in place.
+ * They would otherwise serve the old version until the pass ends. They must not keep the new record either:
+ * it does not name them, so a later load that is stopped half way would not replace it.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -15,11 +16,14 @@ import type { OfferedRecords } from '../offered-records.ts';
 
 type Records = readonly FileRecord[];
 
-/** A record that has replaced other content which had more homes. */
+/** A new record, and the record with other content and more homes that it has replaced. */
 export interface Narrowed {
   readonly old: FileRecord;
   readonly record: FileRecord;
-  /** The copies that tasks store. Further homes of the record get it from here, and keep it. */
+  /**
+   * The copies that the load's tasks store. If the record has further homes, they get it from this module and
+   * keep it.
+   */
   readonly written: Copies;
 }
 
@@ -39,7 +43,7 @@ export class FormerHomes {
     options.call.handle((records) => this.#forget(records));
   }
 
-  /** Never rejects. */
+  /** Sends each new record to the former homes of its file. Never rejects. */
   async tell(narrowed: readonly Narrowed[]): Promise<void> {
     const { call } = this.#options;
     const placement = withoutSlow(this.#options.ring.readPlacement());
@@ -56,7 +60,10 @@ export class FormerHomes {
     );
   }
 
-  /** A record stays if this peer may stand in for one of its homes. */
+  /**
+   * Replaces this peer's old records with the new ones, and then deletes those. A record stays if this peer
+   * is one of its homes, or may have to stand in for one.
+   */
   async #forget(records: Records): Promise<void> {
     const { self, catalog, offered } = this.#options;
     const { taken } = await offered.store(records);

@@ -1,14 +1,15 @@
 /**
- * What a guest has yet to check. No pass gives tasks to a guest, so it has missed every pass. The cluster state
- * names no guests, so each guest derives its marks from the log, and stores them with its state.
+ * Keeps track of the records that a guest has yet to check. No pass gives tasks to a guest, so it has missed
+ * every pass. The cluster state names no guests, so each guest derives its own marks from the log, and stores
+ * them with its state.
  *
- * | the log has | cause of the mark | a record of which the ring has none |
+ * | the log has | cause of the mark | if the ring has no record of the file, the guest's record |
  * |---|---|---|
- * | the end of a pass, before whose verdict all holders of leases have applied it | `pass` | is doubted, and the store decides |
+ * | the end of a pass. All peers with a lease apply it before the verdict. | `pass` | is doubted, and the store decides |
  * | a run that has stopped or failed, or whose passes the guest may not have seen | `run` | stays |
- * | more frees than the state keeps | `frees` | is doubted, and stays if its path is still loaded |
+ * | more new frees than the state keeps | `frees` | is doubted, and stays if its path is still loaded |
  *
- * Under any mark, the ring's record comes before the guest's.
+ * Under any mark, a record of the ring wins over that of the guest.
  */
 import type { JobId, PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
@@ -29,17 +30,20 @@ import { snapshotRoots } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun } from './mark-table.ts';
 
-/** Of one cause. More are merged. */
+/** The most marks of one cause. If there are more, they are merged into one. */
 const MARK_MAX_COUNT = 128;
 const ANY_FILE = { filters: {}, keeps: 'pinned' } as const;
 
 export interface GuestMark extends Pick<LoadMark, 'paths' | 'filters' | 'keeps'> {
   readonly cause: 'pass' | 'run' | 'frees';
-  /** The mark lasts while this job is active: before `LOADS_FORMAT` the log lacks the ends of passes. */
+  /**
+   * The mark lasts while this job is active. That is needed before `LOADS_FORMAT`, when the log lacks the
+   * ends of passes.
+   */
   readonly during?: JobId;
-  /** Absent: a load may have fetched other bytes for a version, so checksums have to be compared. */
+  /** Absent: a load may have fetched other bytes for the same version, so the guest has to compare checksums. */
   readonly keepsBytes?: true;
-  /** No pass of the mark has a lower number. Absent: 0. */
+  /** The lowest number that a pass of this mark can have. Absent: 0. */
   readonly fromPass?: number;
 }
 
@@ -49,7 +53,7 @@ export interface ListedRoot {
   readonly recordCount: number;
   /** At and below these paths the ring may have further names. */
   readonly except: readonly string[];
-  /** The members that were down. */
+  /** The members that did not respond when the guest took the names. */
   readonly unanswered: readonly PeerId[];
 }
 
@@ -58,7 +62,10 @@ export interface GuestProgress {
   readonly listed: readonly ListedRoot[];
   /** Number of the last free that the guest has carried out. */
   readonly lastFree: number;
-  /** The cache may have bytes of another cluster, of a disk that was away, or of frees that the state has dropped. */
+  /**
+   * The cache may have bytes that do not belong there: from another cluster, from a disk that was out of
+   * service, or from before frees that the state no longer lists.
+   */
   readonly hasUnknownBytes: boolean;
 }
 
@@ -74,10 +81,10 @@ export class GuestMarks {
   progress: GuestProgress;
   readonly #state: FollowedState;
   readonly #changes: ChangesInForce;
-  /** The active jobs whose latest ended pass has its mark. */
+  /** The active jobs for which the end of a pass has already added a mark. */
   readonly #marked = new Set<JobId>();
 
-  /** @param stored as of the current state. Absent: the guest has no records. */
+  /** @param stored the saved progress, which must match the current state. Absent: the guest has no records. */
   constructor(state: FollowedState, changes: ChangesInForce, stored?: GuestProgress) {
     this.#state = state;
     this.#changes = changes;
@@ -117,18 +124,21 @@ export class GuestMarks {
       : [];
   }
 
-  /** Whether its job may still change records. */
+  /** Whether the job of the mark is still active, and so may still change records. */
   isOpen({ during }: GuestMark): boolean {
     return during !== undefined && isActive(this.#state.current.jobs.get(during));
   }
 
-  /** All records under the mark are checked. The ring may have new names there. */
+  /**
+   * Removes a mark whose records are all checked. Its paths no longer count as listed, because the ring may
+   * have new names there.
+   */
   end(mark: GuestMark): void {
     this.unlist(mark.paths);
     this.update({ marks: this.progress.marks.filter((each) => each !== mark) });
   }
 
-  /** The guest may lack names at and below these paths. */
+  /** Notes that the guest may lack names at and below these paths. */
   unlist(paths: readonly string[]): void {
     const listed = this.progress.listed.map((each) => {
       const near = paths.filter((path) => touches([path], each.root));
@@ -176,7 +186,7 @@ export class GuestMarks {
     for (const run of loadedPathsOf(state).filter((each) => !known.has(keyOf(each)))) {
       this.#add({ cause: run.state === 'SUCCEEDED' ? 'pass' : 'run', ...scopeOfRun(state, run) });
     }
-    // The loads of snapshots leave no record of their paths.
+    // The load of a snapshot leaves no entry among the loaded paths, so compare the snapshots themselves.
     const newestAt = (root: string, { snapshots }: ClusterState) =>
       snapshots.get(root)?.snapshots.at(-1)?.id;
     for (const root of new Set([...snapshotRoots(before), ...snapshotRoots(state)]))
@@ -201,7 +211,7 @@ export class GuestMarks {
   }
 }
 
-/** An import changes nothing that a guest has. */
+/** An import does not count, because it changes nothing that a guest has. */
 function isActive(job: JobRecord | undefined): boolean {
   return job !== undefined && isActiveState(job.state) && !job.spec.from;
 }

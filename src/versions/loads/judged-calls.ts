@@ -1,7 +1,10 @@
 /**
- * Applies the marks of loads to every record that travels between peers, so no caller has to know of them.
- * A record that is behind arrives as doubted, and is never stored at another peer. A record that holds
- * arrives as confirmed at a member that has missed loads.
+ * Wraps the calls in which records travel between peers, and applies the marks of missed loads to each
+ * record. So no caller has to know of marks.
+ *
+ * If the sender has missed a load of the file, its record arrives flagged as doubted, and is never stored at
+ * another peer. If only the receiver has missed the load, the record arrives as confirmed, so that the
+ * receiver's marks do not put it in doubt.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -29,7 +32,8 @@ export function judgedCalls<Scan>(
     call: Call<Request, Response>,
     judge: (response: Response, from: PeerId, marks: MarkTable) => Response,
   ): Call<Request, Response> => {
-    // By the marks at the time of the request: a mark may end while an older response is on its way.
+    // Use the marks from the time of the request, because a mark may end while an older response is on its
+    // way.
     const judged = (
       from: PeerId,
       asked: Promise<Response>,

@@ -14,11 +14,14 @@ import type { UfsObject } from '../../stores/under-store.ts';
 import { changesWithin, marksAround } from '../../cluster/state/records/change-search.ts';
 
 export interface LaterNames {
-  /** By path, what the writes have left. Null: no file. Undefined: nobody knows. */
+  /** The result of the writes, by path. Null: the file is deleted. Undefined: nobody knows. */
   readonly written: ReadonlyMap<string, UfsObject | null | undefined>;
-  /** The written paths at which the first write has met a loaded file. */
+  /** The written paths that had a loaded file when the first write began. */
   readonly replaced: ReadonlySet<string>;
-  /** The files that need no record to be listed, in order: the written ones, and those that the load left out. */
+  /**
+   * Files that a listing shows although they have no record, sorted by path: the written ones, and those that
+   * the load left out.
+   */
   readonly unrecorded: readonly UfsObject[];
   /** Directories in which any file may have been written. */
   readonly directories: readonly ChangeMark[];

@@ -1,4 +1,7 @@
-/** The commit of a loaded repository says which version a file has, also when the file's record is lost. */
+/**
+ * If a repository was loaded at a known commit, that commit says which version a file has, even if the file's
+ * record is lost.
+ */
 import {
   provedLoadOf,
   takesAllFiles,
@@ -7,8 +10,9 @@ import {
 import { isOwnFile, kindOf } from '../../stores/table.ts';
 
 /**
- * The path of the file at the commit that was loaded. Undefined if it may have been left out or freed.
- * @param changed number of the newest change of the file
+ * The path of the file at the commit that was loaded. Undefined if the file may have been left out, freed or
+ * changed.
+ * @param changed the number of the newest change of the file
  */
 export function atLoadedCommit(state: LoadedState, path: string, changed = 0): string | undefined {
   const revision = kindOf(path)?.revisionOf?.(path);

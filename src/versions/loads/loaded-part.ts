@@ -1,7 +1,10 @@
-/** A file that has changed since its load stays in the part of that load. */
+/**
+ * If a file has changed after a load with `--fit`, that load's part still says which of its segments belong
+ * in the caches.
+ */
 import { type LoadedState, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 
-/** @param changed number of the newest change of the file; 0: it has none */
+/** @param changed the number of the newest change of the file; 0 if it has none */
 export function partOfChanged(
   state: LoadedState,
   path: string,

@@ -1,7 +1,7 @@
 /**
- * Says which records the marks of loads put in doubt. A record is *behind* if the member that has it has missed
- * a pass over its file, and nothing has confirmed the record since that pass ended. Every peer judges by its
- * own marks, so the member need not know yet what it has missed.
+ * Says which records the marks of missed loads put in doubt. A record is *behind* if the member that has it
+ * has missed a pass over its file, and nothing has confirmed the record since that pass ended. Every peer
+ * judges records by the marks that it knows itself, so the member need not know yet what it has missed.
  */
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -28,17 +28,20 @@ export class MarkTable {
     this.#compile = compile;
   }
 
-  /** A table of other marks. */
+  /** A new table with these marks. */
   with(marks: readonly LoadMark[]): MarkTable {
     return new MarkTable(marks, this.#compile);
   }
 
-  /** The marks that wait for the member, by number. */
+  /** The marks of the passes that the member has missed, sorted by number. */
   of(peer: PeerId): readonly LoadMark[] {
     return this.#byPeer.get(peer) ?? NONE;
   }
 
-  /** Those that put this record of the member in doubt. The file may have had any size and time in the pass. */
+  /**
+   * The marks that put this record of the member in doubt. Filters by size and time are ignored, because the
+   * pass may have seen another version.
+   */
   over(peer: PeerId, record: FileRecord): readonly LoadMark[] {
     const marks = this.#byPeer.get(peer);
     if (!marks || record.space !== undefined) return NONE;
@@ -52,7 +55,7 @@ export class MarkTable {
     );
   }
 
-  /** Whether the paths and filters of a mark have the name of this file. */
+  /** Whether the paths of a mark and its filters by name cover this file. */
   names(mark: Pick<LoadMark, 'paths' | 'filters'>, { path }: Pick<FileRecord, 'path'>): boolean {
     return isOver(mark, path) && this.#filtersOf(mark).ofNames({ path, sizeBytes: 0, mtimeMs: 0 });
   }
@@ -62,8 +65,9 @@ export class MarkTable {
   }
 
   /**
-   * Whether such a pass has given the file another record, unless the store has deleted it. One that has chosen its
-   * files by size, by time or by an index file, or has not come to its end, may have left it out.
+   * Whether a pass that the member has missed has surely seen the file. It has then made another record of
+   * it, unless the store has deleted the file. A pass does not count if it has stopped or failed, or has
+   * chosen its files by size, by time or by an index file.
    */
   isPassedOver({ jobs }: LoadedState, peer: PeerId, record: FileRecord): boolean {
     return this.over(peer, record).some(({ job, filters }) => {
@@ -73,7 +77,7 @@ export class MarkTable {
     });
   }
 
-  /** Whether the pass takes a file with this name, size and time. */
+  /** Whether the filters of the pass accept a file with this name, size and time. */
   takes(mark: Pick<LoadMark, 'filters'>, file: Parameters<Filter>[0]): boolean {
     return this.#filtersOf(mark).all(file);
   }
@@ -91,7 +95,10 @@ export class MarkTable {
   }
 }
 
-/** What a mark says of a run that has ended, whose job may be forgotten. */
+/**
+ * The paths and rules that a mark has for a run that has ended. It works even if the cluster has forgotten
+ * the job.
+ */
 export function scopeOfRun(
   { jobs }: LoadedState,
   run: PathRecord,

@@ -1,6 +1,6 @@
 /**
- * Brings the versions of a pass to the members that have a record of a file and got no task for it: former
- * owners, owners that were stood in for, and those of an earlier load with more copies.
+ * Sends the new records of a pass to the members that have an older record of a file, but got no task for it.
+ * These are former owners, owners that had a stand-in, and the owners of an earlier load with more copies.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -27,11 +27,14 @@ export interface OtherHoldersOptions {
 export interface UpdatedHolders {
   /** The members that may still have an older version. */
   readonly missed: readonly PeerId[];
-  /** The files of earlier loads that the pass holds at no peer. */
+  /** The files of earlier loads of which no peer has a record from this pass. */
   readonly unlisted: ReadonlySet<string>;
 }
 
-/** Never rejects. @param others the records that the pass does not hold */
+/**
+ * Replaces outdated records, and never rejects.
+ * @param others the records at the pass's paths that the pass does not hold
+ */
 export async function updateOtherHolders(
   options: OtherHoldersOptions,
   others: readonly RecordAt[],
@@ -56,11 +59,14 @@ export async function updateOtherHolders(
   }
   const failed = await offer(calls, offers);
   if (near.failed.length === 0) return { missed: failed, unlisted };
-  // The silent peer may have the only record of the pass.
+  // A peer that has not responded may have the only record of the pass, so nothing is known to be unlisted.
   return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
 }
 
-/** Makes the reachable peers near these files agree. Never rejects. @returns the peers that have failed */
+/**
+ * Gives the valid record of each file to the reachable peers near it that have another one. Never rejects.
+ * @returns the peers that have failed
+ */
 export async function updateNear(
   options: OtherHoldersOptions,
   paths: readonly string[],
@@ -74,7 +80,7 @@ export async function updateNear(
   return [...failed, ...(await offer(calls, offers))];
 }
 
-/** The record in force of one file, for each peer that has other content. */
+/** Chooses the valid record of one file, and pairs it with each peer whose record has other content. */
 async function offersAmong(
   options: OtherHoldersOptions,
   all: readonly RecordAt[],
@@ -87,7 +93,7 @@ async function offersAmong(
   );
 }
 
-/** @returns the peers that have failed to take theirs */
+/** Sends each peer its records. @returns the peers that have failed */
 async function offer(
   calls: OtherHoldersOptions['calls'],
   offers: readonly RecordAt[],
@@ -102,7 +108,10 @@ async function offer(
   return failed;
 }
 
-/** The numbers decide, unless passes that overlap disagree and the store has the version of one of them. */
+/**
+ * Chooses the valid record: the one with the highest number. If passes that overlap in time have seen
+ * different versions, the version that the store has now wins.
+ */
 async function inForce(
   { jobOrder, versionAtStore }: OtherHoldersOptions,
   records: Records,

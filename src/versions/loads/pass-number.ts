@@ -1,6 +1,7 @@
 /**
- * The number of a pass, and what it may replace. A pass that began after another one had ended has seen the
- * store later, so its version wins. Of two passes that overlap, either may have seen a file later.
+ * The number of a pass, and which records the pass may replace. A pass that began after another one had ended
+ * has seen the store later, so its version wins. If two passes overlap in time, either may have seen a given
+ * file later, so the store has to decide.
  */
 import type { JobId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -11,13 +12,13 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import { withFirstNumber } from '../record-order.ts';
 
 export interface PassNumber {
-  /** Its number in the log of changes. */
+  /** The number of the pass in the log of changes. */
   readonly own: number;
-  /** The passes with lower numbers than this one had ended when the pass began, or load other files. */
+  /** Every pass with a number below this had ended when this pass began, or loads other files. */
   readonly overlapsFrom: number;
 }
 
-/** The number of the newest pass of a job, in a state in which that pass has not listed anything yet. */
+/** The number of the newest pass of a job. The state must be from before that pass has listed anything. */
 export function passNumberOf({ jobs }: Pick<ClusterState, 'jobs'>, id: JobId): PassNumber {
   const job = jobs.get(id);
   const own = job?.numbers?.last ?? 0;
@@ -42,7 +43,10 @@ export function isContested(
   return known.version !== version && (known.loadNumber ?? -1) >= overlapsFrom;
 }
 
-/** The record whose version the store has confirmed, with a number that wins against its rival at every peer. */
+/**
+ * Gives the record whose version the store has confirmed a higher number than its rival, so that it wins at
+ * every peer.
+ */
 export function outranking(record: FileRecord, { loadNumber = 0 }: FileRecord): FileRecord {
   const own = record.loadNumber ?? 0;
   return withFirstNumber({ ...record, loadNumber: Math.max(own, loadNumber + 1) }, own);

@@ -7,7 +7,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { newestRecord, type JobOrder } from '../record-order.ts';
 
-/** Peers that are asked for a record: enough for the usual number of copies and former owners. */
+/** How many peers are asked for a record. That covers the usual number of copies, and former owners. */
 const NEAR_COUNT = 5;
 
 export interface RecordAt {
@@ -46,7 +46,7 @@ export async function recordsNear(
 }
 
 export interface RingSearch {
-  /** As `judgedCalls` gives them. */
+  /** These calls must be wrapped by `judgedCalls`. */
   readonly calls: { readonly records: Call<readonly string[], readonly FileRecord[]> };
   readonly placement: () => Owners;
   readonly changes: Pick<ChangesInForce, 'doubts' | 'isFreed'>;
@@ -54,8 +54,8 @@ export interface RingSearch {
 }
 
 /**
- * The records in force, by path. Null for a file without one whose first home has not responded.
- * @param unheard gets the paths near which any peer has not responded
+ * The valid record of each file, by path. Null: none was found, and the file's first home has not responded.
+ * @param unheard collects the paths for which some near peer has not responded
  */
 export async function recordsInForce(
   search: RingSearch,

@@ -1,7 +1,8 @@
 /**
- * Drops the copies that a reload has outdated on this member. A store can change a file and keep its version,
- * and a reload replaces only the copies of the present owners. So any other copy goes if a member near its
- * place on the ring has other bytes. A needless drop costs a fetch, and never a wrong byte.
+ * Drops the copies on this member that a load with `--reload` has outdated. A store can change a file and
+ * keep its version, and a reload replaces only the copies of the present owners. So this member drops any
+ * other copy if a member near it on the ring has other bytes for the segment. A needless drop only costs a
+ * fetch.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -15,7 +16,7 @@ import { RootSet } from '../../cluster/state/root-set.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 
 const BATCH_MAX_COUNT = 1000;
-/** Enough for the owners and their stand-ins. */
+/** How many peers are asked for a checksum. That covers the owners and their stand-ins. */
 const NEAR_COUNT = 8;
 
 export interface Reload {
@@ -29,11 +30,11 @@ export interface ReloadedBytesOptions {
   readonly cache: Pick<SegmentCache, 'segments' | 'lookup' | 'drop'>;
   readonly sums: Call<readonly SegmentKey[], readonly (number | null)[]>;
   readonly ring: RingView;
-  /** Repair may have counted on the copies. */
+  /** Called when copies were dropped, because repair may have counted on them. */
   readonly onDropped: () => void;
 }
 
-/** The reloads with a pass after that change number that the state remembers, the newest first. */
+/** The reloads in the state that have a pass after this change number, the newest first. */
 export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>, after = -1): Reload[] {
   return [...jobs.values()]
     .filter(
@@ -44,8 +45,9 @@ export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>, after = -1): Rel
 }
 
 /**
- * @param reloads the newest first. What the newest one of a path has stored stays.
- * @param when `now`: the reload is ending, so a disk that is out of service must return without these paths
+ * @param reloads the newest first. The segments that the newest reload of a path has stored are kept.
+ * @param when `now` if the reload is just ending. A disk that is out of service then loses these paths when
+ *   it returns.
  * @throws when a member does not respond
  */
 export async function dropOutdatedBytes(

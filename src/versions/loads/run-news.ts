@@ -1,10 +1,11 @@
 /**
- * What an owner does so that a run which stops or fails leaves no older record where readers look. Such a run
- * never compares the catalogues (`other-holders.ts`), and a stop cannot wait for that.
+ * Makes sure that a run which stops or fails leaves no older record where readers look. A successful run does
+ * that at its end (`other-holders.ts`), but a stop cannot wait so long.
  *
- * So the owner notes the files whose new versions it has stored, and brings these to the peers near each file:
- * the oldest whenever its backlog is full, and the rest when the run ends without success. It remembers the
- * members that it could not tell, so a change of leader forgets none. After a restart, repair does this work.
+ * So each owner notes the files whose new versions it has stored, and sends their records to the peers near
+ * each file. It sends the oldest ones whenever its backlog is full, and the rest when the run ends without
+ * success. The owner itself remembers the members that it could not reach, so a change of leader loses none
+ * of them. If the owner restarts, repair does this work.
  */
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -37,7 +38,7 @@ interface Backlog {
   readonly paths: string[];
   readonly untold: Set<PeerId>;
   within: readonly string[];
-  /** Resolves when the batches have ended that are under way. */
+  /** Resolves when the batches that are under way have been sent. */
   sent: Promise<unknown>;
 }
 
@@ -52,7 +53,7 @@ export class RunNews {
     this.#options = options;
   }
 
-  /** Resolves when the backlog has room again. Never rejects. */
+  /** Adds stored records to the backlog. Resolves when the backlog has room again. Never rejects. */
   async note(records: readonly FileRecord[]): Promise<void> {
     const byJob = groupBy(records, ({ loadedBy, space }) => (loadedBy && !space ? [loadedBy] : []));
     for (const [job, stored] of byJob) {
@@ -63,14 +64,17 @@ export class RunNews {
     this.sweep();
   }
 
-  /** The run is about to end without success. */
+  /** Sends the whole backlog of a run that is about to end without success. */
   async flush(job: JobId): Promise<Untold> {
     const backlog = this.#backlogOf(job);
     await this.#send(job, backlog, 0);
     return { peers: [...backlog.untold], within: backlog.within };
   }
 
-  /** Must be called after every change of the state. Tasks go on until their owner learns of the end. */
+  /**
+   * Sends or drops the backlogs of jobs that have ended. Must be called after every change of the state,
+   * because tasks go on until their owner learns of the end.
+   */
   sweep(): void {
     for (const [job, backlog] of this.#backlogs) {
       const state = this.#options.state().jobs.get(job)?.state;
@@ -97,7 +101,7 @@ export class RunNews {
     return backlog.sent;
   }
 
-  /** A member that has failed once is not awaited again. */
+  /** Sends one batch. A member that has failed once is not asked again. */
   async #tell(job: JobId, backlog: Backlog, paths: readonly string[]): Promise<void> {
     const { untold } = backlog;
     const all = this.#options.placement();

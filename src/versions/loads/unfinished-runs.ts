@@ -1,9 +1,9 @@
 /**
- * What the leader does before it commits the stop or the failure of a run: the owners spread their new versions
- * (`run-news.ts`), and the members that miss this get the mark that a successful pass leaves.
+ * What the leader does before it commits the stop or the failure of a run. It has the owners send out their
+ * new records (`run-news.ts`). The members that miss those get a mark, as they would after a successful pass.
  *
- * A run that fails without having loaded anything leaves no mark. Mostly the store is away then, and a member
- * could not confirm its files.
+ * A run that fails without having loaded anything leaves no mark. The store is usually unreachable then, so a
+ * member could not confirm its files.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { within, type Clock } from '../../base/clock.ts';
@@ -26,7 +26,10 @@ export interface UnfinishedRunsOptions {
   readonly clock: Clock;
 }
 
-/** Less than the peer that proposes a stop waits before its next attempt, so only one attempt is committed. */
+/**
+ * This is shorter than the time after which a peer proposes a stop again, so only one of its attempts is
+ * committed.
+ */
 const ATTEMPT_MAX_MS = 2000;
 
 export class UnfinishedRuns {
@@ -37,7 +40,10 @@ export class UnfinishedRuns {
     this.#options = options;
   }
 
-  /** Resolves when the command may be committed. @throws an error after which it is proposed again */
+  /**
+   * Resolves when the command may be committed.
+   * @throws an error that makes the sender propose the command again
+   */
   prepare(command: Command): Promise<void> | undefined {
     const isStop = command.kind === 'job.stop';
     if (!isStop && (command.kind !== 'job.finish' || command.state !== 'FAILED')) return undefined;
@@ -68,7 +74,7 @@ export class UnfinishedRuns {
     );
     const reports = [...responses.values()];
     const replaced = reports.flatMap((report) => report.within);
-    // The state does not say where the lines of an index file lie.
+    // The state does not have the paths of an index file, so the owners' reports have to supply them.
     const isIndexed = spec.index !== undefined;
     if (replaced.length === 0 && (isIndexed || !mayHaveLoaded)) return;
     const paths = isIndexed ? fewPathsAbove(replaced) : rootsOf(spec);

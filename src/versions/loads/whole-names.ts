@@ -1,6 +1,6 @@
 /**
- * The one place that says whether a loaded path has all its names. It counts them by sums, and by name where
- * records differ or files were written, and compares that with the count of the load.
+ * The one place that says whether a loaded path still has all its names. It counts them, and compares that
+ * with the count of the load. It counts by sums, except in ranges where records differ or files were written.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord, ScanRequest, Span } from '../../cache/file-catalog.ts';
@@ -17,25 +17,28 @@ import { isOnRing } from '../../cluster/state/records/member.ts';
 import { firstNumberOf } from '../record-order.ts';
 import { laterNamesOf } from './later-names.ts';
 
-/** Some peers that know names. */
+/** A group of peers whose names can be counted. */
 export interface NameHolders {
-  /** All names at and below the root. Those of a range without a sum are read. */
+  /**
+   * Ranges that cover all names at and below the root. A range without a sum has to be read with
+   * {@link pagesIn}.
+   */
   ranges(query: NameQuery): AsyncIterable<Span & { readonly sum?: NameSum }>;
-  /** One record for each file. */
+  /** The records in a span, one for each file. */
   pagesIn(root: string, span: Span): AsyncIterable<readonly FileRecord[]>;
-  /** The members that it has done without so far. */
+  /** The members whose names have been left out so far. */
   absent(): Iterable<PeerId>;
 }
 
 export interface NameQuery {
   readonly root: string;
-  /** Such a range has to come without a sum. */
+  /** If this is true for a range, the range has to come without a sum, so that its names are read. */
   readonly needsNames?: (span: Span, sum: NameSum) => boolean;
 }
 
 export interface NameSum {
   readonly fileCount: number;
-  /** The highest ones among the records. */
+  /** This field and the next are the highest values among the records. */
   readonly firstNumber: number;
   readonly afterFree: number;
 }
@@ -49,7 +52,7 @@ export interface NameSum {
  */
 type Cause = 'silence' | 'load' | 'free' | 'loss';
 
-/** `unproved`: later writes or loads may explain the difference, or hide one. */
+/** `unproved`: later writes or loads may explain a difference between the counts, or hide one. */
 export type Wholeness =
   | { readonly state: 'whole' | 'unproved' }
   | { readonly state: 'short'; readonly lackingCount: number; readonly cause: Cause };
@@ -60,8 +63,8 @@ const NO_NAMES: NameSum = { fileCount: 0, firstNumber: 0, afterFree: 0 };
 const PAGE = { firstCount: 32, factor: 8, maxCount: 1000 };
 
 /**
- * A file that was written through a peer since the load counts as there.
- * @param isOver ends the count as `unproved`
+ * Counts the names of a load. A file that was written through a peer since the load counts as present.
+ * @param isOver if it returns true, the count ends as `unproved`
  * @throws what the source throws
  */
 export async function wholenessOf(
@@ -73,7 +76,7 @@ export async function wholenessOf(
   const { paths, proof } = load;
   const { written, replaced, directories } = laterNamesOf(load, state.changes);
   const leftOut = new Set(proof.leftOut?.map(({ path }) => path));
-  // Any other file could hide a lost one.
+  // Only the load's own files count, because any other file could make up for a lost one.
   const counts = ({ path, loadedBy }: FileRecord): boolean =>
     !leftOut.has(path) &&
     !replaced.has(path) &&
@@ -88,7 +91,8 @@ export async function wholenessOf(
   const unfinished = later.filter((other) => other.state !== 'SUCCEEDED');
   const absent = [...source.absent()];
   if (found.fileCount === wantedCount) {
-    // Only a run that succeeds tells how many names it has added.
+    // A name from a later load may make up for a lost one, and only a run that succeeds tells how many it has
+    // added.
     const mayHide =
       absent.length + unfinished.length > 0 || (proof.addedCount > 0 && mayHaveLost(load, state));
     return mayHide && found.firstNumber > load.number ? UNPROVED : { state: 'whole' };
@@ -96,7 +100,8 @@ export async function wholenessOf(
   const isRemovalUnfinished = later.length > 0 && later.length === unfinished.length;
   const missingCount = wantedCount - found.fileCount;
   const lackingCount = missingCount - (isRemovalUnfinished ? 0 : proof.removedCount);
-  // A write does not always learn that it has met a loaded file.
+  // A write does not always know that it has replaced a loaded file, so each write may explain one missing
+  // name.
   if (directories.length > 0 || lackingCount <= written.size - replaced.size) return UNPROVED;
   const short = (cause: Cause): Wholeness => ({ state: 'short', lackingCount, cause });
   if (absent.flatMap((id) => state.members.get(id) ?? []).some(isOnRing)) return short('silence');
@@ -107,7 +112,7 @@ export async function wholenessOf(
 }
 
 /**
- * Gives the sum so far. The last one is the result.
+ * Counts names, and yields the running total. The last value is the result.
  * @param named the paths of loaded files for which `counts` may be false
  */
 export async function* countNames(

@@ -1,13 +1,15 @@
 /**
- * Tells which version of a file is loaded while its only metadata owner is away.
+ * Tells which version of a file is loaded while its only metadata owner is unreachable.
  *
  * A member sends the records that it alone owns to its *witness*: the next reachable member in the order of
- * the ids. The witness stores them in a space of its own. Only the verdict of a load waits for the witness, so such a
- * record may be outdated, and nothing is ever served by it. It shows that the store's state is not the loaded one, and
- * names the files that a path has lost (`retention/kept/witnessed-names.ts`).
+ * the ids. The witness stores them in a space of its own. Only the verdict of a load waits for the witness,
+ * so such a record may be outdated, and no read is ever served from it. It has two uses: it shows that the
+ * store has another version than the loaded one, and it names the files that a path has lost
+ * (`retention/kept/witnessed-names.ts`).
  *
- * A change that doubts a record doubts that of the witness too, so the owner sends it again once it is confirmed.
- * A version that only snapshots have is handed over as their record.
+ * A change that puts a record in doubt does the same to the witness's copy, so the owner sends the record
+ * again once it is confirmed. A version that only snapshots have is sent as an ordinary record of those
+ * snapshots.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { within, type Clock } from '../../base/clock.ts';
@@ -59,15 +61,21 @@ export interface WitnessCheck {
   readonly witnessed: Pick<Call<null, boolean>, 'askAll'>;
 }
 
-/** Of the members that are asked. Those before the witness may have been away, or may be new. */
+/**
+ * How many members are asked for a witness's record. The first ones may be new, or were unreachable when it
+ * was sent.
+ */
 const CANDIDATE_COUNT = 3;
 const BATCH_MAX_COUNT = 1000;
 /** Beyond this backlog, records are left out, and all are sent again later. */
 const WAITING_MAX_COUNT = 50_000;
-/** Between small batches, each of which costs the witness a sync. */
+/** The pause between small batches, because each batch costs the witness a disk sync. */
 const GATHER_MS = 50;
 
-/** By path, the newest record that one of these members has and that no change has overtaken. Never rejects. */
+/**
+ * Asks the witnesses of these owners. Resolves with the newest record of each path that no change has
+ * outdated. Never rejects.
+ */
 export async function witnessedAt(
   { calls, changes, placement }: WitnessSearch,
   owners: ReadonlySet<PeerId>,
@@ -82,7 +90,10 @@ export async function witnessedAt(
   return new Map(records.map((record) => [record.path, record]));
 }
 
-/** Waits a moment for the witnesses of these members. False if one may lack a record. Never rejects. */
+/**
+ * Whether the witnesses of these members have all their records. It waits for records that are on their way.
+ * Never rejects.
+ */
 export async function areWitnessed(
   calls: WitnessCheck,
   members: readonly PeerId[],
@@ -108,7 +119,7 @@ export async function handToHomes(
 export class Witnesses {
   readonly #options: WitnessesOptions;
   readonly #waiting: FileRecord[] = [];
-  /** They have got records while the witness did not respond. */
+  /** Members that have got records in place of the witness, while that did not respond. */
   readonly #standIns = new Set<PeerId>();
   #sending: Promise<void> | undefined;
   #batch: Promise<void> | undefined;
@@ -128,7 +139,7 @@ export class Witnesses {
     options.calls.witnessed.handle(() => this.#isWitnessed());
   }
 
-  /** A clean start sends nothing again. */
+  /** Sends the records that wait, because a start after a clean stop sends nothing again. */
   close(): Promise<void> {
     return this.#untilSent();
   }
@@ -141,7 +152,10 @@ export class Witnesses {
     if (this.#waiting.length > 0) this.#sending ??= this.#sendWaiting();
   }
 
-  /** For a page of the catalogue, after members have come or gone. Deletes what nobody would ask for. */
+  /**
+   * Repairs one page of the catalogue after members have come or gone. It deletes the witnessed records that
+   * nobody would ask this member for, and sends this member's own records to its witness again.
+   */
   async repair(page: Records): Promise<void> {
     const { self, catalog, changes, state } = this.#options;
     const witnessed = page.filter((record): record is WitnessedRecord => record.space === space);
@@ -217,7 +231,10 @@ export class Witnesses {
     }
   }
 
-  /** A load may have replaced a record since the page was read, and has then told the witness first. */
+  /**
+   * Sends the records of a page. A load may have replaced one since the page was read, and told the witness
+   * first, so the newer record is sent once more.
+   */
   async #sendAgain(page: Records): Promise<void> {
     const own = page.filter((record) => this.#isDue(record, false));
     if (own.length === 0) return;
@@ -245,7 +262,7 @@ export class Witnesses {
       .filter(({ spaces }) => !spaces)
       .map(({ attributes: _, comparison: _sum, loadedBy: _job, ...rest }) => rest);
     const ring = this.#options.ring.readPlacement();
-    // One that drains would take them along.
+    // Skip members that are draining, because the records would leave the cluster with them.
     const members = ring.selected?.([EVERY_PEER]).map(({ id }) => id) ?? ring.members;
     for (const candidate of candidatesOf({ ...ring, members }, self)) {
       const { failed } = await gather([candidate], async (peer) => {
@@ -256,12 +273,15 @@ export class Witnesses {
       if (candidate !== witnessOf({ members }, self)) this.#standIns.add(candidate);
       return;
     }
-    // Repair sends all to the first member that joins.
+    // A lone member has no gap to note, because repair sends all records to the first member that joins.
     this.#hasGap ||= members.some((id) => id !== self);
   }
 }
 
-/** Records have a number only once all peers know the space. Selectors may match guests alone. */
+/**
+ * A record has a `loadNumber` only once all peers know of witnesses. Selectors do not count as further
+ * copies, because they may match only guests.
+ */
 function needsWitness(record: FileRecord): boolean {
   const isLoaded = record.space === undefined && record.loadNumber !== undefined;
   return isLoaded && record.replicaCount === 1 && !record.isDoubted && !isCorrupt(record);

@@ -1,9 +1,10 @@
 /**
  * The sums of this peer's records, under the ring and the changes that it knows. Loads compare them with a
- * listing, and `ring-sums.ts` adds those of all members up.
+ * listing, and `ring-sums.ts` adds up those of all members.
  *
- * After a start, a load or a change of the ring it reads what it lacks of the snapshots and loaded paths, so that
- * no rescue has to wait for that when a host goes, and no listing when the store does.
+ * After a start, a load or a change of the ring, it reads the missing shelves of large snapshots and loaded
+ * paths ahead of time. So a rescue does not have to wait for them when a host goes, nor a listing when the
+ * store fails.
  */
 import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -21,7 +22,7 @@ import { SnapshotShelves, type SnapshotShelvesOptions } from './snapshot-shelves
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 export interface OwnSumsOptions extends SnapshotShelvesOptions {
-  /** As `SweptCatalog` hands its records out. */
+  /** It must return records as `SweptCatalog` does, with their doubts. */
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange' | 'damageCount'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
@@ -29,14 +30,14 @@ export interface OwnSumsOptions extends SnapshotShelvesOptions {
   readonly clock: Clock;
 }
 
-/** A span with no more records costs less by name than to split it. */
+/** A span with at most this many records is cheaper to compare by name than to split. */
 const FEW_COUNT = 512;
 const PART_COUNT = 16;
-/** After this time a member names the parts of a span in place of its sum, and is asked for those. */
+/** A member that has not summed a span within this time responds with a place at which to split it. */
 const WORK_MAX_MS = 1000;
-/** Other work runs after so many shelves. */
+/** A walk lets other work run after this many shelves. */
 const TURN_COUNT = 128;
-/** Smaller loads are summed when somebody asks. */
+/** Loads with more files than this are summed ahead of time, and the others when somebody asks. */
 const LARGE_COUNT = 10_000;
 
 export class OwnSums {
@@ -55,7 +56,8 @@ export class OwnSums {
     const shelves = (this.shelves = new Shelves({
       scan: (request) => catalog.scan(request),
       sumOf: (records) => new ShelfSum(records, judge),
-      // A doubt may end without a write, and no change names the links to a file.
+      // The sums of such records can change without notice: a doubt may end without a write, and a change of
+      // a file does not name the links to it.
       isPassing: (record) => !!record.linkTarget || changes.standingOf(record) !== 'holds',
     }));
     this.#options = options;
@@ -141,7 +143,8 @@ export class OwnSums {
         }
       }
     } catch {
-      // The request that needs the shelf reads it, and gets the error.
+      // The error can be ignored here: a request that needs the shelf reads it again, and gets the error
+      // then.
     } finally {
       this.#isReading = false;
     }

@@ -1,12 +1,13 @@
 /**
- * Tells by sums in which ranges of names the members agree, and how many files they have there. A range is
- * *equal* if all homes that take part have the same records, in force, and no other member has any. One that is
- * not is split until it has few files, and the caller looks at these by name.
+ * Uses sums to find the ranges of names in which the members agree, and how many files they have there. A
+ * range is *equal* if all homes that take part have the same valid records, and no other member has any. A
+ * range that is not equal is split until it has few files, and the caller compares these by name.
  *
- * A former home keeps the records of snapshots. These strays leave a range equal while the first keepers
- * (`snapshot-shelf.ts`) have as many files as the whole snapshot.
+ * A former home keeps its records of snapshots. Such *stray* records do not make a range unequal, as long as
+ * the first keepers (`snapshot-shelf.ts`) together have as many files as the whole snapshot.
  *
- * What is unknown is never equal. So a member that fails or is behind costs only time.
+ * A range that cannot be compared counts as different. So a member that fails or lags makes the comparison
+ * slower, but never wrong.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -27,18 +28,18 @@ export interface SumsRequest {
   readonly peers: readonly PeerId[];
   readonly needsSegments: boolean;
   readonly snapshots?: readonly (Copies & { readonly space: string })[] | undefined;
-  /** What the caller knows. */
+  /** These three fields say how far the caller has applied the log. */
   readonly epoch: number;
   readonly lastChange: number;
   readonly lastFree: number;
 }
 
-/** Of one snapshot. */
+/** The counts of one snapshot in a range. `snapshot-shelf.ts` explains keepers and stand-ins. */
 export interface SnapshotCounts {
   fileCount: number;
-  /** Files of which the record or the first segment has one keeper, and is not at its stand-in. */
+  /** Files whose record and first segment need a second copy at a stand-in, and lack it. */
   singleCount: number;
-  /** Not 0 if that is so for a later segment. */
+  /** Not 0 if a later segment needs a second copy at a stand-in, and lacks it. */
   laterBalance: number;
   /** Records and segments with one keeper. */
   soleCount: number;
@@ -49,12 +50,12 @@ export interface SnapshotCounts {
 }
 
 export interface RingSum extends Share {
-  /** The highest ones among the records. */
+  /** This field and the next are the highest values among the records. */
   firstNumber: number;
   afterFree: number;
   /** First segments of plain files that homes lack. */
   lackCount: number;
-  /** In the order of the query. Empty for plain records. */
+  /** The counts of each snapshot, in the order of the query. Empty for plain records. */
   readonly snapshots: SnapshotCounts[];
 }
 
@@ -66,9 +67,9 @@ export interface MemberSum extends RingSum {
 }
 
 export interface RingRange extends Span {
-  /** Absent: it is not equal. */
+  /** Present if the range is equal. */
   readonly sum?: Readonly<RingSum>;
-  /** It is not, but only because plain files lack segments. */
+  /** The range has no sum only because plain files in it lack segments. */
   readonly hasEqualRecords?: true;
 }
 
@@ -76,25 +77,31 @@ export interface RangeQuery {
   readonly root: string;
   /** The members that take part. */
   readonly peers: readonly PeerId[];
-  /** The homes of a plain file need its first segment. The keepers of a snapshot need all, with its protection. */
+  /**
+   * Compare segments too. Each home of a plain file must have its first segment. The keepers of a snapshot
+   * must have all their segments, and protect them.
+   */
   readonly needsSegments?: boolean;
-  /** The spaces of published snapshots at or above the root, whose files are meant. Root and ranges stay paths. */
+  /**
+   * Compare the files of these published snapshots, which are at or above the root. The root and the ranges
+   * are still ordinary paths.
+   */
   readonly spaces?: readonly string[];
   /** Whether the caller needs the names of a range although it is equal. Default false. */
   readonly needsNames?: (span: Span, sum: Readonly<RingSum>) => boolean;
 }
 
-/** All names at and below the root, in order. Never rejects. */
+/** Yields ranges that cover all names at and below the root, in order. Never rejects. */
 export type RingRanges = (query: RangeQuery) => AsyncIterable<RingRange>;
 
 export interface RingSumParts {
   readonly calls: { readonly sums: Pick<Call<SumsRequest, readonly MemberSum[]>, 'askAll'> };
-  /** How long to wait for sums with segments, which a member that starts has only after reading its index. */
+  /** How long to wait for sums with `needsSegments`. A member that has just started must read its index first. */
   readonly patienceMs?: () => Promise<number>;
   readonly state: { readonly current: ClusterState };
 }
 
-/** Where one of so many files lacks a segment, hardly a part of the range is without any. */
+/** If more than one file in this many lacks a segment, splitting the range would hardly find a complete part. */
 const LACKING_EVERY_COUNT = 256;
 
 export function ringRangesOf(parts: RingSumParts): RingRanges {
@@ -115,7 +122,7 @@ interface Summed {
   readonly span: Span;
   readonly sum: RingSum;
   readonly isPartial: boolean;
-  /** Empty if it has few files. */
+  /** The parts into which the span can be split. Empty if it has few files. */
   readonly smaller: readonly Span[];
 }
 
@@ -124,7 +131,7 @@ class Comparison {
   readonly #query: RangeQuery;
   readonly #set: SnapshotSet | undefined;
   readonly #snapshots: readonly SnapshotRecord[] | undefined;
-  /** Sums under different rings do not add up. */
+  /** The epoch when the comparison began. Sums from different rings cannot be added up. */
   readonly #epoch: number;
   /** The sums of all names that the query asks for. */
   #first: readonly Summed[] | undefined;

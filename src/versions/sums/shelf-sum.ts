@@ -1,4 +1,7 @@
-/** What a peer remembers of one shelf of its catalogue, in about 32 bytes for each record. Pure. */
+/**
+ * The summary of one shelf of its catalogue that a peer keeps in memory. It takes about 32 bytes for each
+ * record. Pure.
+ */
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { copiesOf, isSameCopies, type Copies } from '../../base/model/copies.ts';
 import { DigestSum, halfOf, listedDigestText } from '../../cache/digest.ts';
@@ -7,42 +10,46 @@ import { hashSegmentKey, type KeyHash } from '../../cache/index/key-hash.ts';
 import { segmentKeyOf, type HashedSegments } from '../../cache/segment-cache.ts';
 import { firstNumberOf } from '../record-order.ts';
 
-/** What counts of a record besides its digest. */
+/** The properties of a record that a comparison needs besides its digest. */
 export interface RecordKind extends Copies {
   readonly loadedBy: JobId | undefined;
-  /** It is served. */
+  /** The record is valid, so readers get its version. */
   readonly isInForce: boolean;
   readonly hasNumber: boolean;
 }
 
 /** One member's part in the sum of all members. */
 export interface Share {
-  /** Records of which it is the first home that takes part. */
+  /** The number of records of which this member is the first home that takes part. */
   fileCount: number;
   /**
-   * Two words. A first home adds a record's digest once for each other home, and these subtract it. So the
-   * balances of all members cancel out if each home has the same record.
+   * Two 32-bit words. The first home of a record adds its digest once for each other home, and each other
+   * home subtracts it once. With three homes, that is +2, -1 and -1. So the balances of all members add up to
+   * zero if each home has the same record.
    */
   readonly balance: [number, number];
-  /** It has a record that is not in force, that no load has made, or of which it is no home. */
+  /**
+   * The range cannot be equal: this member has a record that is not valid, that no load has made, or of which
+   * it is no home.
+   */
   isOdd: boolean;
 }
 
 export interface RecordJudge {
   readonly kindOf: (record: FileRecord) => RecordKind;
-  /** Equal lists have to be one object. */
+  /** It must return the same array object for equal lists of homes. */
   readonly homesOf: (record: FileRecord) => readonly PeerId[];
 }
 
 const KEY_WORDS = 4;
 
 export class ShelfSum {
-  /** Of `listedDigestText`. */
+  /** The sum of `listedDigestText` over all records. */
   readonly digest = new DigestSum();
   readonly kinds: RecordKind[] = [];
   /** The key hashes of the first segments, in order. */
   readonly keys: Uint32Array;
-  /** The highest ones among the records. */
+  /** This field and the next are the highest values among the records. */
   readonly firstNumber: number = 0;
   readonly afterFree: number = 0;
   /** Some file has more than one segment. */
@@ -80,7 +87,7 @@ export class ShelfSum {
     return this.#homes.length;
   }
 
-  /** First segments that are not here. */
+  /** The number of files on this shelf whose first segment is not in the cache. */
   lackCountIn(segments: HashedSegments): number {
     const { changeCount } = segments;
     if (this.#lacks.changeCount === changeCount) return this.#lacks.count;
@@ -89,7 +96,11 @@ export class ShelfSum {
     return this.#lacks.count;
   }
 
-  /** Reads no record, whoever is absent. @param peers those that take part; the same object saves the count */
+  /**
+   * This member's share of the sum. It reads no record, whichever members are absent.
+   * @param peers the members that take part. If it is the same object as in the last call, the last result is
+   *   reused.
+   */
   shareOf(self: PeerId, peers: ReadonlySet<PeerId>): Readonly<Share> {
     if (this.#last?.peers === peers) return this.#last.share;
     let isOdd = this.kinds.some(({ isInForce, loadedBy }) => !isInForce || loadedBy === undefined);
@@ -97,7 +108,7 @@ export class ShelfSum {
     for (const [at, homes] of this.#homes.entries()) {
       const present = homes.filter((home) => peers.has(home));
       const isFirst = present[0] === self;
-      // The second factor makes records differ that disagree on their number of homes.
+      // With the second factor, two records do not cancel out if they disagree on the number of homes.
       const weight = (isFirst ? present.length - 1 : -1) * (2 * homes.length + 1);
       isOdd ||= !present.includes(self);
       fileCount += Number(isFirst);
@@ -117,7 +128,7 @@ export function kindOf(record: FileRecord, isInForce: boolean): RecordKind {
   });
 }
 
-/** The hash is valid until the next one is taken. */
+/** Yields each key hash in the lists. The array is reused, so a hash is valid only until the next one is taken. */
 export function* hashesIn(lists: readonly Uint32Array[]): Generator<KeyHash> {
   const hash = new Uint32Array(KEY_WORDS);
   for (const keys of lists) {

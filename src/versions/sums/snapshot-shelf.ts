@@ -1,10 +1,14 @@
 /**
- * What a member remembers of one shelf of the files of snapshots: 24 bytes for each segment, however many
- * snapshots have it. Neither a new snapshot nor an absent member makes it read a record again. Pure.
+ * The summary of one shelf of snapshot files that a member keeps in memory. It takes 24 bytes for each
+ * segment, however many snapshots have that segment. A new snapshot or an absent member does not make it read
+ * a record again. Pure.
  *
- * The *keepers* of a record or a segment are its owners that take part, or else the next member that does. If that
- * is one, and the snapshot should have more, the next member is its *stand-in*. The first keeper of a record adds
- * all copies that the file calls for to the balance, and each keeper subtracts those that it has.
+ * The *keepers* of a record or a segment are its owners that take part in the comparison. If no owner does,
+ * the keeper is the next member on the ring that does. If there is only one keeper and the snapshot should
+ * have more copies, the member after it is the *stand-in*.
+ *
+ * The first keeper of a record adds all copies that the file should have to the balance, and each keeper
+ * subtracts those that it has. So the balances add up to zero if no copy is missing.
  */
 import type { JobId } from '../../base/ids.ts';
 import type { FileSegment } from '../../base/model/placement.ts';
@@ -16,26 +20,29 @@ import { type RingSum, type SnapshotCounts, emptyCounts, emptySum } from './ring
 /** The snapshots that have a version. */
 export interface SnapshotsOfVersion {
   readonly spaces: readonly string[];
-  /** Those too that this member has frozen with a higher counter. */
+  /** The version is also in each snapshot that this member has frozen with a higher counter than this. */
   readonly afterFreeze?: number;
-  /** This member has segments of it, without the record. */
+  /** This member has segments of the version, but not its record. */
   readonly isNote?: boolean;
 }
 
 export interface SnapshotFile {
   readonly path: string;
-  /** The first one that a snapshot has counts for it. */
+  /** If a snapshot has several of these versions, only the first one counts. */
   readonly versions: { readonly file: FrozenFile; readonly of: SnapshotsOfVersion }[];
 }
 
-/** What a member is to a record or a segment. */
+/** The role of a member for one record or segment. */
 export interface KeeperRole {
   readonly is: 'first' | 'keeper' | 'stand-in' | 'none';
   readonly keeperCount: number;
   readonly needsStandIn: boolean;
 }
 
-/** A *place* is a number for the first peers on the ring from a segment on. */
+/**
+ * What to sum. A *place* is a number that stands for the list of peers which follow a segment's position on
+ * the ring.
+ */
 export interface ShelfQuery {
   /** Queries with the same name have the same result. */
   readonly name: string;
@@ -48,7 +55,10 @@ export interface ShelfQuery {
   readonly segments: Pick<HashedSegments, 'has'> | undefined;
 }
 
-/** An entry has a key hash, a place, and a word with the number of its membership and these flags. */
+/**
+ * Each segment has an entry of six words: four for its key hash, one for its place, and one with these flags
+ * and an index into `#memberships`.
+ */
 const [PLACE, FLAGS, ENTRY_WORDS] = [4, 5, 6];
 const [BEGINS_FILE, BEGINS_VERSION, IS_EMPTY, FLAG_BITS] = [1, 2, 4, 3];
 
@@ -97,7 +107,8 @@ export class SnapshotShelf {
   ): void {
     const words = this.#words;
     const counts = emptyCounts();
-    // So a copy that one snapshot lacks is not made up for by another.
+    // Each snapshot has its own factor, so that a surplus copy in one cannot make up for a missing copy in
+    // another.
     const factor = 2 * sum.snapshots.push(counts) - 1;
     const hash = new Uint32Array(PLACE);
     let [isSeen, isMeant, isFirstKeeper] = [false, false, false];
@@ -135,7 +146,10 @@ function isIn(
   return counter > afterFreeze || spaces.includes(space);
 }
 
-/** A record, with its first segment. Returns its weight in the balance; NaN if no other member can even it out. */
+/**
+ * Counts a record together with its first segment. Returns its weight in the balance, or NaN if this keeper
+ * lacks the segment.
+ */
 function countRecord(counts: SnapshotCounts, role: KeeperRole, isHeld: boolean): number {
   const { is, keeperCount, needsStandIn } = role;
   if (is === 'stand-in' || is === 'none') {
@@ -150,7 +164,10 @@ function countRecord(counts: SnapshotCounts, role: KeeperRole, isHeld: boolean):
   return is === 'first' ? keeperCount - 1 : -1;
 }
 
-/** The same for a later segment. @param held its hash, if this member protects it for the snapshot */
+/**
+ * Counts a later segment, and returns its weight in the balance.
+ * @param held the segment's hash, if this member protects it for the snapshot
+ */
 function countSegment(
   counts: SnapshotCounts,
   role: KeeperRole,

@@ -1,6 +1,7 @@
 /**
- * The shelves of all that this member holds of snapshots, by the paths of the files: the shared records, those
- * that a snapshot stores for itself, and the notes of segments. One walk serves all snapshots of a root.
+ * The shelves of all that this member has of snapshots, sorted by the paths of the files. They combine three
+ * sources: the records that snapshots share, those that a snapshot stores for itself, and the notes that say
+ * which segments the member has without their record. One walk serves all snapshots of a root.
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -40,13 +41,13 @@ export interface SnapshotShelvesOptions {
   readonly ring: RingView;
 }
 
-/** Peers after the owners that a place tells. Where more are absent, files are looked at by name. */
+/** How many peers after the owners a place lists. If more are absent, the files are compared by name. */
 const NEAR_COUNT = 3;
 
 export class SnapshotShelves {
   readonly shelves: Shelves<SnapshotShelf, SnapshotFile>;
   readonly #options: SnapshotShelvesOptions;
-  /** The spaces with entries of their own, and the path of one. */
+  /** The spaces that have entries of their own in the catalogue, each with the path of one such entry. */
   readonly #spaces = new Map<string, string>();
   #hasAllSpaces = false;
   readonly #places = new Map<string, number>();
@@ -58,7 +59,8 @@ export class SnapshotShelves {
     this.shelves = new Shelves({
       scan: (request) => this.#scan(request),
       sumOf: (files) => new SnapshotShelf(files, this.#placeOf),
-      // After a restart or a join, every member asks for the name of every snapshot directory.
+      // Keep the sums of single names too: after a restart or a join, every member asks for the name of every
+      // snapshot directory.
       keepsSingle: true,
     });
     options.catalog.onChange((names) => {
@@ -128,7 +130,7 @@ export class SnapshotShelves {
     return place;
   };
 
-  /** Returns the path. */
+  /** Returns the path in a catalogue name, and remembers the name's space. */
   readonly #noteName = (name: string): string => {
     if (!isSpace(name)) return name;
     const end = name.indexOf('/');
@@ -160,7 +162,7 @@ export class SnapshotShelves {
     return [...files.values()].sort((a, b) => compareUtf8(a.path, b.path)).slice(0, limit);
   }
 
-  /** A space comes before its notes. */
+  /** The spaces at a root that have entries of their own. Each comes before the space with its notes. */
   async #spacesAt(root: string): Promise<string[]> {
     const { catalog, state } = this.#options;
     if (!this.#hasAllSpaces)
@@ -178,7 +180,10 @@ export class SnapshotShelves {
   }
 }
 
-/** Also with the plain records that no snapshot has: the next one may. */
+/**
+ * One page of shared records. It includes the plain records that no snapshot has yet, because the next
+ * snapshot may share them.
+ */
 async function sharedIn(view: SnapshotView, request: ScanRequest): Promise<SnapshotFile[]> {
   const first = await view.pages(request).next();
   return (first.done ? [] : first.value)
