@@ -181,7 +181,7 @@ export interface ResultFrame extends PassRef, RunningUpdate {
 export interface InventoryRequest extends PassRef {
   /** The path of the job: only records at or below it are counted. Absent: all records. */
   readonly path?: string;
-  /** The owner counts only after it has deleted what frees up to this number cover. Default 0. */
+  /** The owner counts only after it has carried out the free with this number, and all earlier ones. Default 0. */
   readonly afterFree?: number;
   /** The job has ended: the owner counts what is left of it. Since cluster format 4. */
   readonly hasEnded?: true;

@@ -66,7 +66,7 @@ export interface ExecutorOptions
   readonly address: () => string;
   /** Start generation of this process. */
   readonly generation: number;
-  /** Whether this peer has deleted everything that frees up to this number cover. */
+  /** Whether this peer has carried out the free with this number, and all earlier ones. */
   readonly hasLetGo: (afterFree: number) => boolean;
   /** Whether this peer has been told to stop. It then finishes its tasks, and takes no more. */
   readonly isStopping: () => boolean;

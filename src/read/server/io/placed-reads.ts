@@ -19,7 +19,7 @@ type WantedPlace = readonly [key: SegmentKey, from: number, length: number];
 /** The event has the place. It stays valid until the reply, which says how the sending has ended. */
 const PLACE: CallName<WantedPlace, void, ServedRange | undefined, SendEnd> = 'place';
 
-/** The half of the main thread. */
+/** Runs in the main thread, and opens the segments that a serving thread asks for. */
 export function handlePlaces(
   thread: ThreadCalls,
   open: (key: SegmentKey) => Promise<PlacedSegment | undefined>,
@@ -36,7 +36,7 @@ export function handlePlaces(
   });
 }
 
-/** The half of the serving thread. Undefined: the segment is not in this cache. */
+/** Runs in a serving thread, and has the main thread open a segment. Undefined: the segment is not in this cache. */
 export async function openPlaced(
   main: ThreadCalls,
   parts: SenderParts,

@@ -9,13 +9,13 @@ type Sums = ReturnType<Checksummer['result']>;
 const HOLD: CallName<{ bytes: Uint8Array; sums: Sums }, string | null> = 'write-hold';
 const STORED: CallName<StoredWrite> = 'write-stored';
 
-/** The half of the main thread. */
+/** Runs in the main thread, and keeps the written bytes that a store thread sends. */
 export function handleKeeping(thread: ThreadCalls, kept: KeptWrites): void {
   thread.handle(HOLD, ({ bytes, sums }) => kept.hold(bytes, sums));
   thread.handle(STORED, (write) => kept.stored([write]));
 }
 
-/** The half of the store thread. */
+/** Runs in a store thread, and sends written bytes to the main thread's cache. */
 export function keeperOver(main: ThreadCalls, segmentSizeBytes: number): WriteKeeper {
   return {
     segmentSizeBytes,

@@ -41,7 +41,7 @@ interface Holders {
   readonly token: () => string | undefined;
 }
 
-/** The half of the main thread. */
+/** Runs in the main thread, and tells a store thread the files of snapshots and who holds their segments. */
 export function handleSnapshotReads(
   thread: ThreadCalls,
   files: Pick<
@@ -84,7 +84,10 @@ export function handleSnapshotReads(
   });
 }
 
-/** The half of a store thread. The store of an own path has no writer, so it copies nothing itself. */
+/**
+ * Runs in a store thread, and adds the versioned paths of snapshots to its stores. The store of such a path
+ * has no writer, so it copies nothing itself.
+ */
 export function withSnapshotReads(
   main: ThreadCalls,
   stores: UnderStores,

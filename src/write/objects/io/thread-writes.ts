@@ -50,7 +50,7 @@ const NO_PAUSE: CallName<number> = 'write-no-pause';
 /** Further ones go to the store threads: the main thread needs its connections for listings too. */
 const OWN_MAX_COUNT = 16;
 
-/** The half of the main thread. */
+/** Runs in the main thread, and hands writes to the store threads. */
 export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Writes {
   const own = new ObjectWrites(parts);
   let ownCount = 0;
@@ -123,7 +123,10 @@ async function writeIn(
   });
 }
 
-/** The half of the store thread. @param open gets the notices that the writes have to use */
+/**
+ * Runs in a store thread, and carries out the writes that the main thread hands to it.
+ * @param open gets the notices that the writes have to use
+ */
 export function handleWrites(
   main: ThreadCalls,
   open: (notices: WriteNotices) => Promise<Writes>,

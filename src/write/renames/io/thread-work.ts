@@ -8,7 +8,7 @@ import { byteWorkIn, type ByteWork, type ObjectCopyOrder } from '../byte-work.ts
 const COPY: CallName<ObjectCopyOrder, string> = 'rename-copy';
 const ARE_SAME: CallName<readonly [UfsObject, UfsObject], boolean> = 'rename-compare';
 
-/** The half of the main thread. */
+/** Runs in the main thread, and hands each copy and comparison to a store thread. */
 export function byteWorkOver(threads: ThreadCalls): ByteWork {
   return {
     copy: (order, signal) =>
@@ -17,7 +17,7 @@ export function byteWorkOver(threads: ThreadCalls): ByteWork {
   };
 }
 
-/** The half of a store thread. */
+/** Runs in a store thread, and carries out the copies and comparisons. */
 export function handleByteWork(
   main: ThreadCalls,
   stores: () => Promise<UnderStores>,

@@ -20,7 +20,10 @@ const SCAN: CallName<ScanOrder & OwnSegment, Awaited<ReturnType<ScanSegment>>> =
 /** A smaller segment costs the main thread less than the call would. */
 const SCAN_MIN_BYTES = 256 * 1024;
 
-/** The half of the main thread. @param isDirect whether a file is written with direct I/O */
+/**
+ * Runs in the main thread, and hands the scans of large segments to the store threads.
+ * @param isDirect whether a file is written with direct I/O
+ */
 export function scansOver(threads: ThreadCalls, isDirect: (path: string) => boolean): ScanSegment {
   return async (order) => {
     if (order.lengthBytes < SCAN_MIN_BYTES) return undefined;
@@ -33,7 +36,7 @@ export function scansOver(threads: ThreadCalls, isDirect: (path: string) => bool
   };
 }
 
-/** The half of the store thread. */
+/** Runs in a store thread: reads a segment, checks its checksums, and copies it if it is being moved. */
 export function handleScans(main: ThreadCalls, regions: RegionReads, files: TargetFiles): void {
   main.handle(SCAN, async ({ copyTo, ...order }) => {
     const checksummer = new Checksummer(order.lengthBytes);

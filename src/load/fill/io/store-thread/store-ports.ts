@@ -30,7 +30,7 @@ const UNUSED_MS = 1000;
 
 const READER_GONE = new RingloadError('cancelled', 'the serving thread has closed its port');
 
-/** The half of a serving thread. */
+/** Runs in a serving thread, and keeps its ports to the store threads. */
 export class StorePorts {
   readonly #main: ThreadCalls;
   readonly #clock: Clock;
@@ -116,7 +116,7 @@ class StorePort {
   }
 }
 
-/** The half of the main thread: it passes the ports of a serving thread on. */
+/** Runs in the main thread, and passes each port of a serving thread on to a store thread. */
 export function connectPorts(reader: ThreadCalls, storeThreads: ThreadCalls): void {
   reader.handle(CONNECT, ({ port, spread }, { stop }) =>
     storeThreads
@@ -125,7 +125,7 @@ export function connectPorts(reader: ThreadCalls, storeThreads: ThreadCalls): vo
   );
 }
 
-/** The half of a store thread. Calls over a port have the same handlers as those of the main thread. */
+/** Runs in a store thread, and answers the calls on each port with the same handlers as the main thread's calls. */
 export function acceptPorts(main: ThreadCalls): void {
   main.handle(CONNECT, async ({ port }, { stop }) => {
     const calls = new PortCalls(port, main);

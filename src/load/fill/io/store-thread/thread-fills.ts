@@ -42,7 +42,7 @@ export interface ThreadDataPlaneOptions {
   readonly direct: { allows(filePath: string): boolean };
 }
 
-/** The half of the main thread. */
+/** Runs in the main thread, and hands each fill to a store thread. */
 export class ThreadDataPlane implements StreamFiller {
   readonly #options: ThreadDataPlaneOptions;
 
@@ -115,7 +115,7 @@ export interface FillParts {
   readonly admissionOf: (buckets: BucketShare) => BandwidthPass;
 }
 
-/** The half of the store thread. */
+/** Runs in a store thread, and carries out the fills that the main thread orders. */
 export function handleFills(main: ThreadCalls, parts: FillParts): void {
   const { buffers, lentMaxCount } = parts;
   let token: string | undefined;

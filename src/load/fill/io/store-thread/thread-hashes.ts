@@ -45,8 +45,8 @@ export interface ThreadHashesOptions {
 }
 
 /**
- * The half of the main thread, a `HashSegment`. An own copy that is damaged or cannot be read is dropped,
- * as by any other read.
+ * Runs in the main thread, and has a store thread add one segment to the hash of its file. A copy in this
+ * cache that is damaged or cannot be read is dropped, as by any other read.
  * @param isOwn whether the order's endpoint is that of this peer
  */
 export async function hashInThread(
@@ -83,7 +83,7 @@ function isLast({ key, fileSizeBytes }: Pick<HashOrder, 'key' | 'fileSizeBytes'>
   return (key.index + 1) * key.segmentSizeBytes >= fileSizeBytes;
 }
 
-/** The half of the store thread. */
+/** Runs in a store thread: reads each segment from this cache or a peer, and adds it to its file's hash. */
 export function handleHashes(
   main: ThreadCalls,
   peers: PeerConnectionsOptions,

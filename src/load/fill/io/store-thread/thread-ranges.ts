@@ -115,7 +115,10 @@ export function admitOnMainThread(
   };
 }
 
-/** The half of the store thread. @param onRead gets the bytes that each read took from its store */
+/**
+ * Runs in a store thread, and reads the requested ranges from their stores.
+ * @param onRead gets the bytes that each read took from its store
+ */
 export function handleRanges(
   main: ThreadCalls,
   stores: () => Promise<UnderStores>,

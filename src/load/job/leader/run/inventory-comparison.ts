@@ -92,7 +92,7 @@ export class InventoryComparison {
 
 /** One comparison: which owners were asked, and which of them agree. */
 export class InventoryRound {
-  /** Owners count after they have deleted what frees up to this number cover. */
+  /** The number of a free. Owners count only after they have carried out that free and all earlier ones. */
   readonly afterFree: number;
   /** Of the owners that agree. */
   readonly replies = new Map<PeerId, InventoryReply>();

@@ -129,7 +129,7 @@ export type RunEffect =
   | { readonly kind: 'freeze'; readonly expected: Inventories; readonly checkpoint: JobCheckpoint }
   /** For a snapshot. Its result is `listed-again`. */
   | { readonly kind: 'list-again'; readonly whole: ExpectedInventory }
-  /** The owner responds only after it has deleted what frees up to this number cover. */
+  /** The owner responds only after it has carried out the free numbered `afterFree`, and all earlier ones. */
   | {
       readonly kind: 'ask-inventory';
       readonly to: PeerId;
