@@ -4,6 +4,10 @@
  *
  * A plain load replaces the versions that others read. So where the store has changed a fully cached file, the load
  * names only what is missing. `load/job/leader/cached-versions.ts` has the rule for changes after that comparison.
+ *
+ * If the leader cannot count the bytes within a few seconds, the path counts as loaded, because a load could
+ * change versions under its readers. A full load still counts after a load with `fit` or of metadata has only
+ * added files.
  */
 import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';

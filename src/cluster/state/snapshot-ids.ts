@@ -6,6 +6,13 @@
  * has these files. So the state needs no list of ids, however often a directory is loaded.
  *
  * An import is of no series, because it may end before or after a load with a lower number.
+ *
+ * Rare cases:
+ * - Snapshots have other files if their segment size, their placement or the target of a symbolic link differs.
+ * - A number between two repeats means their files too, even if a failed load or another directory has taken it.
+ * - A series keeps a limited number of ranges of numbers. If a directory alternates between two sets of files
+ *   about 15 times, the oldest bare numbers end. Whole ids go on.
+ * - A series remembers 32 removed ids. Beyond that, its oldest ids end.
  */
 import { digitsOfJob, partsOfId, snapshotIdFrom } from '../../base/model/snapshot-path.ts';
 import type { IdSeries, SnapshotRecord, SnapshotSet } from './records/snapshot-record.ts';

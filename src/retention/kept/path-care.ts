@@ -1,4 +1,16 @@
-/** The leader's work for one loaded path: it finds what the path lacks, and has the members restore that. */
+/**
+ * The leader's work for one loaded path: it finds what the path lacks, and has the members restore that.
+ *
+ * A path stays `unproved` in these cases:
+ * - A load of it has failed or was stopped. That lasts until a plain load of the path succeeds, or the path is
+ *   freed.
+ * - Hosts were lost with all records of some files, just after a write, a free or another load.
+ * - A plain load lacks files, but readers get a later snapshot of its path (`path-watch.ts`).
+ * - A later load with `fit` or of metadata makes it impossible to tell which files belong to the load.
+ *
+ * After such a partial load, the earlier full load stays `whole` if the store has only added files. If any of
+ * its files was replaced, deleted, freed or written, it is `short` while any file of the path lacks its bytes.
+ */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';

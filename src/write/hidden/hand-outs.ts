@@ -6,6 +6,13 @@
  * What a peer cannot know counts as a read: the time before its restart, and all that a member or guest has done
  * before it left. A FUSE mount serves its page cache unseen, so it counts as reading while it follows the
  * changes of a path of which anything was ever handed out.
+ *
+ * Reads are not tracked by file. A read of any file of the same loaded path counts, and so does a response
+ * `304 Not Modified`, but no listing or other lookup. An empty older version always counts as read, because
+ * clients copy it without a read.
+ *
+ * The time of the write is the object's modification time, less two seconds. On `file://`, `cp -p` and
+ * `rsync -a` set an earlier time, so earlier reads count too.
  */
 import { call, gather, type BoundCalls, type Call } from '../../base/calls/peer-call.ts';
 import { within, type Clock } from '../../base/clock.ts';

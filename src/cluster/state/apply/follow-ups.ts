@@ -3,6 +3,12 @@
  * that the request is about. Then the request also gets a *follow-up*: a job of its own principal, which waits until
  * the jobs before it in the line have ended. These keep their work, but rise to its priority.
  * `load-fields.ts` has the rules for each field.
+ *
+ * Requests of one principal share a follow-up if they differ only in copies, selectors, priority, alias, batch
+ * size, partial listing or the version of their index file. A follow-up counts toward the limits of jobs, except
+ * for the first one behind a job of the same principal. If a limit refuses the follow-up for other filters or
+ * another marker of a snapshot, and the active job has not begun to list, the request joins that job with a
+ * warning.
  */
 import { copiesOf, withCopiesOf, type Copies } from '../../../base/model/copies.ts';
 import type { JobId } from '../../../base/ids.ts';

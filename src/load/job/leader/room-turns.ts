@@ -3,6 +3,10 @@
  *
  * An owner that finds its cache full names the *rivals*, whose leases hold room there. The last of these jobs by
  * priority and age yields: its run ends, and the next one waits without a place. A load without rivals fails.
+ *
+ * No load waits for one that has stalled for a minute, or longer after several runs. A load with a surplus
+ * (`owner/surplus-leases.ts`) takes no room from another principal, and one with `fit` and no size takes none at
+ * all.
  */
 import type { JobId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';

@@ -6,6 +6,16 @@
  * loaded files and is not the only one therefore has the store listed from the beginning, up to a limit.
  * A reader that walks directory by directory joins several listings, so the rest of the loaded path can make
  * a page mixed too.
+ *
+ * A file that a write, a later load or missing bytes have brought counts as added. A guest that keeps all files
+ * of a listing shows the dropped ones even if none was replaced, until the loaded path gains a file.
+ *
+ * A page with a replaced file is also mixed if the peer cannot tell that it has the loaded directory:
+ * - The store has over 10,000 names in the listing or the loaded path, or needs several pages and does not sort
+ *   them.
+ * - The caches lack bytes of a replaced or a dropped file.
+ * - A free, an absent member or a damaged catalogue may have taken the record of a dropped file.
+ * - The load has left out too many files to remember, so they cannot be told from added ones.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
