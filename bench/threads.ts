@@ -1,9 +1,7 @@
 /**
- * What bounds each path of data on a large host: the CPU time of a thread of which there is only one, and
- * the bytes in flight. Needs root, nginx and FUSE.
- *
- * `--rows` names paths of `data-paths.ts`, ways of `small-files.ts`, or `disk` and `link`. These two delay every byte
- * by 100 ms, so what passes in that time is in flight. bench/README.md has the other flags.
+ * What bounds each path of data on a large host: the CPU time of a thread of which there is only one. Needs
+ * root, nginx and FUSE. `--rows` names paths of `data-paths.ts` or ways of `small-files.ts`. bench/README.md
+ * has the other flags.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -16,7 +14,6 @@ import { median } from './support/pairs.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { type Build, startBed } from './support/threads/bed.ts';
 import { DATA_PATHS, type DataPath, type Transfer } from './support/threads/data-paths.ts';
-import { againstDisk, againstLink, DELAY_MS } from './support/threads/in-flight.ts';
 import {
   CONNECTION_COUNT,
   FILE_BYTES,
@@ -28,10 +25,8 @@ import {
 import { startStores, type Stores } from './support/threads/stores.ts';
 import { residentBytes } from './support/usage.ts';
 
-export const question =
-  'Which thread, or which window, would limit each path of data on a large host?';
+export const question = 'Which thread would limit each path of data on a large host?';
 
-const DELAYED = { disk: againstDisk, link: againstLink };
 const COLUMNS = [
   '',
   'main thread',
@@ -56,7 +51,7 @@ interface Cost {
 }
 
 export async function run(args: readonly string[]): Promise<void> {
-  const known = Object.keys({ ...DATA_PATHS, ...SMALL_WAYS, ...DELAYED });
+  const known = Object.keys({ ...DATA_PATHS, ...SMALL_WAYS });
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -102,18 +97,6 @@ export async function run(args: readonly string[]): Promise<void> {
     console.log(
       `\nµs of CPU time for each of ${count} files of ${FILE_BYTES} bytes, read on ${CONNECTION_COUNT} connections`,
     );
-    printTable(lines);
-  }
-  for (const delayed of chosen(DELAYED)) {
-    await using stores = await storesWith(false);
-    const lines = [['', 'mean', 'peak']];
-    for (const build of builds)
-      for await (const { title, meanBytes, peakBytes } of delayed(build, stores))
-        lines.push([
-          title + build.name,
-          ...[meanBytes, peakBytes].map((bytes) => (bytes / MIB).toFixed(1)),
-        ]);
-    console.log(`\nMiB in flight, at a delay of ${DELAY_MS} ms`);
     printTable(lines);
   }
   console.log(`\n${hostLine()}`);
