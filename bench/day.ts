@@ -1,15 +1,14 @@
 /** What the steps of an ordinary day cost three peers with many small files, beside the first load. */
 import { randomInt } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
+import { ask } from './support/ask.ts';
 import { IMAGES_ROOT as path, startImages } from './support/many-images.ts';
+import { freeOn, loadOn, restUrlOf, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, peakBytes, untilAtRest } from './support/usage.ts';
 import {
-  ask,
   deleteOthers,
   fewAtOnce,
   fillLists,
@@ -149,21 +148,21 @@ async function* costsOf({
 }: Day): AsyncGenerator<Cost, void> {
   await using others = await startOthers();
   await using store = await startImages(count, day.sizeBytes, day.directoryCount);
-  await using cluster = await Cluster.start({
+  await using cluster = await startCluster({
     program,
-    timers: 'default',
     peers: 3,
     mounts: [`${store.mount},writes=through`, others.mount],
     cacheCapacity: `${Math.ceil(1 + (count * replicas * (day.sizeBytes + 4096)) / 2 ** 31)}GiB`,
   });
-  const [{ api }, , last] = cluster.peers as [Peer, Peer, Peer];
+  const [first, , last] = cluster.peers as [Peer, Peer, Peer];
+  const [{ api }, url] = [first, restUrlOf(first)];
   const pids = (): number[] => cluster.peers.map(({ pid }) => pid);
   let isLoaded = false;
   const termOf = async (): Promise<number> => (await api.cluster()).term;
   const measure = async (step: string, work: () => Promise<unknown>): Promise<Cost> => {
     const [before, beganMs] = [await cpuSeconds(pids()), performance.now()];
     const term = await termOf();
-    const endReads = readMeanwhile(api.url, () => store.pathOf(isLoaded ? randomInt(count) : 0));
+    const endReads = readMeanwhile(url, () => store.pathOf(isLoaded ? randomInt(count) : 0));
     await work();
     const seconds = (performance.now() - beganMs) / 1000;
     await untilAtRest(pids());
@@ -173,17 +172,7 @@ async function* costsOf({
     isLoaded = true;
     return { step, seconds, cpu, rest: [peak / 1e6, ...faults] };
   };
-  const load = async (snapshot = false): Promise<void> => {
-    const job = await cluster.submit({ path, replicas, snapshot });
-    // Each status costs the leader time, so it is asked as seldom as the command asks.
-    while (['RUNNING', 'VERIFYING'].includes((await cluster.status(job))?.state ?? 'RUNNING'))
-      await sleep(1000);
-    await cluster.waitForState(job, 'SUCCEEDED', DEADLINE_MS);
-  };
-  const expect = async (target: string, expected: string, init?: RequestInit): Promise<void> => {
-    const text = await ask(api.url + target, init);
-    if (!text.includes(expected)) throw new Error(`${target}: ${text.slice(-500)}`);
-  };
+  const load = (snapshot = false) => loadOn(first, { path, replicas, snapshot });
   const restart = async (peer: Peer): Promise<void> => {
     await peer.stop(DEADLINE_MS);
     await peer.start();
@@ -194,12 +183,12 @@ async function* costsOf({
     await fewAtOnce(WRITTEN_COUNT, 8, (at) => {
       const file = store.pathOf(Math.floor(((at + 0.5) * count) / WRITTEN_COUNT));
       const body = Buffer.alloc(day.sizeBytes);
-      return ask(`${api.url}/v1/writes?path=${file}`, { method: 'PUT', body });
+      return ask(`${url}/v1/writes?path=${file}`, { method: 'PUT', body });
     });
-    await fillLog(api);
+    await fillLog(first);
   };
 
-  if (age === 'aged') await fillLists(api);
+  if (age === 'aged') await fillLists(first);
   await writeAndFillLog();
   // Otherwise only the aged peers would have compiled the code of loads.
   if (age) for (const peer of cluster.peers) await restart(peer);
@@ -209,7 +198,8 @@ async function* costsOf({
   yield measure('load again, 10 files changed', load);
   yield measure('one page while the store hangs', async () => {
     const resume = store.hang();
-    await expect(`/v1/files/children?path=${path}`, '"isCached":true').finally(resume);
+    const page = String(await ask(`${url}/v1/files/children?path=${path}`).finally(resume));
+    if (!page.includes('"isCached":true')) throw new Error(`not cached: ${page.slice(-500)}`);
   });
   yield measure('a clean restart', () => restart(last));
   yield measure('a fourth peer', () => cluster.addPeer());
@@ -221,36 +211,33 @@ async function* costsOf({
   yield measure('a rollback', () => api.json('POST', '/v1/snapshots/rollback', { path }));
   yield measure('3,000 reads, half of absent files', () =>
     fewAtOnce(1500, 8, async () => {
-      const url = `${api.url}/v1/files/content?path=${store.pathOf(randomInt(count))}`;
-      await ask(url);
-      await ask(`${url}.json`, {}, 404);
+      const file = `${url}/v1/files/content?path=${store.pathOf(randomInt(count))}`;
+      await ask(file);
+      await ask(`${file}.json`, { status: 404 });
     }),
   );
-  yield measure('2,000 deletes elsewhere', () => deleteOthers(api, 2000));
+  yield measure('2,000 deletes elsewhere', () => deleteOthers(first, 2000));
   yield measure('100 loads of one file', async () => {
-    await loadOthers(api, 'whole', 50, {});
-    await loadOthers(api, 'partial', 50, { metadataOnly: true });
+    await loadOthers(first, 'whole', 50, {});
+    await loadOthers(first, 'partial', 50, { metadataOnly: true });
   });
-  yield measure('free', () =>
-    expect('/v1/cache/free', '"complete":true', {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ path, evenPinned: true }),
-    }),
-  );
+  yield measure('free', () => freeOn(first, path, { evenPinned: true }));
 }
 
 /** Reads a file every two seconds. The result ends that, and counts the reads that have failed. */
 function readMeanwhile(url: string, nextPath: () => string): () => Promise<number> {
   const reads: Promise<boolean>[] = [];
-  const read = async (): Promise<boolean> => {
+  const read = (): Promise<boolean> => {
     const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
-    const response = await fetch(`${url}/v1/files/content?path=${nextPath()}`, { signal });
-    const text = await response.text();
-    if (!response.ok) console.error(text);
-    return response.ok;
+    return ask(`${url}/v1/files/content?path=${nextPath()}`, { signal }).then(
+      () => true,
+      (thrown: unknown) => {
+        console.error(String(thrown));
+        return false;
+      },
+    );
   };
-  const timer = setInterval(() => reads.push(read().catch(() => false)), 2000).unref();
+  const timer = setInterval(() => reads.push(read()), 2000).unref();
   return async () => {
     clearInterval(timer);
     return (await Promise.all(reads)).filter((isRead) => !isRead).length;

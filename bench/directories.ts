@@ -6,16 +6,19 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { isActive, type JobStatus } from '../src/load/job/report/job-status.ts';
-import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { ask, post } from './support/ask.ts';
+import type { Exceptions } from './support/conditions.ts';
 import { numberOf } from './support/flags.ts';
 import { addSnapshots } from './support/many-snapshots.ts';
+import { loadOn, restUrlOf, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { ownCpuSeconds, residentBytes } from './support/usage.ts';
 
 export const question = 'What do 10,000 snapshot directories cost, compared with 10?';
+
+export const exceptions: Exceptions = { directory: 'Only a publication lists it.' };
 
 const PROFILED_PROGRAM = join(import.meta.dirname, 'support/profiled-peer.js');
 const CAPACITY_BYTES = 2 ** 30;
@@ -76,14 +79,14 @@ class Bench {
   }
 
   async round(restSeconds: number): Promise<Figure[]> {
-    const { api, pid } = this.#peer;
+    // A new connection for each request would cost more than the request.
+    const url = `${restUrlOf(this.#peer)}/v1`;
     const pathOf = (at: number): string => this.#pathOf(at % USED_COUNT);
     const read: Step = (at) =>
-      api.readFile(`${pathOf(at)}/${Math.floor(at / USED_COUNT) % FILES_IN_USED}`);
+      ask(`${url}/files/content?path=${pathOf(at)}/${Math.floor(at / USED_COUNT) % FILES_IN_USED}`);
     const holdOf = (at: number) => ({ path: pathOf(at), id: 'current', holder: 'bench' });
-    const hold: Step = (at) => api.json('POST', '/v1/snapshots/hold', holdOf(at));
-    const list: Step = (at) =>
-      api.json('GET', `/v1/files/list?root=${encodeURIComponent(pathOf(at))}`);
+    const hold: Step = (at) => post(`${url}/snapshots/hold`, holdOf(at));
+    const list: Step = (at) => ask(`${url}/files/list?root=${encodeURIComponent(pathOf(at))}`);
     const publish: Step = (at) => this.#publish(at % USED_COUNT);
     const figures: Figure[] = [
       ['a publication, ms', await this.#cost(ROUND.publications, publish), 0],
@@ -91,14 +94,18 @@ class Bench {
       ['a further read, ms', await this.#cost(ROUND.reads, read), 2],
       ['a listing, ms', await this.#cost(ROUND.listings, list), 1],
       ['a renewal of a hold, ms', await this.#cost(ROUND.holds, hold), 1],
-      ['the status of the cluster, ms', await this.#cost(ROUND.statuses, () => api.cluster()), 1],
+      [
+        'the status of the cluster, ms',
+        await this.#cost(ROUND.statuses, () => ask(`${url}/cluster`)),
+        1,
+      ],
     ];
-    await this.#cost(USED_COUNT, (at) => api.json('POST', '/v1/snapshots/release', holdOf(at)));
+    await this.#cost(USED_COUNT, (at) => post(`${url}/snapshots/release`, holdOf(at)));
     const restMs = await this.#cost(1, () => delay(1000 * restSeconds));
     return [
       ...figures,
       ['at rest, % of a core', restMs / (10 * restSeconds), 1],
-      ['resident MB', (await residentBytes(pid)) / 1e6, 0],
+      ['resident MB', (await residentBytes(this.#peer.pid)) / 1e6, 0],
     ];
   }
 
@@ -111,13 +118,7 @@ class Bench {
   }
 
   async #publish(number: number): Promise<void> {
-    const { api } = this.#peer;
-    const load = { path: this.#pathOf(number), snapshot: true };
-    const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/jobs', load);
-    let job: JobStatus;
-    do job = await api.json<JobStatus>('GET', `/v1/jobs/${jobId}?wait=2s`);
-    while (isActive(job.state));
-    if (job.state !== 'SUCCEEDED') throw new Error(`${load.path}: ${job.failure?.message}`);
+    await loadOn(this.#peer, { path: this.#pathOf(number), snapshot: true });
   }
 
   /** Milliseconds of the peer's CPU time for each step. Those of different directories run at once. */
@@ -147,9 +148,8 @@ export async function run(args: readonly string[]): Promise<void> {
     },
   });
   await using folder = await tempFolder('directories');
-  await using cluster = await Cluster.start({
+  await using cluster = await startCluster({
     peers: 1,
-    timers: 'default',
     mounts: [`file://${folder.path}`],
     cacheCapacity: String(CAPACITY_BYTES),
     ...(values.profile !== undefined && {

@@ -11,20 +11,23 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { MIB } from '../src/base/units.ts';
-import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { metricOf } from '../tests/fault/expect.ts';
-import { Cluster } from '../tests/support/cluster.ts';
-import { Folder } from '../tests/fuse/folder.ts';
+import type { Cluster } from '../tests/support/cluster.ts';
+import type { Folder } from '../tests/fuse/folder.ts';
+import { ask } from './support/ask.ts';
+import type { Exceptions } from './support/conditions.ts';
 import { numberOf } from './support/flags.ts';
+import { freeOn, loadOn, mountFolder, restUrlOf, s3UrlOf, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How much of an epoch hits when the data is larger than the caches?';
+
+export const exceptions: Exceptions = { directory: 'Hits are counted, and nothing is timed.' };
 
 const PEER_COUNT = 3;
 const FILE_BYTES = 256 * 1024;
 const REGION_BYTES = MIB / 2;
 const READER_COUNT = 8;
-const LOAD_DEADLINE_MS = 300_000;
 
 const OPTIONS = {
   /** Of each peer. */
@@ -79,8 +82,7 @@ async function runRound(values: Options): Promise<Row[]> {
   const rows: Row[] = [];
   try {
     await writeFiles(join(root, 'other'), otherCount);
-    await using cluster = await Cluster.start({
-      timers: 'default',
+    await using cluster = await startCluster({
       peers: PEER_COUNT,
       mounts: [`file://${root}`],
       env: {
@@ -90,7 +92,7 @@ async function runRound(values: Options): Promise<Row[]> {
       // One region stays free.
       cacheCapacity: String(cacheBytes + REGION_BYTES),
     });
-    await load(cluster, { path: `file://${root}/other` });
+    await loadOn(cluster.peers[0]!, { path: `file://${root}/other` });
     for (const size of values.sizes.split(',')) {
       const count = Math.round(Number(size) * capacityCount);
       await writeFiles(join(root, 'data'), count);
@@ -125,19 +127,15 @@ async function hitsOf(
 ): Promise<number> {
   const { cluster, root, count, epochCount } = setting;
   const path = `file://${root}/data`;
-  const headers = { 'content-type': 'application/json' };
-  const freeing = { method: 'POST', headers, body: JSON.stringify({ path }) };
-  await (await fetch(`${cluster.peers[0]?.restUrl}/v1/cache/free`, freeing)).text();
-  if (fit) await load(cluster, { path, fit });
+  await freeOn(cluster.peers[0]!, path);
+  if (fit) await loadOn(cluster.peers[0]!, { path, fit });
   const read = (number: number, folder: Folder | undefined): Promise<{ byteLength: number }> => {
     if (folder) return readFile(join(folder.path, nameOf(number)));
-    const url = `${cluster.peers[number % PEER_COUNT]?.s3Url}/epochs/data/${nameOf(number)}`;
-    return fetch(url).then((response) => response.arrayBuffer());
+    return ask(`${s3UrlOf(cluster.peers[number % PEER_COUNT]!)}/epochs/data/${nameOf(number)}`);
   };
   const epoch = async (): Promise<number> => {
     // A mount of its own, or the kernel would serve later epochs from its page cache.
-    await using folder =
-      way === 'folder' ? await Folder.mount(cluster.peers[0]?.restUrl ?? '', path) : undefined;
+    await using folder = way === 'folder' ? await mountFolder(cluster.peers[0]!, path) : undefined;
     const order = Array.from(
       { length: count },
       (_, number) => [number, randomInt(2 ** 40)] as const,
@@ -160,17 +158,13 @@ async function hitsOf(
   return 1 - storeBytes / ((epochCount - 1) * count * FILE_BYTES);
 }
 
-async function load(cluster: Cluster, request: object): Promise<JobStatus> {
-  const { api } = await cluster.waitForLeader();
-  const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/jobs', request);
-  return cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
-}
-
 async function cachedFilesOf(cluster: Cluster, path: string): Promise<number> {
-  const response = await fetch(
-    `${cluster.peers[0]?.restUrl}/v1/cache/check?path=${path}&list=none`,
-  );
-  const last = (await response.text()).trim().split('\n').at(-1) ?? '';
+  const url = `${restUrlOf(cluster.peers[0]!)}/v1/cache/check?path=${path}&list=none`;
+  const last =
+    String(await ask(url))
+      .trim()
+      .split('\n')
+      .at(-1) ?? '';
   return (JSON.parse(last) as { report: { residentFiles: number } }).report.residentFiles;
 }
 

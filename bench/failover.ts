@@ -6,9 +6,10 @@ import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { NumberedObjects } from '../tests/support/sample-objects.ts';
-import { startSampleStore } from '../src/cli/sample/sample-store.ts';
-import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { startBucket } from './support/bucket.ts';
 import { median } from './support/pairs.ts';
+import { startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How long does a load stand still when its leader is killed?';
@@ -86,11 +87,10 @@ async function killOnce(
   program: string,
 ) {
   const objects = new NumberedObjects({ prefix: 'o', count, sizeBytes: MIB });
-  await using store = await startSampleStore({ bucket: BUCKET, objects, bytesPerSecond });
-  await using cluster = await Cluster.start({
+  await using store = await startBucket({ bucket: BUCKET, objects, bytesPerSecond });
+  await using cluster = await startCluster({
     program,
-    timers: 'default',
-    mounts: [`s3://${BUCKET},endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`],
+    mounts: [store.mount],
     cacheCapacity: '4GiB',
     env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB' },
   });

@@ -4,12 +4,17 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { Folder, load, ringload } from '../tests/fuse/folder.ts';
-import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { ask } from './support/ask.ts';
+import type { Exceptions } from './support/conditions.ts';
+import { freeOn, loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How soon does a load, a write or a free show in a mount?';
+
+export const exceptions: Exceptions = {
+  directory: 'After a free, the time includes reading a few bytes from it.',
+};
 
 /** For each line it gets, it waits until the file has that text, and prints the line. */
 const WATCHER = `
@@ -34,16 +39,15 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const path = `file://${disk.path}/data`;
   const mounts = [`file://${disk.path},writes=through,bucket=disk`];
-  await using cluster = await Cluster.start({ timers: 'default', peers: 3, mounts });
+  await using cluster = await startCluster({ peers: 3, mounts });
   const [own, other] = cluster.peers;
   if (!own || !other) throw new Error('two peers are needed');
-  await using folder = await Folder.mount(own.restUrl, path, ['--refresh', '1h']);
+  await using folder = await mountFolder(own, path, ['--refresh', '1h']);
   const store = (text: string): Promise<void> => writeFile(join(disk.path, 'data/watched'), text);
   const changes: Record<string, (text: string) => Promise<unknown>> = {
-    load: (text) => store(text).then(() => load(cluster, path)),
-    free: (text) =>
-      store(text).then(() => ringload(['cache', 'free', path, '--peer', other.restUrl])),
-    write: (body) => fetch(`${other.s3Url}/disk/data/watched`, { method: 'PUT', body }),
+    load: (text) => store(text).then(() => loadOn(other, { path })),
+    free: (text) => store(text).then(() => freeOn(other, path)),
+    write: (body) => ask(`${s3UrlOf(other)}/disk/data/watched`, { method: 'PUT', body }),
   };
   const words = ['--input-type=module', '-e', WATCHER, join(folder.path, 'watched')];
   const watcher = spawn(process.execPath, words, { stdio: ['pipe', 'pipe', 'inherit'] });

@@ -7,22 +7,28 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
-import { request } from 'node:http';
-import { join, resolve as absolute } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { forEachAtOnce } from '../src/base/limits/work-limit.ts';
-import { Folder } from '../tests/fuse/folder.ts';
-import { Cluster } from '../tests/support/cluster.ts';
+import { ask } from './support/ask.ts';
+import { clientEnv, urlOf, type Exceptions } from './support/conditions.ts';
 import { runToEnd } from './support/fuse/data-set.ts';
+import { keyFiles } from './support/node-server.ts';
 import { type Contender, runPairs } from './support/pairs.ts';
+import { mountFolder, startCluster } from './support/peers.ts';
 import { printReport, spread } from './support/report.ts';
+import { s5cmdProgram } from './support/tools.ts';
+import { ownCpuSeconds } from './support/usage.ts';
 
 export const question = 'How long does a large file take through a folder, beside a direct upload?';
 
+export const exceptions: Exceptions = {
+  checksum: 'Nothing is read here, and this store computes none for what it is sent.',
+};
+
 const MIB = 1024 * 1024;
 const [PART_BYTES, PARTS_AT_ONCE] = [16 * MIB, 8];
-const S5CMD = absolute('.cache/bench-tools/bin/s5cmd');
 const OPTIONS = {
   mib: { type: 'string', default: '1024' },
   'store-mibps': { type: 'string', default: '100' },
@@ -37,21 +43,22 @@ export async function run(args: readonly string[]): Promise<void> {
   const [bytes, writeBytes] = [Number(values.mib) * MIB, Number(values['write-kib']) * 1024];
   const mibps = values.fast ? Infinity : Number(values['store-mibps']);
   const sink = fileURLToPath(new URL('support/write-sink.js', import.meta.url));
-  const store = spawn(process.execPath, [sink, String(mibps * MIB)], {
+  const keys = keyFiles();
+  const words = [sink, String(mibps * MIB), ...(keys ? [JSON.stringify(keys)] : [])];
+  const store = spawn(process.execPath, words, {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   try {
-    const endpoint = `http://127.0.0.1:${Number(String(await once(store.stdout, 'data')))}`;
-    await using cluster = await Cluster.start({
-      timers: 'default',
+    const endpoint = urlOf(`127.0.0.1:${Number(String(await once(store.stdout, 'data')))}`);
+    await using cluster = await startCluster({
       peers: 1,
       mounts: [
         `s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`,
       ],
       env: { ID: 'id', KEY: 'key' },
     });
-    const [peer] = cluster.peers;
-    await using folder = await Folder.mount(peer?.restUrl ?? '', 's3://bench', ['--write']);
+    const peer = cluster.peers[0]!;
+    await using folder = await mountFolder(peer, 's3://bench', ['--write']);
     const { daemonPid } = await folder.status();
     let fileCount = 0;
     const write = (count: number): Promise<string> =>
@@ -69,7 +76,7 @@ print(time.monotonic() - began); os.close(fd)"`,
     const writeSeconds: number[] = [];
     const subject: Contender = {
       name: 'a folder',
-      pids: () => [daemonPid, peer?.pid ?? 0],
+      pids: () => [daemonPid, peer.pid],
       run: async () => {
         writeSeconds.push(Number(await write(Math.ceil(bytes / writeBytes))));
         return { bytes, objects: 1 };
@@ -78,10 +85,15 @@ print(time.monotonic() - began); os.close(fd)"`,
     const yardstick = values.fast
       ? await s5cmdUpload(endpoint, bytes, join(folder.scratch, 'source'))
       : directUpload(endpoint, bytes);
-    const comparison = await runPairs({ subject, yardstick, pairs: Number(values.pairs) });
+    const pairs = Number(values.pairs);
+    const storeSeconds = (): Promise<number> => ownCpuSeconds([store.pid ?? 0]);
+    const storeBefore = await storeSeconds();
+    const comparison = await runPairs({ subject, yardstick, pairs });
+    const storeCost = (1e9 * ((await storeSeconds()) - storeBefore)) / (2 * pairs * bytes);
     const notes = [
       `${values.mib} MiB in writes of ${values['write-kib']} KiB; the store takes ${values.fast ? 'them as they come' : `${mibps} MiB/s`}`,
       `the writes alone took ${spread(writeSeconds, 2)} s; with the close, ${(1 / comparison.ratio).toFixed(2)} × ${yardstick.name}`,
+      `the store needs ${storeCost.toFixed(2)} CPU-s/GB on the same cores`,
     ];
     printReport('fuse-write', comparison, notes, { json: values.json });
   } finally {
@@ -90,21 +102,18 @@ print(time.monotonic() - began); os.close(fd)"`,
 }
 
 async function s5cmdUpload(endpoint: string, bytes: number, file: string): Promise<Contender> {
-  await runToEnd([S5CMD, 'version']).catch(() => {
-    throw new Error('--fast needs s5cmd, which bench/install-tools.sh installs');
-  });
+  const program = s5cmdProgram();
   await writeFile(file, Array<Buffer>(bytes / MIB).fill(randomBytes(MIB)));
-  const env = [
-    'env',
-    'AWS_ACCESS_KEY_ID=id',
-    'AWS_SECRET_ACCESS_KEY=key',
-    'AWS_REGION=local',
-    'AWS_EC2_METADATA_DISABLED=true',
-  ];
+  const env = {
+    ...clientEnv(),
+    AWS_ACCESS_KEY_ID: 'id',
+    AWS_SECRET_ACCESS_KEY: 'key',
+    AWS_REGION: 'local',
+  };
   return {
     name: 's5cmd',
     run: async () => {
-      await runToEnd([...env, S5CMD, '--endpoint-url', endpoint, 'cp', file, 's3://bench/file']);
+      await runToEnd([program, '--endpoint-url', endpoint, 'cp', file, 's3://bench/file'], env);
       return { bytes, objects: 1 };
     },
   };
@@ -115,14 +124,9 @@ function directUpload(endpoint: string, bytes: number): Contender {
   const lengths = Array.from({ length: Math.ceil(bytes / PART_BYTES) }, (_, index) =>
     Math.min(PART_BYTES, bytes - index * PART_BYTES),
   );
-  const send = (method: string, query: string, length = 0): Promise<void> =>
-    new Promise((resolve, reject) => {
-      request(`${endpoint}/bench/file?${query}`, { method }, (response) => {
-        response.resume().on('end', resolve);
-      })
-        .on('error', reject)
-        .end(part.subarray(0, length));
-    });
+  const send = async (method: string, query: string, length = 0): Promise<void> => {
+    await ask(`${endpoint}/bench/file?${query}`, { method, body: part.subarray(0, length) });
+  };
   return {
     name: 'a direct upload',
     run: async () => {

@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { NO_FUSE } from '../tests/fuse/folder.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import type { Exceptions } from './support/conditions.ts';
 import {
   BLOCKS,
   type DataSet,
@@ -36,6 +37,11 @@ import {
 } from './support/fuse/rows.ts';
 
 export const question = 'How fast does unchanged training code read a mounted folder?';
+
+export const exceptions: Exceptions = {
+  directory: 'Every contender has all files in its cache, and does not read the store.',
+  tls: 'A mount reads a peer on its own host by the local socket. JuiceFS and rclone use no network.',
+};
 
 interface Sample extends Reading {
   readonly row: Row;

@@ -1,16 +1,23 @@
 /** `ringload get -r` beside s5cmd at the S3 port of the same cluster. bench/README.md has the method. */
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { clientEnv, type Exceptions } from './support/conditions.ts';
 import { runToEnd } from './support/fuse/data-set.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
+import { loadOn, restUrlOf, s3UrlOf, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
+import { s5cmdProgram } from './support/tools.ts';
 
 export const question = 'How fast is a loaded directory copied to a local disk, beside s5cmd?';
+
+export const exceptions: Exceptions = {
+  directory: 'The peers have all files in their caches, and do not read it.',
+};
 
 const OPTIONS = {
   count: { type: 'string', default: '20000' },
@@ -19,14 +26,10 @@ const OPTIONS = {
   peers: { type: 'string', default: '1' },
   pairs: { type: 'string', default: '3' },
 } as const;
-const S5CMD = resolve('.cache/bench-tools/bin/s5cmd');
-const LOAD_DEADLINE_MS = 3_600_000;
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  await runToEnd([S5CMD, 'version']).catch(() => {
-    throw new Error('this benchmark needs s5cmd, which bench/install-tools.sh installs');
-  });
+  const s5cmd = s5cmdProgram();
   await using temp = await tempFolder('bench-get');
   const [source, copy] = [join(temp.path, 'data'), join(temp.path, 'copy')];
   const sets = [
@@ -42,8 +45,7 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const path = `file://${source}`;
   const bytes = sets.reduce((sum, { count, sizeBytes }) => sum + count * sizeBytes, 0);
-  const cluster = await Cluster.start({
-    timers: 'default',
+  const cluster = await startCluster({
     peers: Number(values.peers),
     mounts: [path],
     env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
@@ -52,9 +54,8 @@ export async function run(args: readonly string[]): Promise<void> {
   const rows = [['', 'get -r: MiB/s', 's5cmd and sync', 'ratio', 's5cmd alone', 'ratio']];
   const ratios: number[] = [];
   try {
-    const jobId = await cluster.submit({ path, replicas: 1 });
-    await cluster.waitForState(jobId, 'SUCCEEDED', LOAD_DEADLINE_MS);
-    const { restUrl = '', s3Url = '' } = cluster.peers[0] ?? {};
+    const peer = cluster.peers[0]!;
+    await loadOn(peer, { path, replicas: 1 });
     for (const { name, count, sizeBytes } of sets) {
       const rateOf = async (words: readonly string[]): Promise<[alone: number, synced: number]> => {
         await rm(copy, { recursive: true, force: true });
@@ -63,7 +64,7 @@ export async function run(args: readonly string[]): Promise<void> {
         const startMs = performance.now();
         const rate = (): number =>
           (count * sizeBytes) / 2 ** 20 / ((performance.now() - startMs) / 1000);
-        await runToEnd(words, { AWS_EC2_METADATA_DISABLED: 'true', AWS_REGION: 'us-east-1' });
+        await runToEnd(words, { ...clientEnv(), AWS_REGION: 'us-east-1' });
         const alone = rate();
         await runToEnd(['sync', '-f', copy]);
         const synced = rate();
@@ -80,15 +81,15 @@ export async function run(args: readonly string[]): Promise<void> {
           `${path}/${name}`,
           copy,
           '--peer',
-          restUrl,
+          restUrlOf(peer),
         ]);
         const [alone, synced] = await rateOf([
-          S5CMD,
+          s5cmd,
           '--log',
           'error',
           '--no-sign-request',
           '--endpoint-url',
-          s3Url,
+          s3UrlOf(peer),
           'cp',
           `s3://data/${name}/*`,
           `${copy}/`,

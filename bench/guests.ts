@@ -3,21 +3,25 @@
  * and nftables. The row `joins` is simulated, and needs none of these.
  */
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { MIB } from '../src/base/units.ts';
+import { ObjectSet } from '../src/cli/sample/object-set.ts';
 import { Namespaces } from '../tests/extended/support/namespaces.ts';
 import { joinCostAmong } from '../tests/sim/fleet/guest-joins.ts';
-import { Child } from '../tests/support/child.ts';
-import { Cluster } from '../tests/support/cluster.ts';
+import type { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
+import { startBucket } from './support/bucket.ts';
+import { conditions, type Exceptions } from './support/conditions.ts';
 import { median } from './support/pairs.ts';
+import { freeOn, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures, printTable } from './support/report.ts';
 
 export const question =
   'How fast do new guests get a model, and what does their coming and going cost?';
+
+export const exceptions: Exceptions = { tls: 'The row `joins` is simulated, and has none.' };
 
 const PEER_COUNT = 3;
 const FILE_COUNT = 4;
@@ -56,23 +60,22 @@ export async function run(args: readonly string[]): Promise<void> {
     if (missing) throw new Error(`this benchmark needs ${missing}`);
     const bytes = Number(values.mib) * MIB;
     const sizes = { new: bytes, replaced: bytes / 3 } as Record<string, number>;
-    const sets = onLinks.flatMap(([name]) =>
-      Array.from(
-        { length: roundCount },
-        (_, at) => `${name}-${at}=${FILE_COUNT}=${sizes[name]! / FILE_COUNT}`,
-      ),
-    );
+    const objects = new ObjectSet();
+    for (const [name] of onLinks)
+      for (let at = 0; at < roundCount * FILE_COUNT; at++)
+        objects.put(
+          `${name}-${Math.floor(at / FILE_COUNT)}/${at % FILE_COUNT}`,
+          Math.ceil(sizes[name]! / FILE_COUNT),
+        );
     const setting = { guestCount: Number(values.guests), bitsPerSecond: 1e6 * Number(values.mbit) };
-    await onBed({ ...setting, congestion: values.congestion, sets }, async (bed) => {
+    await onBed({ ...setting, congestion: values.congestion, objects }, async (bed) => {
       for (const [name, measure] of onLinks) {
         const rounds: Figure[][] = [];
         for (let round = 0; round < roundCount; round++) {
           const path = `s3://data/${name}-${round}`;
           rounds.push(await measure(bed, path, sizes[name]!));
           console.error(`${path}: ${JSON.stringify(rounds.at(-1))}`);
-          await bed.cluster.peers[0]!.api.json('POST', '/v1/cache/free', { path }).catch(
-            unlessLines,
-          );
+          await freeOn(bed.cluster.peers[0]!, path);
         }
         printFigures(name, rounds);
         console.log();
@@ -85,11 +88,6 @@ export async function run(args: readonly string[]): Promise<void> {
   if (rows.includes('joins')) await printJoins(values.among.split(',').map(Number));
   console.log(`\n${hostLine()}`);
   console.log(`guests ratio=${ratio.toFixed(3)} cpu_ratio=none limit=none`);
-}
-
-/** A free responds with lines of JSON. */
-function unlessLines(thrown: unknown): void {
-  if (!(thrown instanceof SyntaxError)) throw thrown;
 }
 
 async function printJoins(counts: readonly number[]): Promise<void> {
@@ -105,27 +103,19 @@ async function printJoins(counts: readonly number[]): Promise<void> {
 }
 
 async function onBed(
-  setting: { guestCount: number; bitsPerSecond: number; congestion: string; sets: string[] },
+  setting: { guestCount: number; bitsPerSecond: number; congestion: string; objects: ObjectSet },
   work: (bed: Bed) => Promise<void>,
 ): Promise<void> {
-  const { guestCount, bitsPerSecond, congestion, sets } = setting;
+  const { guestCount, bitsPerSecond, congestion, objects } = setting;
   const hostCount = PEER_COUNT + guestCount;
-  await using network = await Namespaces.create(hostCount + 1, congestion);
-  const { host, prefix } = network.places[hostCount]!;
-  const script = join(import.meta.dirname, 'support/fan-out-store.js');
-  const [command = '', ...words] = [...prefix, process.execPath, script, host, ...sets];
-  const store = await Child.start({ command, args: words });
-  await using _running = {
-    [Symbol.asyncDispose]: async (): Promise<void> => {
-      await store.stop();
-    },
-  };
-  const endpoint = await waitFor(() => /^http:\S+/m.exec(store.logs())?.[0], { what: 'the store' });
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  await using network = await Namespaces.create(hostCount, congestion);
+  const { originHost: host, places } = network;
+  await conditions().certificates?.replace({ names: [host, ...places.map((place) => place.host)] });
+  await using store = await startBucket({ bucket: 'data', objects, host });
+  await using cluster = await startCluster({
     peers: PEER_COUNT,
-    places: network.places,
-    mounts: [`s3://data,endpoint=${endpoint},credentials=anonymous`],
+    places,
+    mounts: [store.mount],
     args: ['--insecure', '--guest-label', LABEL],
     cacheCapacity: '2GiB',
     env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB', AWS_EC2_METADATA_DISABLED: 'true' },

@@ -1,12 +1,13 @@
 /** What a peer costs that has nothing to do, and whether a cluster of that size comes up and loads. */
 import { parseArgs } from 'node:util';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Cluster } from '../tests/support/cluster.ts';
+import type { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { metricOf } from '../tests/fault/expect.ts';
 import { numberOf } from './support/flags.ts';
 import { startOrigin, type Origin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
+import { loadOn, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
 
@@ -67,8 +68,7 @@ export async function run(args: readonly string[]): Promise<void> {
 async function runRound(origin: Origin, { peers, seconds, isMesh }: Setting): Promise<Round> {
   const env = isMesh ? { RINGLOAD_LIVENESS_MESH_MAX_PEERS: peers } : {};
   const startMs = performance.now();
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  await using cluster = await startCluster({
     peers: 1,
     mounts: [origin.mount],
     env,
@@ -131,11 +131,10 @@ async function runRound(origin: Origin, { peers, seconds, isMesh }: Setting): Pr
 
 async function load(cluster: Cluster, origin: Origin): Promise<Figure[]> {
   const startMs = performance.now();
-  const id = await cluster.submit({
+  const { amplification } = await loadOn(cluster.peers[0]!, {
     path: origin.path,
     replicas: Math.min(2, cluster.peers.length),
   });
-  const { amplification } = await cluster.waitForState(id, 'SUCCEEDED', DEADLINE_MS);
   const seconds = (performance.now() - startMs) / 1000;
   const { term } = await cluster.waitFor(
     () => cluster.peers[0]!.api.cluster(),

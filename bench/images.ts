@@ -11,11 +11,12 @@ import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '../src/base/random.ts';
 import { ObjectSet } from '../src/cli/sample/object-set.ts';
-import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import { cleanEnvironment } from '../tests/support/child.ts';
-import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { startBucket } from './support/bucket.ts';
+import { clientEnv } from './support/conditions.ts';
 import { runPairs, type Contender } from './support/pairs.ts';
+import { loadOn, restUrlOf, s3UrlOf, startCluster } from './support/peers.ts';
 import { printReport } from './support/report.ts';
 
 export const question = 'How fast does a Python process read small files in random order?';
@@ -66,15 +67,12 @@ export async function run(args: readonly string[]): Promise<void> {
     leastBytes + Math.floor(random.next() * (mostBytes - leastBytes)),
   ]);
   const names = sizes.map(([name]) => name);
-  await using store = await startSampleStore({ bucket: BUCKET, objects: new ObjectSet(sizes) });
+  await using store = await startBucket({ bucket: BUCKET, objects: new ObjectSet(sizes) });
   await using folder = await tempFolder('images');
   const directory = join(folder.path, BUCKET);
-  await mkdir(directory);
-  for (const [name, size] of sizes) await writeFile(join(directory, name), Buffer.alloc(size, 1));
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  await using cluster = await startCluster({
     peers: peerCount,
-    mounts: [`s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`],
+    mounts: [store.mount],
     env: {
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_LOG_LEVEL: 'warn',
@@ -83,10 +81,9 @@ export async function run(args: readonly string[]): Promise<void> {
     ...(values.profile !== undefined && { program: PROFILED_PROGRAM }),
     cacheCapacity: '4GiB',
   });
-  const jobId = await cluster.submit({ path: `s3://${BUCKET}` });
-  await cluster.waitForState(jobId, 'SUCCEEDED', 300_000);
-  const peers = cluster.peers.map(({ restPort }) => `127.0.0.1:${restPort}`).join();
-  const endpoint = cluster.peers[0]?.s3Url ?? '';
+  await loadOn(cluster.peers[0]!, { path: `s3://${BUCKET}` });
+  const peers = cluster.peers.map(restUrlOf).join();
+  const endpoint = s3UrlOf(cluster.peers[0]!);
   await using clients = new Clients();
   const open = async (
     name: string,
@@ -115,6 +112,9 @@ export async function run(args: readonly string[]): Promise<void> {
       others.push(await open('the file system: cat_file', PACKAGE, ['cat', peers]));
       others.push(await open('the file system: open and read', PACKAGE, ['opened', peers]));
     } else if (tool === 'folder') {
+      await mkdir(directory);
+      for (const [name, size] of sizes)
+        await writeFile(join(directory, name), Buffer.alloc(size, 1));
       others.push(await open('local directory', PACKAGE, ['folder', directory]));
     }
   }
@@ -158,7 +158,7 @@ class Client {
 
   static spawn(python: string, words: readonly string[]) {
     return spawn(python, [SCRIPT, ...words], {
-      env: cleanEnvironment(),
+      env: cleanEnvironment(clientEnv()),
       stdio: ['pipe', 'pipe', 'inherit'],
     });
   }

@@ -8,9 +8,9 @@ import { epoch } from '../src/base/ids.ts';
 import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { placementKey } from '../src/ring/hash-points.ts';
 import { Ring } from '../src/ring/ring.ts';
-import { Cluster } from '../tests/support/cluster.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
+import { loadOn, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 
@@ -99,22 +99,20 @@ function subjectOf(profileFolder: string | undefined): Build {
 }
 
 async function loadOnce(origin: Origin, plan: Plan): Promise<Sample> {
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  await using cluster = await startCluster({
     program: plan.build.program,
     mounts: [origin.mount],
     cacheCapacity: `${Math.ceil((2 * origin.count * origin.sizeBytes) / MIB) + 1024}MiB`,
     env: { ...SETTINGS, ...plan.build.env },
   });
-  await cluster.waitForLeader();
+  const leader = await cluster.waitForLeader();
   const pids = cluster.peers.map(({ pid }) => pid);
   const { members } = (await cluster.peers[0]?.api.cluster()) ?? { members: [] };
   const cpuBefore = await cpuSeconds(pids);
   const startedMs = performance.now();
   const path = `s3://${ORIGIN_BUCKET}`;
   const { segmentBytes: segmentSize, replicas } = plan;
-  const id = await cluster.submit({ path, segmentSize, replicas });
-  const status = await cluster.waitForState(id, 'SUCCEEDED', 600_000);
+  const status = await loadOn(leader, { path, segmentSize, replicas });
   const seconds = (performance.now() - startedMs) / 1000;
   return {
     ...plan,

@@ -3,23 +3,21 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { KIB, MIB } from '../src/base/units.ts';
-import { type FarStoreOptions, type FarTotals, keyOf, TOTALS_PATH } from './support/far-server.ts';
-import { startFarStore } from './support/far-store.ts';
+import type { Exceptions } from './support/conditions.ts';
+import type { FarStoreOptions, FarTotals } from './support/far-server.ts';
+import { type FarStore, startFarStore } from './support/far-store.ts';
 import { namesOf, numberOf } from './support/flags.ts';
 import { ORIGIN_BUCKET } from './support/origin.ts';
 import { type Contender, measure, median, type Sample } from './support/pairs.ts';
 import { peerContender } from './support/peer-contender.ts';
 import { closingLine, hostLine, printTable, spread } from './support/report.ts';
-import {
-  CRT,
-  installedTools,
-  plainContender,
-  TimeIsUp,
-  type Tool,
-  versionOf,
-} from './support/tools.ts';
+import { plainContender, TimeIsUp, type Tool, TOOLS, versionOf } from './support/tools.ts';
 
 export const question = 'How fast does one peer load from a store with the delays of a cloud?';
+
+export const exceptions: Exceptions = {
+  checksum: 'Only Ringload compares it: the tools do not, with their defaults.',
+};
 
 type Row = Omit<FarStoreOptions, 'bucket'>;
 
@@ -37,7 +35,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'many-bad': { ...MANY, bad: { every: 10, bytesPerSecond: 20e3 } },
 };
 const PEER = 'ringload';
-const CONTENDERS = [PEER, 's5cmd', 'rclone', CRT.name];
+const CONTENDERS = [PEER, ...TOOLS.map(({ name }) => name)];
 /** The default segment of a peer, and the usual part of AWS's clients. */
 const PART_BYTES = 8 * MIB;
 const PAGE_KEYS = 1_000;
@@ -73,7 +71,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const roundCount = numberOf('rounds', values.rounds);
   const limitSeconds = numberOf('limit-s', values['limit-s']);
   const scale = numberOf('scale', values.scale);
-  const { tools, notes } = await toolsOf(names.filter((name) => name !== PEER));
+  const { tools, notes } = await toolsOf(names);
   const folder = await mkdtemp(join(values.folder, 'ringload-bench-'));
   const setting: Setting = {
     ...{ roundCount, limitSeconds, tools, folder, hasPeer: names.includes(PEER) },
@@ -96,11 +94,10 @@ export async function run(args: readonly string[]): Promise<void> {
 
 async function toolsOf(names: readonly string[]): Promise<{ tools: Tool[]; notes: string[] }> {
   const found = { tools: [] as Tool[], notes: [] as string[] };
-  for (const name of names) {
-    const [tool] = name === CRT.name ? [CRT] : installedTools([name]);
-    const version = tool && (await versionOf(tool).catch(() => undefined));
-    if (tool && version !== undefined) found.tools.push(tool);
-    found.notes.push(version ?? `not installed: ${name}`);
+  for (const tool of TOOLS.filter(({ name }) => names.includes(name))) {
+    const version = await versionOf(tool);
+    if (version !== undefined) found.tools.push(tool);
+    found.notes.push(version ?? `not installed: ${tool.name}`);
   }
   return found;
 }
@@ -120,31 +117,26 @@ function allowedSeconds({ count, sizeBytes, listMs, responseMs, bytesPerSecond }
 
 /** By the name of the contender. A tool that has passed the limit has no runs, and is not run again. */
 async function runRow(name: string, row: Row, setting: Setting): Promise<Map<string, Run[]>> {
-  const store = await startFarStore({ ...row, bucket: ORIGIN_BUCKET });
-  const { endpoint } = store;
-  try {
-    const contenders = new Set(contendersOf(row, endpoint, setting));
-    const runs = new Map([...contenders].map((contender) => [contender.name, [] as Run[]]));
-    for (let round = 1; round <= setting.roundCount; round++) {
-      for (const contender of contenders) {
-        const done = await runOnce(contender, row, endpoint);
-        if (done) runs.get(contender.name)?.push(done);
-        else if (contenders.delete(contender)) runs.set(contender.name, []);
-        const time = done?.seconds.toFixed(2) ?? `over ${setting.limitSeconds}`;
-        console.error(`${name}, round ${round}: ${contender.name} ${time} s`);
-      }
+  await using store = await startFarStore({ ...row, bucket: ORIGIN_BUCKET });
+  const contenders = new Set(contendersOf(row, store.endpoint, setting));
+  const runs = new Map([...contenders].map((contender) => [contender.name, [] as Run[]]));
+  for (let round = 1; round <= setting.roundCount; round++) {
+    for (const contender of contenders) {
+      const done = await runOnce(contender, row, store);
+      if (done) runs.get(contender.name)?.push(done);
+      else if (contenders.delete(contender)) runs.set(contender.name, []);
+      const time = done?.seconds.toFixed(2) ?? `over ${setting.limitSeconds}`;
+      console.error(`${name}, round ${round}: ${contender.name} ${time} s`);
     }
-    return runs;
-  } finally {
-    await store.stop();
   }
+  return runs;
 }
 
 function contendersOf({ count, sizeBytes }: Row, endpoint: string, setting: Setting): Contender[] {
   const { folder, profileFolder } = setting;
   const path = `s3://${ORIGIN_BUCKET}`;
   const mount = `${path},endpoint=${endpoint},credentials=anonymous`;
-  const origin = { count, sizeBytes, path, mount, endpoint, keyOf };
+  const origin = { count, sizeBytes, path, mount, endpoint };
   const peer = { origin, folder, segmentSizeBytes: PART_BYTES, byCommand: true };
   return [
     ...(setting.hasPeer ? [peerContender({ ...peer, profileFolder })] : []),
@@ -156,9 +148,11 @@ function contendersOf({ count, sizeBytes }: Row, endpoint: string, setting: Sett
 }
 
 /** Undefined: the time was up. */
-async function runOnce(contender: Contender, row: Row, endpoint: string): Promise<Run | undefined> {
-  const takeTotals = async (): Promise<FarTotals> =>
-    (await (await fetch(endpoint + TOTALS_PATH)).json()) as FarTotals;
+async function runOnce(
+  contender: Contender,
+  row: Row,
+  { takeTotals }: FarStore,
+): Promise<Run | undefined> {
   const prepare = async (): Promise<void> => {
     await contender.prepare?.();
     await takeTotals();

@@ -11,17 +11,24 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { KIB, MIB } from '../src/base/units.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
+import { ask } from './support/ask.ts';
 import type { BareLoad } from './support/bare-load-process.ts';
+import { conditions, peerEnv, type Exceptions } from './support/conditions.ts';
 import { keyOf } from './support/far-server.ts';
 import { startFarStore } from './support/far-store.ts';
 import { namesOf, numberOf } from './support/flags.ts';
 import { ORIGIN_BUCKET } from './support/origin.ts';
 import { type Contender, measure, median, type Sample } from './support/pairs.ts';
 import { peerContender, type PeerContenderOptions } from './support/peer-contender.ts';
+import { freeOn, restUrlOf } from './support/peers.ts';
 import { closingLine, hostLine, printTable, spread } from './support/report.ts';
-import { fioContender, installedTools, plainContender } from './support/tools.ts';
+import { fioContender, plainContender, S5CMD, versionOf } from './support/tools.ts';
 
 export const question = 'What does a load onto a disk cost, by the size and number of its objects?';
+
+export const exceptions: Exceptions = {
+  checksum: 'Ringload compares it, the bare loader only computes it, and s5cmd does neither.',
+};
 
 interface Row extends Pick<PeerContenderOptions, 'request' | 'beside'> {
   readonly count: number;
@@ -71,8 +78,10 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   const rowNames = namesOf('rows', values.rows, Object.keys(ROWS));
   const scale = numberOf('scale', values.scale);
+  const names = namesOf('contenders', values.contenders, CONTENDERS);
+  const version = await versionOf(S5CMD);
   const setting: Setting = {
-    names: namesOf('contenders', values.contenders, CONTENDERS),
+    names: names.filter((name) => name !== S5CMD.name || version !== undefined),
     programs: values.program,
     roundCount: numberOf('rounds', values.rounds),
     folder: await mkdtemp(join(values.folder, 'ringload-bench-')),
@@ -91,28 +100,32 @@ export async function run(args: readonly string[]): Promise<void> {
     await rm(setting.folder, { recursive: true, force: true });
   }
   const method = `into ${values.folder}, until synced; medians of ${setting.roundCount} rounds; ratio is to the speed of s5cmd, cpu_ratio to the CPU of the bare loader, limit to the speed of fio`;
-  console.log(`\n${[hostLine(), method, ...closing].join('\n')}`);
+  console.log(
+    `\n${[hostLine(), method, version ?? 'not installed: s5cmd', ...closing].join('\n')}`,
+  );
 }
 
 /** By the name of the contender. */
 async function runRow(name: string, row: Row, setting: Setting): Promise<Map<string, Sample[]>> {
   const { count, sizeBytes } = row;
   const other = { bucket: WARM.bucket, count: Math.ceil(count * WARM.share) };
-  const store = await startFarStore({ ...STORE, count, sizeBytes, bucket: ORIGIN_BUCKET, other });
-  try {
-    const contenders = contendersOf(row, store.endpoint, other.count, setting);
-    const samples = new Map(contenders.map((contender) => [contender.name, [] as Sample[]]));
-    for (let round = 1; round <= setting.roundCount; round++) {
-      for (const contender of contenders) {
-        const sample = await measure(contender);
-        samples.get(contender.name)?.push(sample);
-        console.error(`${name}, round ${round}: ${contender.name} ${sample.seconds.toFixed(2)} s`);
-      }
+  await using store = await startFarStore({
+    ...STORE,
+    count,
+    sizeBytes,
+    bucket: ORIGIN_BUCKET,
+    other,
+  });
+  const contenders = contendersOf(row, store.endpoint, other.count, setting);
+  const samples = new Map(contenders.map((contender) => [contender.name, [] as Sample[]]));
+  for (let round = 1; round <= setting.roundCount; round++) {
+    for (const contender of contenders) {
+      const sample = await measure(contender);
+      samples.get(contender.name)?.push(sample);
+      console.error(`${name}, round ${round}: ${contender.name} ${sample.seconds.toFixed(2)} s`);
     }
-    return samples;
-  } finally {
-    await store.stop();
   }
+  return samples;
 }
 
 function contendersOf(
@@ -128,15 +141,22 @@ function contendersOf(
     mount: `s3://${bucket},endpoint=${endpoint}`,
   });
   const env = { AWS_ACCESS_KEY_ID: 'any', AWS_SECRET_ACCESS_KEY: 'any', AWS_REGION: 'us-east-1' };
-  const origin = { count, sizeBytes, ...sourceOf(ORIGIN_BUCKET), env, endpoint, keyOf };
+  const origin = { count, sizeBytes, ...sourceOf(ORIGIN_BUCKET), env, endpoint };
   const warmUp = { count: warmCount, ...sourceOf(WARM.bucket) };
   const peer = { origin, folder, segmentSizeBytes: SEGMENT_BYTES, warmUp, ...how };
-  const port = Number(new URL(endpoint).port);
-  const load = { port, bucket: ORIGIN_BUCKET, count, sizeBytes, path: join(folder, 'bare') };
+  const { hasChecksum } = conditions();
+  const load = {
+    endpoint,
+    hasChecksum,
+    bucket: ORIGIN_BUCKET,
+    count,
+    sizeBytes,
+    path: join(folder, 'bare'),
+  };
   // The others have nothing like a job's options, or readers.
   const isPlain = Object.keys(how).length === 0;
   const others = [
-    ...installedTools(['s5cmd']).map((tool) => plainContender(tool, origin, folder, TOOL_LIMIT_MS)),
+    plainContender(S5CMD, origin, folder, TOOL_LIMIT_MS),
     bareContender(load, warmCount),
     sizeBytes >= MIB ? fioContender(count * sizeBytes, folder) : undefined,
   ].flatMap((contender) => (isPlain && contender ? [contender] : []));
@@ -162,7 +182,9 @@ function bareContender(load: BareLoad, warmCount: number): Contender {
     name: 'bare',
     pids: () => (child?.pid === undefined ? [] : [child.pid]),
     prepare: async () => {
-      child = fork(join(import.meta.dirname, 'support/bare-load-process.js'));
+      child = fork(join(import.meta.dirname, 'support/bare-load-process.js'), {
+        env: { ...process.env, ...peerEnv() },
+      });
       await runLoad({ ...load, bucket: WARM.bucket, count: warmCount, path: warmPath });
     },
     run: async () => {
@@ -187,18 +209,9 @@ function readAndFree(peer: Peer): () => Promise<void> {
     for (let turn = 0; !signal.aborted; turn++) await Promise.all([step(turn), pause()]);
   };
   const pathOf = (number: number): string => `s3://${WARM.bucket}/${keyOf(number)}`;
-  const ask = async (target: string, request?: RequestInit): Promise<void> => {
-    const response = await fetch(peer.restUrl + target, request);
-    await response.arrayBuffer();
-    if (!response.ok) throw new Error(`${target} has got ${response.status} beside the load`);
-  };
-  const read = (number: number) => ask(`/v1/files/content?path=${pathOf(number)}`);
-  const free = (number: number) =>
-    ask('/v1/cache/free', {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ path: pathOf(number) }),
-    });
+  const read = (number: number) =>
+    ask(`${restUrlOf(peer)}/v1/files/content?path=${pathOf(number)}`);
+  const free = (number: number) => freeOn(peer, pathOf(number));
   const work = Promise.all([
     ...Array.from({ length: readerCount }, (_, number) => repeat(readPauseMs, () => read(number))),
     repeat(freePauseMs, (turn) => free(readerCount + turn)),

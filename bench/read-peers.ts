@@ -4,15 +4,21 @@
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
+import type { Exceptions } from './support/conditions.ts';
 import { type PassResult, readOnce } from './support/one-pass.ts';
 import { startOrigin } from './support/origin.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { startSystems } from './support/systems/start-systems.ts';
 import type { CacheSystem } from './support/systems/system.ts';
 import { cpuSeconds } from './support/usage.ts';
-import { isWrkInstalled } from './support/wrk.ts';
+import { isWrkInstalled, WRK_EXCEPTION } from './support/wrk.ts';
 
 export const question = 'How fast are loaded objects read, beside Alluxio, JuiceFS and nginx?';
+
+export const exceptions: Exceptions = {
+  tls: `${WRK_EXCEPTION} Alluxio has TLS only at the store: it is read without. JuiceFS loads from a directory, and is read with TLS.`,
+  checksum: 'Only Ringload compares it.',
+};
 
 const PASSES = ['first', 'second'] as const;
 

@@ -11,25 +11,29 @@ import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { formatSegmentRequest } from '../src/load/fill/peers/segment-request.ts';
-import { CertificateFiles } from '../tests/support/certificate-files.ts';
-import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { type Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { waitFor } from '../tests/support/wait-for.ts';
+import { ask, jsonOf } from './support/ask.ts';
+import { urlOf, type Exceptions } from './support/conditions.ts';
 import { isNginxInstalled, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
+import { loadOn, restUrlOf, s3UrlOf, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 import {
   isWrkInstalled,
   runWrk,
   type Target,
+  WRK_EXCEPTION,
   type WrkOptions,
   type WrkResult,
 } from './support/wrk.ts';
 
 export const question = 'How fast does a peer serve cached objects again and again, against nginx?';
+
+export const exceptions: Exceptions = { tls: WRK_EXCEPTION };
 
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 8 * MIB;
@@ -44,6 +48,8 @@ interface Contender {
   readonly pids: readonly number[];
   readonly reads: Pick<WrkOptions, 'endpoint' | 'targets' | 'byHeader'>;
 }
+
+type Placement = Awaited<ReturnType<Peer['api']['placement']>>;
 
 interface Sample extends WrkResult {
   readonly cpuSeconds: number;
@@ -66,7 +72,6 @@ export async function run(args: readonly string[]): Promise<void> {
       only: { type: 'string' },
       profile: { type: 'string' },
       copy: { type: 'boolean', default: false },
-      tls: { type: 'boolean', default: false },
       plain: { type: 'boolean', default: false },
     },
   });
@@ -80,21 +85,23 @@ export async function run(args: readonly string[]): Promise<void> {
     count,
     sizeBytes,
     areSeparate: true,
-    tls: values.tls,
     workerCount: WORKERS_AS_PEER,
   });
   await using folder = await tempFolder('bench');
-  // Readers compare speed, and check no certificate; wrk cannot.
-  if (values.tls) process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
   const settings = {
-    ...(values.tls && (await secured(origin, folder.path))),
     RINGLOAD_CACHE_MEMORY_BYTES: values.memory,
     RINGLOAD_HF_REPOSITORIES: `file://${folder.path}`,
     ...(values.copy && { RINGLOAD_CACHE_SENDFILE: 'off' }),
   };
   const program = values.profile === undefined ? DEFAULT_PROGRAM : PROFILED_PROGRAM;
-  await using cluster = await startCluster(origin, program, settings, values.profile);
-  const load = (at: Cluster, path = `s3://${ORIGIN_BUCKET}`) => loadAt(at, path, !values.plain);
+  await using cluster = await startTwo(origin, program, settings, values.profile);
+  const load = (at: Cluster, path = `s3://${ORIGIN_BUCKET}`) =>
+    loadOn(at.peers[0]!, {
+      path,
+      segmentSize: SEGMENT_BYTES,
+      replicas: 1,
+      snapshot: !values.plain,
+    });
   await load(cluster);
   const wantsHub = values.only?.split(',').includes('hub') ?? true;
   const repository = join(folder.path, 'org/model');
@@ -104,15 +111,11 @@ export async function run(args: readonly string[]): Promise<void> {
   await using other =
     against === undefined
       ? undefined
-      : await startCluster(origin, join(resolve(against), 'cli/main.js'), settings);
+      : await startTwo(origin, join(resolve(against), 'cli/main.js'), settings);
   if (other) await load(other);
   const found = [...(await contendersOf(cluster, origin, rangeBytes)), ...hub];
   if (other) found.push(...s3Contenders(other, objectsOf(origin, rangeBytes), ` of ${against}`));
-  const all = found.map((contender) => {
-    const endpoint = contender.reads.endpoint.replace('http:', values.tls ? 'https:' : 'http:');
-    return { ...contender, reads: { ...contender.reads, endpoint } };
-  });
-  const contenders = all.filter(({ name }) => values.only?.split(',').includes(name) ?? true);
+  const contenders = found.filter(({ name }) => values.only?.split(',').includes(name) ?? true);
   const options = {
     rangeBytes,
     connectionCount: Number(values.connections),
@@ -133,30 +136,21 @@ export async function run(args: readonly string[]): Promise<void> {
     samples,
     [
       `${options.connectionCount} connections, ${options.seconds} s each after ${values['warm-seconds']} s that are not measured, random aligned ranges of ${rangeBytes} bytes of ${count} objects of ${sizeBytes} bytes in a ${values.plain ? 'plain load' : 'snapshot'}`,
-      `medians of ${values.pairs} rounds; nginx: ${WORKERS_AS_PEER} workers, sendfile; the ratios at the end are of S3 to nginx`,
+      `medians of ${values.pairs} rounds; nginx: ${WORKERS_AS_PEER} workers; the ratios at the end are of S3 to nginx`,
       'CPU: whole processes, all threads, without wrk; "via another peer": of both peers',
     ],
     values.json,
   );
 }
 
-/** Settings of peers that trust the origin, and use TLS among each other. */
-async function secured(origin: Origin, folder: string): Promise<Readonly<Record<string, string>>> {
-  const authorityFile = join(folder, 'origin.crt');
-  await writeFile(authorityFile, origin.caCert ?? '');
-  const { env } = await CertificateFiles.write(folder);
-  return { ...env, NODE_EXTRA_CA_CERTS: authorityFile };
-}
-
 /** Two peers, the first of which owns everything. */
-function startCluster(
+function startTwo(
   origin: Origin,
   program: string,
   settings: Readonly<Record<string, string>>,
   profileFolder?: string,
 ): Promise<Cluster> {
-  return Cluster.start({
-    timers: 'default',
+  return startCluster({
     peers: 2,
     program,
     mounts: [origin.mount, settings['RINGLOAD_HF_REPOSITORIES'] ?? ''],
@@ -168,16 +162,6 @@ function startCluster(
     },
     envOf: (index) => ({ RINGLOAD_PEER_WEIGHT: WEIGHTS[index] ?? '1' }),
     cacheCapacity: '4GiB',
-  });
-}
-
-async function loadAt(cluster: Cluster, path: string, snapshot: boolean): Promise<void> {
-  const { api } = cluster.peers[0] as Peer;
-  const { jobId } = await api.submit({ path, segmentSize: SEGMENT_BYTES, replicas: 1, snapshot });
-  await waitFor(async () => (await api.job(jobId)).state === 'SUCCEEDED', {
-    what: 'the load to succeed',
-    deadlineMs: 120_000,
-    context: () => cluster.logs(),
   });
 }
 
@@ -196,7 +180,7 @@ async function hubContender(
     await writeFile(join(repository, String(number)), bytes);
     targets.push({ ...object, path: `/hf/org/model/resolve/main/${number}` });
   }
-  const reads = { endpoint: holder.restUrl, targets, byHeader: true };
+  const reads = { endpoint: restUrlOf(holder), targets, byHeader: true };
   return { name: 'hub', pids: [holder.pid], reads };
 }
 
@@ -214,7 +198,9 @@ async function contendersOf(
   for (const object of objects) {
     const path = `s3:/${object.path}`;
     content.push({ ...object, path: `/v1/files/content?path=${encodeURIComponent(path)}` });
-    const { record, segments } = await holder.api.placement(path);
+    const { record, segments } = await jsonOf<Placement>(
+      ask(`${restUrlOf(holder)}/v1/files/placement?path=${encodeURIComponent(path)}`),
+    );
     const { version, segmentSizeBytes } = record;
     for (const { index, lengthBytes, residentOn } of segments) {
       // The ring gives the other peer one segment in ten thousand.
@@ -236,13 +222,13 @@ async function contendersOf(
     {
       name: 'REST',
       pids: [holder.pid],
-      reads: { endpoint: holder.restUrl, targets: content, byHeader: true },
+      reads: { endpoint: restUrlOf(holder), targets: content, byHeader: true },
     },
     {
       name: 'data endpoint',
       pids: [holder.pid],
       reads: {
-        endpoint: `http://127.0.0.1:${holder.dataPort}`,
+        endpoint: urlOf(`127.0.0.1:${holder.dataPort}`),
         targets: pieces.filter((piece) => piece.slotCount > 0),
         byHeader: false,
       },
@@ -268,12 +254,12 @@ function s3Contenders(
     {
       name: `S3${suffix}`,
       pids: [holder.pid],
-      reads: { endpoint: holder.s3Url, targets, byHeader: true },
+      reads: { endpoint: s3UrlOf(holder), targets, byHeader: true },
     },
     {
       name: `S3 via another peer${suffix}`,
       pids: [holder.pid, reader.pid],
-      reads: { endpoint: reader.s3Url, targets, byHeader: true },
+      reads: { endpoint: s3UrlOf(reader), targets, byHeader: true },
     },
   ];
 }

@@ -1,15 +1,12 @@
 /** Resuming a checkpoint of many files with each value of `writes`. bench/README.md has the method. */
-import { randomBytes } from 'node:crypto';
-import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { forEachAtOnce } from '../src/base/limits/work-limit.ts';
-import { Uploader } from '../tests/extended/support/real-store.ts';
-import { Folder, load } from '../tests/fuse/folder.ts';
-import { startProxy } from '../tests/fuse/proxies.ts';
-import { Cluster } from '../tests/support/cluster.ts';
-import { startSeaweedFs } from '../tests/support/seaweedfs.ts';
+import { ObjectSet } from '../src/cli/sample/object-set.ts';
+import { Folder } from '../tests/fuse/folder.ts';
+import { startBucket } from './support/bucket.ts';
+import { clientEnv } from './support/conditions.ts';
 import { numberOf } from './support/flags.ts';
+import { loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 
 export const question =
@@ -23,13 +20,20 @@ const OPTIONS = {
   'delay-ms': { type: 'string', default: '20' },
   rounds: { type: 'string', default: '3' },
 } as const;
-/** Prints the seconds and the bytes. */
-const READER = `import os, re, sys, time, urllib.request
+/** Prints the seconds and the bytes. As in S3's clients, each thread keeps its connection. */
+const READER = `import http.client, os, re, ssl, sys, threading, time
 from concurrent.futures import ThreadPoolExecutor
 threads, directory, *port = sys.argv[1:]
+own, trust = threading.local(), ssl.create_default_context()
+def connect(scheme, host):
+    return http.client.HTTPSConnection(host, context=trust) if scheme == "https" else http.client.HTTPConnection(host)
 def read(path):
-    with urllib.request.urlopen(f"{port[0]}/{path}") if port else open(path, "rb") as file:
-        return file.read()
+    if not port:
+        with open(path, "rb") as file:
+            return file.read()
+    own.peer = getattr(own, "peer", None) or connect(*port[0].split("://"))
+    own.peer.request("GET", f"/demo/{path}")
+    return own.peer.getresponse().read()
 def keys(after=""):
     page = re.findall("<Key>([^<]+)", read(f"?list-type=2&prefix={directory}/&start-after={after}").decode())
     return page + keys(page[-1]) if len(page) == 1000 else page
@@ -42,38 +46,40 @@ print(time.monotonic() - began, size)`;
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   const fileCount = numberOf('files', values.files);
-  const bytes = randomBytes(numberOf('kib', values.kib) * 1024);
-  await using weed = await startSeaweedFs();
-  using uploader = new Uploader(weed, 'demo');
-  const numbers = Array.from({ length: fileCount }, (_, at) => at);
+  const sizeBytes = numberOf('kib', values.kib) * 1024;
+  const objects = new ObjectSet();
   for (const mode of MODES)
-    await forEachAtOnce(numbers, 16, (at) => uploader.put(`${mode}/step/${at}`, bytes));
+    for (let at = 0; at < fileCount; at++) objects.put(`${mode}/step/${at}`, sizeBytes);
   const requests: string[] = [];
-  await using proxy = await startProxy(weed.endpoint, ({ method = '', url = '' }) => {
-    requests.push(url.includes('list-type') ? 'LIST' : method);
-    return delay(Number(values['delay-ms']), undefined);
+  await using store = await startBucket({
+    bucket: 'demo',
+    objects,
+    async intercept({ method, operation }, proceed) {
+      requests.push(operation === 'list' ? 'LIST' : method);
+      await delay(Number(values['delay-ms']));
+      return proceed();
+    },
   });
-  const settings = `endpoint=http://127.0.0.1:${(proxy.address() as AddressInfo).port},credentials=env:ID:SECRET`;
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  const settings = `endpoint=${store.endpoint},region=us-east-1,credentials=env:ID:SECRET`;
+  await using cluster = await startCluster({
     peers: 1,
     mounts: MODES.map((mode) => `s3://demo/${mode},${settings},writes=${mode}`),
-    env: { ID: weed.accessKeyId, SECRET: weed.secretAccessKey },
+    env: { ID: 'any', SECRET: 'any' },
   });
-  const { restUrl = '', s3Url = '' } = cluster.peers[0] ?? {};
-  for (const mode of MODES) await load(cluster, `s3://demo/${mode}/step`);
+  const peer = cluster.peers[0]!;
+  for (const mode of MODES) await loadOn(peer, { path: `s3://demo/${mode}/step` });
 
   const resume = async (mode: string, way: 'mount' | 'S3 port'): Promise<Figure[]> => {
     await using folder =
       way === 'mount'
-        ? await Folder.mount(restUrl, `s3://demo/${mode}`, ['--write'])
+        ? await mountFolder(peer, `s3://demo/${mode}`, ['--write'])
         : await Folder.create();
-    const place = way === 'mount' ? '"$M/step"' : `${mode}/step ${s3Url}/demo`;
+    const place = way === 'mount' ? '"$M/step"' : `${mode}/step ${s3UrlOf(peer)}`;
     requests.length = 0;
     const script = `python3 -c "$READER" ${numberOf('threads', values.threads)} ${place}`;
-    const output = await folder.sh(script, { env: { READER }, deadlineS: 3600 });
+    const output = await folder.sh(script, { env: { ...clientEnv(), READER }, deadlineS: 3600 });
     const [seconds = NaN, size] = output.split(' ').map(Number);
-    if (size !== fileCount * bytes.length) throw new Error(`the job has read ${size} bytes`);
+    if (size !== fileCount * sizeBytes) throw new Error(`the job has read ${size} bytes`);
     const countOf = (method: string): Figure => [
       `${way}, writes=${mode}: ${method} requests`,
       requests.filter((each) => each === method).length,

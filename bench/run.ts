@@ -1,14 +1,17 @@
 /**
  * `npm run bench -- NAME [options]`: runs `bench/NAME.ts`. Each benchmark answers one question,
- * prints a table and ends with one line, `NAME ratio=… cpu_ratio=… limit=…`.
+ * prints a table and ends with one line, `NAME ratio=… cpu_ratio=… limit=…`. The flags `--tls` and
+ * `--checksum` are read here, for all of them.
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { conditionLines, type Exceptions, setConditions } from './support/conditions.ts';
 
 interface Benchmark {
   /** The question, in a line. */
   readonly question: string;
+  readonly exceptions?: Exceptions;
   run(args: readonly string[]): Promise<void>;
 }
 
@@ -26,9 +29,14 @@ const load = async (name: string): Promise<Benchmark> =>
 
 const [name, ...args] = process.argv.slice(2);
 if (name !== undefined && names.includes(name)) {
-  await (await load(name)).run(args);
+  const benchmark = await load(name);
+  await using conditions = await setConditions(args);
+  // A document of JSON has to be the first thing in the output.
+  const head = args.includes('--json') ? process.stderr : process.stdout;
+  head.write(`${conditionLines(benchmark.exceptions).join('\n')}\n\n`);
+  await benchmark.run(conditions.rest);
 } else {
-  console.error('usage: npm run bench -- NAME [--pairs N] …\n');
+  console.error('usage: npm run bench -- NAME [--tls on|off] [--checksum on|off] …\n');
   for (const known of names) console.error(`  ${known.padEnd(16)} ${(await load(known)).question}`);
   process.exitCode = 2;
 }

@@ -9,6 +9,7 @@ import { groupBy } from '../src/base/collections/group-by.ts';
 import { threadSeconds } from '../src/base/io/thread-times.ts';
 import { MIB } from '../src/base/units.ts';
 import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import type { Exceptions } from './support/conditions.ts';
 import { numberOf } from './support/flags.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
@@ -26,6 +27,11 @@ import { startStores, type Stores } from './support/threads/stores.ts';
 import { residentBytes } from './support/usage.ts';
 
 export const question = 'Which thread would limit each path of data on a large host?';
+
+export const exceptions: Exceptions = {
+  tls: 'The rows `write`, `file` and `scattered` have a directory as their store. A mount reads a peer on its own host by the local socket.',
+  checksum: 'The hub has a SHA-256 in its place, and a directory has none.',
+};
 
 const COLUMNS = [
   '',
@@ -56,7 +62,6 @@ export async function run(args: readonly string[]): Promise<void> {
     args: [...args],
     options: {
       rows: { type: 'string', default: known.join() },
-      tls: { type: 'string', default: 'off,on' },
       files: { type: 'string', default: '8' },
       mib: { type: 'string', default: '128' },
       count: { type: 'string', default: '20000' },
@@ -77,18 +82,16 @@ export async function run(args: readonly string[]): Promise<void> {
       program: join(resolve(values.against), 'cli/main.js'),
       coreCount,
     });
-  const storesWith = (tls: boolean) =>
-    startStores(Number(values.files), Number(values.mib) * MIB, tls);
-
-  for (const tls of chosen(DATA_PATHS).length > 0 ? values.tls.split(',') : []) {
-    await using stores = await storesWith(tls === 'on');
+  if (chosen(DATA_PATHS).length > 0) {
+    const sizeBytes = numberOf('mib', values.mib) * MIB;
+    await using stores = await startStores(numberOf('files', values.files), sizeBytes);
     const lines = [COLUMNS];
     for (const path of chosen<DataPath>(DATA_PATHS)) {
       const measured = await linesOf(path, builds, stores, Number(values.rounds));
       for (const line of measured) console.error(line.join(' | '));
       lines.push(...measured);
     }
-    console.log(`\nµs of CPU time for a MiB, ${tls === 'on' ? 'with' : 'without'} TLS`);
+    console.log('µs of CPU time for a MiB');
     printTable(lines);
   }
   if (chosen(SMALL_WAYS).length > 0) {
@@ -155,7 +158,7 @@ async function linesOf(
 ): Promise<string[][]> {
   const build = builds[opened.length];
   if (build) {
-    await using bed = await startBed(build, stores, { env: path.env ?? {} });
+    await using bed = await startBed(build, stores, path.env);
     await using transfer = await path.open(bed);
     await costsOf(transfer, stores.bytes);
     const own = { name: build.name, transfer, costs: [] };

@@ -4,14 +4,15 @@ import { parseArgs } from 'node:util';
 import { epoch, type PeerId } from '../src/base/ids.ts';
 import { KIB, MIB } from '../src/base/units.ts';
 import { ObjectSet } from '../src/cli/sample/object-set.ts';
-import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import type { CacheUsage } from '../src/cache/segment-cache.ts';
 import { placementKey } from '../src/ring/hash-points.ts';
 import { Ring } from '../src/ring/ring.ts';
-import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
+import { type Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
+import { startBucket } from './support/bucket.ts';
 import { numberOf } from './support/flags.ts';
+import { startCluster } from './support/peers.ts';
 import { hostLine, printTable } from './support/report.ts';
 
 export const question = 'What do a rolling restart, a join and a lost host cost in full caches?';
@@ -64,12 +65,11 @@ export async function run(args: readonly string[]): Promise<void> {
   for (const { path } of KEPT)
     for (let at = 0; at < count; at++)
       objects.put(`${path.slice(ROOT.length + 1)}/${at}`, sizeBytes);
-  await using store = await startSampleStore({ bucket: 'bench', objects });
-  await using cluster = await Cluster.start({
+  await using store = await startBucket({ bucket: 'bench', objects });
+  await using cluster = await startCluster({
     program: values.program,
     peers: PEER_COUNT,
-    timers: 'default',
-    mounts: [`${ROOT},endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`],
+    mounts: [store.mount],
     // One cache file stays free.
     cacheCapacity: String((Math.ceil(cacheBytes / regionBytes) + 1) * regionBytes),
     env: {

@@ -1,7 +1,7 @@
 /**
- * The bare loader: what a load costs in Node at least. One thread signs each request, computes the
- * CRC32C of every block, writes past the page cache into one file, and syncs it every 50 ms. It has no
- * listing, index, catalogue or leader, and checks no response.
+ * The bare loader: what a load costs in Node at least. One thread signs each request, deciphers the response,
+ * computes the CRC32C of every block and the store's checksum, writes past the page cache into one file, and
+ * syncs it every 50 ms. It has no listing, index, catalogue or leader, and checks no response.
  *
  * It takes a {@link BareLoad} as a message, and replies when the bytes are synced.
  */
@@ -9,13 +9,16 @@ import { execFileSync } from 'node:child_process';
 import { createHash, createHmac } from 'node:crypto';
 import { constants, write } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { connect } from 'node:net';
+import * as net from 'node:net';
+import * as tls from 'node:tls';
+import { Crc64Nvme } from '../../src/base/checksums/io/crc64nvme.ts';
 import { KIB, MIB } from '../../src/base/units.ts';
 import { crc32cOf, foldingMemory } from '../../src/cache/io/checksums/folding-memory.ts';
 import { keyOf } from './far-server.ts';
 
 export interface BareLoad {
-  readonly port: number;
+  readonly endpoint: string;
+  readonly hasChecksum: boolean;
   readonly bucket: string;
   readonly count: number;
   readonly sizeBytes: number;
@@ -37,12 +40,13 @@ const PAGE_BYTES = 4 * KIB;
 const HEAD_MAX_BYTES = KIB;
 const SYNC_MS = 50;
 
-const memory = foldingMemory(CONNECTION_COUNT.small * MIB);
+const memory = foldingMemory(2 * CONNECTION_COUNT.small * MIB);
+const secureContext = tls.createSecureContext();
 
 process.on('message', (order: BareLoad) => void load(order).then(() => process.send?.('synced')));
 
 async function load(order: BareLoad): Promise<void> {
-  const { port, count, sizeBytes, path } = order;
+  const { count, sizeBytes, path } = order;
   const file = await open(path, constants.O_CREAT | constants.O_WRONLY | constants.O_DIRECT);
   execFileSync('fallocate', ['--length', String(count * inPages(sizeBytes)), path]);
   let syncing: Promise<void> | undefined;
@@ -52,10 +56,13 @@ async function load(order: BareLoad): Promise<void> {
   const parts = partsOf(order);
   const bufferBytes = Math.min(MIB, inPages(sizeBytes));
   const length = CONNECTION_COUNT[sizeBytes > PART_BYTES ? 'large' : 'small'];
-  const buffers = Array.from({ length }, (_, at) =>
-    memory.subarray(at * bufferBytes, (at + 1) * bufferBytes),
+  const bufferAt = (at: number): Buffer =>
+    memory.subarray(at * bufferBytes, (at + 1) * bufferBytes);
+  await Promise.all(
+    Array.from({ length }, (_, at) =>
+      receive(order, parts, [bufferAt(at), bufferAt(length + at)], file.fd),
+    ),
   );
-  await Promise.all(buffers.map((buffer) => receive(port, parts, buffer, file.fd)));
   clearInterval(timer);
   await syncing;
   await file.datasync();
@@ -72,15 +79,19 @@ function* partsOf({ bucket, count, sizeBytes }: BareLoad): Generator<Part, undef
   }
 }
 
-/** One connection, which takes parts until none is left. */
+/**
+ * One connection, which takes parts until none is left. It has a second buffer, because TLS goes on to deliver
+ * what it has received after the socket is paused.
+ */
 function receive(
-  port: number,
+  { endpoint, hasChecksum }: BareLoad,
   parts: Iterator<Part, undefined>,
-  buffer: Buffer,
+  [buffer, spare]: [Buffer, Buffer],
   fd: number,
 ): Promise<void> {
+  const crc64 = hasChecksum ? new Crc64Nvme() : undefined;
   const head = Buffer.alloc(HEAD_MAX_BYTES);
-  let [hasHead, missingBytes, heldBytes, position] = [false, 0, 0, 0];
+  let [hasHead, missingBytes, heldBytes, position, writeCount] = [false, 0, 0, 0, 0];
   return new Promise((resolve, reject) => {
     const request = (): void => {
       const { value: part } = parts.next();
@@ -104,18 +115,27 @@ function receive(
       if (missingBytes > 0 && heldBytes < buffer.length) return true;
       for (let at = 0; at < heldBytes; at += BLOCK_BYTES)
         crc32cOf(buffer.subarray(at, Math.min(heldBytes, at + BLOCK_BYTES)));
+      crc64?.update(buffer.subarray(0, heldBytes));
+      writeCount++;
       write(fd, buffer, 0, inPages(heldBytes), position, (error) => {
         if (error) reject(error);
-        else if (missingBytes === 0) request();
+        if (error || --writeCount > 0) return;
+        if (missingBytes === 0) request();
         socket.resume();
       });
+      if (missingBytes > 0) [buffer, spare] = [spare, buffer];
       position += heldBytes;
       heldBytes = 0;
       return false;
     };
     const onread = { buffer: room, callback: took };
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true, onread }, request);
-    socket.on('error', reject);
+    const { protocol, hostname: host, port } = new URL(endpoint);
+    const options = { host, port: Number(port), onread };
+    const socket =
+      protocol === 'https:'
+        ? tls.connect({ ...options, secureContext }, request)
+        : net.connect(options, request);
+    socket.setNoDelay().on('error', reject);
   });
 }
 

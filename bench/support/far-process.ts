@@ -1,7 +1,9 @@
-/** The process behind `far-store.ts`: its argument is `FarStoreOptions` as JSON; prints its endpoint. */
+/** The process behind `far-store.ts`: its argument is the server's options as JSON; prints its endpoint. */
 import { once } from 'node:events';
-import { FarServer, type FarStoreOptions } from './far-server.ts';
+import { type FarConditions, FarServer, type FarStoreOptions } from './far-server.ts';
 
-await using server = new FarServer(JSON.parse(process.argv[2] ?? '') as FarStoreOptions);
+await using server = new FarServer(
+  JSON.parse(process.argv[2] ?? '') as FarStoreOptions & FarConditions,
+);
 console.log(await server.listen());
 await once(process, 'SIGTERM');

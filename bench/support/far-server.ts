@@ -1,16 +1,19 @@
 /**
  * The sample store as if it were in a cloud: each response begins late, a connection has a top rate, and
  * some connections crawl. It shares the processor with what is measured, so it speaks HTTP on bare
- * sockets, and all objects are views of one buffer. Requests have no body.
+ * sockets, and all objects are views of one buffer. It ends TLS itself, since a proxy would copy every byte
+ * once more. Requests have no body.
  */
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { KIB, MIB } from '../../src/base/units.ts';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import * as tls from 'node:tls';
+import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { respond, type Bucket, type SampleReply } from '../../src/cli/sample/s3-response.ts';
 import { readRequest } from '../../src/cli/sample/s3-request.ts';
+import { crc64Of, s3Checksum, sameBytes } from './contents.ts';
+import { type KeyFiles, tlsOptionsOf } from './node-server.ts';
 
 export interface FarStoreOptions {
   readonly bucket: string;
@@ -28,6 +31,12 @@ export interface FarStoreOptions {
   readonly bad?: { readonly every: number; readonly bytesPerSecond: number } | undefined;
 }
 
+export interface FarConditions {
+  /** Undefined: it has no TLS. */
+  readonly keyFiles: KeyFiles | undefined;
+  readonly hasChecksum: boolean;
+}
+
 /** Since the last request for them, which also lets the count of connections begin anew. */
 export interface FarTotals {
   /** Bytes of objects that were written to sockets. */
@@ -42,7 +51,6 @@ export interface FarTotals {
 }
 
 export const TOTALS_PATH = '/_totals';
-const CONTENT = randomBytes(MIB);
 /** One write has what a connection may send in this time. */
 const PIECE = { ms: 50, minBytes: 8 * KIB };
 /** A shorter wait is not worth a timer. */
@@ -54,13 +62,12 @@ export function keyOf(number: number): string {
 }
 
 export class FarServer implements AsyncDisposable {
-  readonly #options: FarStoreOptions;
+  readonly #options: FarStoreOptions & FarConditions;
+  readonly #checksums: Bucket['checksums'];
   readonly #objects: ObjectSet;
   readonly #otherObjects: ObjectSet;
   readonly #sockets = new Set<Socket>();
-  readonly #server = createServer({ noDelay: true }, (socket) => {
-    this.#accept(socket);
-  });
+  readonly #server: Server;
   #totals: FarTotals = {
     sentBytes: 0,
     requestCount: 0,
@@ -72,8 +79,17 @@ export class FarServer implements AsyncDisposable {
   #connectionCount = 0;
   #runningCount = 0;
 
-  constructor(options: FarStoreOptions) {
+  constructor(options: FarStoreOptions & FarConditions) {
     this.#options = options;
+    const accept = (socket: Socket): void => {
+      this.#accept(socket);
+    };
+    this.#server = options.keyFiles
+      ? tls.createServer({ ...tlsOptionsOf(options.keyFiles), noDelay: true }, accept)
+      : createServer({ noDelay: true }, accept);
+    const value = options.hasChecksum ? crc64Of(sameBytes(0, options.sizeBytes)) : undefined;
+    const checksum = value === undefined ? undefined : s3Checksum(() => value);
+    this.#checksums = () => checksum;
     this.#objects = objectsOf(options.count, options.sizeBytes);
     this.#otherObjects = objectsOf(options.other?.count ?? 0, options.sizeBytes);
   }
@@ -81,7 +97,8 @@ export class FarServer implements AsyncDisposable {
   /** @returns the endpoint */
   async listen(): Promise<string> {
     await once(this.#server.listen(0, '127.0.0.1', BACKLOG), 'listening');
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    const { port } = this.#server.address() as AddressInfo;
+    return `${this.#options.keyFiles ? 'https' : 'http'}://127.0.0.1:${port}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -93,10 +110,10 @@ export class FarServer implements AsyncDisposable {
     const { bucket: name, other, bad, bytesPerSecond, responseMs, listMs } = this.#options;
     const isBad = ++this.#connectionCount % (bad?.every ?? Infinity) === 0;
     const sender = new Sender(socket, isBad && bad ? bad.bytesPerSecond : bytesPerSecond);
-    const { contentOf } = sender;
+    const [{ contentOf }, checksums] = [sender, this.#checksums];
     const buckets: readonly [Bucket, Bucket] = [
-      { name, objects: this.#objects, contentOf },
-      { name: other?.bucket ?? '', objects: this.#otherObjects, contentOf },
+      { name, objects: this.#objects, contentOf, checksums },
+      { name: other?.bucket ?? '', objects: this.#otherObjects, contentOf, checksums },
     ];
     let text = '';
     let isMet = false;
@@ -172,7 +189,7 @@ class Sender {
   }
 
   readonly contentOf: Bucket['contentOf'] = (_object, offset, length) =>
-    piecesOf(offset, length, Math.max(PIECE.minBytes, Math.ceil(this.#bytesPerMs * PIECE.ms)));
+    sameBytes(offset, length, Math.max(PIECE.minBytes, Math.ceil(this.#bytesPerMs * PIECE.ms)));
 
   /** @param paced absent for a document, which has no limit of rate */
   send(reply: SampleReply, delayMs: number, paced?: PacedBody): void {
@@ -203,15 +220,6 @@ class Sender {
       next();
       socket.uncork();
     }, delayMs);
-  }
-}
-
-function* piecesOf(offset: number, length: number, maxBytes: number): Generator<Uint8Array> {
-  for (let at = offset; at < offset + length;) {
-    const begin = at % CONTENT.length;
-    const piece = CONTENT.subarray(begin, begin + Math.min(maxBytes, offset + length - at));
-    at += piece.length;
-    yield piece;
   }
 }
 

@@ -28,7 +28,7 @@ def rest(place):
     peer = urllib3.PoolManager()
 
     def read(names):
-        url = f"http://{place.split(',')[0]}/v1/files/content?path=s3://{BUCKET}/"
+        url = f"{place.split(',')[0]}/v1/files/content?path=s3://{BUCKET}/"
         return sum(len(peer.request("GET", url + name).data) for name in names)
 
     return read
@@ -67,7 +67,11 @@ def boto3(place):
     from botocore.config import Config
 
     s3 = boto3.client(
-        "s3", endpoint_url=place, region_name="us-east-1", config=Config(signature_version=UNSIGNED)
+        "s3",
+        endpoint_url=place,
+        region_name="us-east-1",
+        config=Config(signature_version=UNSIGNED),
+        verify=os.environ.get("SSL_CERT_FILE"),
     )
     return lambda names: sum(
         len(s3.get_object(Bucket=BUCKET, Key=name)["Body"].read()) for name in names

@@ -1,10 +1,10 @@
 /** A sample store with any number of objects, which are computed and never stored. A PUT makes the next version. */
 import { EPOCH_MS, type VirtualObject } from '../../src/cli/sample/object-set.ts';
-import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
+import { startBucket } from './bucket.ts';
 
 export const IMAGES_ROOT = 's3://bench/data';
 
-export function imageKey(index: number): string {
+function imageKey(index: number): string {
   return `data/image-${String(index).padStart(9, '0')}.jpg`;
 }
 
@@ -36,9 +36,8 @@ export async function startImages(
       (index % Math.ceil(count / 10) === 0 ? version : 1) + (writeCounts.get(keyOf(index)) ?? 0),
     mtimeMs: EPOCH_MS,
   });
-  const store = await startSampleStore({
+  const store = await startBucket({
     bucket: 'bench',
-    port: 0,
     async intercept(request, proceed) {
       await resumed;
       if (request.method !== 'PUT') return proceed();
@@ -60,7 +59,7 @@ export async function startImages(
     },
   });
   return {
-    mount: `s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
+    mount: store.mount,
     pathOf: (index) => `s3://bench/${keyOf(index)}`,
     changeTen: () => (version += 1),
     hang() {

@@ -1,10 +1,11 @@
 /** Makes a cluster as old as its state can get, by real loads and writes in a bucket of other teams. */
 import { EPOCH_MS, type VirtualObject } from '../../src/cli/sample/object-set.ts';
-import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { RECENT_MAX_COUNT } from '../../src/cluster/state/apply/apply-change.ts';
 import { LOADED_MAX_COUNT } from '../../src/cluster/state/apply/apply-loaded.ts';
-import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
-import type { PeerApi } from '../../tests/support/peer-api.ts';
+import type { Peer } from '../../tests/support/peer-process.ts';
+import { ask } from './ask.ts';
+import { startBucket } from './bucket.ts';
+import { loadOn, restUrlOf } from './peers.ts';
 
 export const OTHERS = 's3://others';
 
@@ -21,7 +22,7 @@ export async function startOthers(): Promise<AsyncDisposable & { readonly mount:
       ? { key, sizeBytes: 1024, version: 1, mtimeMs: EPOCH_MS }
       : undefined;
   let listed = '';
-  const store = await startSampleStore({
+  const store = await startBucket({
     bucket: 'others',
     intercept(request, proceed) {
       if (request.method === 'DELETE') return { status: 204, headers: {}, body: [] };
@@ -34,54 +35,38 @@ export async function startOthers(): Promise<AsyncDisposable & { readonly mount:
     },
   });
   return {
-    mount: `${OTHERS},endpoint=${store.endpoint},region=us-east-1,credentials=anonymous,writes=through`,
+    mount: `${store.mount},writes=through`,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
 }
 
 /** Fills the lists of jobs, requests and loaded paths, and adds the snapshot directories. */
-export async function fillLists(api: PeerApi): Promise<void> {
-  await loadOthers(api, 'plain', LOADED_MAX_COUNT, {});
-  await loadOthers(api, 'published', SNAPSHOT_COUNT, { snapshot: true });
+export async function fillLists(peer: Peer): Promise<void> {
+  await loadOthers(peer, 'plain', LOADED_MAX_COUNT, {});
+  await loadOthers(peer, 'published', SNAPSHOT_COUNT, { snapshot: true });
 }
 
 /** Pushes all earlier changes out of the log, and leaves it full. */
-export async function fillLog(api: PeerApi): Promise<void> {
-  await deleteOthers(api, RECENT_MAX_COUNT + 1000);
+export async function fillLog(peer: Peer): Promise<void> {
+  await deleteOthers(peer, RECENT_MAX_COUNT + 1000);
 }
 
 export async function loadOthers(
-  api: PeerApi,
+  peer: Peer,
   name: string,
   count: number,
   options: object,
 ): Promise<void> {
-  await fewAtOnce(count, AT_ONCE.loads, async (at) => {
-    const { jobId } = await api.submit({
-      path: `${OTHERS}/${name}/${at}`,
-      replicas: 2,
-      ...options,
-    });
-    let job: JobStatus;
-    do job = await api.json('GET', `/v1/jobs/${jobId}?wait=2s`);
-    while (isActive(job.state));
-    if (job.state !== 'SUCCEEDED') throw new Error(JSON.stringify(job));
-  });
+  await fewAtOnce(count, AT_ONCE.loads, (at) =>
+    loadOn(peer, { path: `${OTHERS}/${name}/${at}`, replicas: 2, ...options }),
+  );
 }
 
-export async function deleteOthers(api: PeerApi, count: number): Promise<void> {
+export async function deleteOthers(peer: Peer, count: number): Promise<void> {
   await fewAtOnce(count, AT_ONCE.deletes, async (at) => {
     const path = `${OTHERS}/${DELETED}/${at % WRITTEN_DIRECTORY_COUNT}/${at}`;
-    await ask(`${api.url}/v1/writes?path=${path}`, { method: 'DELETE' });
+    await ask(`${restUrlOf(peer)}/v1/writes?path=${path}`, { method: 'DELETE' });
   });
-}
-
-/** @returns the body @throws unless the status is the expected one */
-export async function ask(url: string, init?: RequestInit, status = 200): Promise<string> {
-  const response = await fetch(url, init);
-  const text = await response.text();
-  if (response.status !== status) throw new Error(`${url}: ${response.status} ${text.slice(-500)}`);
-  return text;
 }
 
 export async function fewAtOnce(

@@ -1,49 +1,33 @@
-/** The process behind `origin.ts`: BUCKET PREFIX COUNT SIZE_BYTES [ETAG]; prints its endpoint. */
+/** The lister behind `origin.ts`: its argument is {@link Listed} as JSON; prints its endpoint. */
 import { once } from 'node:events';
+import type { ObjectSource } from '../../src/cli/sample/object-set.ts';
+import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { NumberedObjects } from '../../tests/support/sample-objects.ts';
-import type { ObjectSource, VirtualObject } from '../../src/cli/sample/object-set.ts';
-import { type Interceptor, startSampleStore } from '../../src/cli/sample/sample-store.ts';
+import { s3Checksum } from './contents.ts';
 
-const [bucket = '', prefix = '', count, sizeBytes, etag] = process.argv.slice(2);
-const numbered = new NumberedObjects({
-  prefix,
-  count: Number(count),
-  sizeBytes: Number(sizeBytes),
-});
+export interface Listed {
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly count: number;
+  readonly sizeBytes: number;
+  /** What nginx gives to every object. */
+  readonly etag: string;
+  readonly checksum: string | undefined;
+}
 
-/** SIGHUP gives the object in the middle its next version. */
-const changedKey = prefix + String(Number(count) >> 1).padStart(NumberedObjects.DIGITS, '0');
-let version = 1;
-process.on('SIGHUP', () => (version += 1));
-const current = (object: VirtualObject): VirtualObject =>
-  object.key === changedKey ? { ...object, version } : object;
+const { bucket, etag, checksum, ...shape } = JSON.parse(process.argv[2] ?? '') as Listed;
+const numbered = new NumberedObjects(shape);
 const objects: ObjectSource = {
   find(key) {
     const object = numbered.find(key);
-    return object && current(object);
+    return object && { ...object, etag };
   },
   *following(after) {
-    for (const object of numbered.following(after)) yield current(object);
+    for (const object of numbered.following(after)) yield { ...object, etag };
   },
 };
+const sum = checksum === undefined ? undefined : s3Checksum(() => checksum);
 
-/** Listings tell the ETag that another server gives to all objects. */
-const withEtag: Interceptor = async (request, proceed) => {
-  const reply = proceed();
-  if (request.operation !== 'list' || etag === undefined) return reply;
-  const pieces: Uint8Array[] = [];
-  for await (const piece of reply.body) pieces.push(piece);
-  const xml = Buffer.concat(pieces)
-    .toString()
-    .replaceAll(/<ETag>[^<]*<\/ETag>/g, `<ETag>&quot;${etag}&quot;</ETag>`);
-  const body = Buffer.from(xml);
-  return {
-    ...reply,
-    headers: { ...reply.headers, 'content-length': `${body.length}` },
-    body: [body],
-  };
-};
-
-await using store = await startSampleStore({ bucket, objects, intercept: withEtag });
+await using store = await startSampleStore({ bucket, objects, checksums: () => sum });
 console.log(store.endpoint);
 await once(process, 'SIGTERM');

@@ -8,8 +8,6 @@ import { cpuSeconds, peakBytes, resetPeaks } from './usage.ts';
 export interface Work {
   readonly bytes: number;
   readonly objects: number;
-  /** Objects that were compared with a checksum of their store, where it knows. */
-  readonly checkedObjects?: number;
   /** Of a program that `run` started, where it knows. */
   readonly peakBytes?: number;
 }

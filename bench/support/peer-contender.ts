@@ -3,28 +3,22 @@
  * is durable: every segment is synced before its owner acknowledges it.
  */
 import { execFile } from 'node:child_process';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { cleanEnvironment } from '../../tests/support/child.ts';
 import { freePort } from '../../tests/support/free-port.ts';
 import type { SubmitRequest } from '../../tests/support/peer-api.ts';
 import { Peer } from '../../tests/support/peer-process.ts';
-import { waitFor } from '../../tests/support/wait-for.ts';
+import { clientEnv, peerEnv } from './conditions.ts';
 import type { Origin } from './origin.ts';
-import type { Contender, Work } from './pairs.ts';
+import type { Contender } from './pairs.ts';
+import { expectCompared, restUrlOf, runJob } from './peers.ts';
 
 const PROGRAM = join(process.cwd(), 'dist/cli/main.js');
 const PROFILED_PROGRAM = join(import.meta.dirname, 'profiled-peer.js');
-const LOAD_DEADLINE_MS = 900_000;
-/** Shorter than the deadline of a request. */
-const WAIT = '5s';
 
-export interface LoadSource extends Pick<
-  Origin,
-  'count' | 'sizeBytes' | 'mount' | 'path' | 'caCert'
-> {
+export interface LoadSource extends Pick<Origin, 'count' | 'sizeBytes' | 'mount' | 'path'> {
   /** The variables that the mount needs. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -41,6 +35,8 @@ export interface PeerContenderOptions {
   readonly profileFolder?: string | undefined;
   /** Load with `ringload load`, whose start counts. Default: through the REST API. */
   readonly byCommand?: boolean;
+  /** The peer does not compare the store's checksum. */
+  readonly ignoresChecksum?: boolean;
   /** Loaded before the clock starts, so that the peer's code is compiled. */
   readonly warmUp?: Pick<LoadSource, 'count' | 'mount' | 'path'>;
   /** Further members of the load's request. */
@@ -53,14 +49,21 @@ export function peerContender(options: PeerContenderOptions): Contender {
   const { origin, segmentSizeBytes, profileFolder, name = 'ringload', byCommand } = options;
   const program = profileFolder === undefined ? (options.program ?? PROGRAM) : PROFILED_PROGRAM;
   const folder = join(options.folder, 'peer');
-  const { warmUp } = options;
+  const { warmUp, ignoresChecksum = false } = options;
+  const mount = `${origin.mount}${ignoresChecksum ? ',responseChecksums=ignore' : ''}`;
   const count = origin.count + (warmUp?.count ?? 0);
   const capacity = Math.max(2 ** 30, Math.ceil(count * origin.sizeBytes * 1.5) + 2 ** 30);
   let peer: Peer | undefined;
+  let isLoaded = false;
   const cleanUp = async (): Promise<void> => {
-    await peer?.stop();
-    peer = undefined;
-    await rm(folder, { recursive: true, force: true });
+    try {
+      if (isLoaded && !ignoresChecksum)
+        expectCompared(origin.path, await peer?.api.newestJobOf(origin.path));
+    } finally {
+      await peer?.stop();
+      [peer, isLoaded] = [undefined, false];
+      await rm(folder, { recursive: true, force: true });
+    }
   };
   return {
     name,
@@ -70,8 +73,6 @@ export function peerContender(options: PeerContenderOptions): Contender {
       await cleanUp();
       const dataDir = join(folder, 'data');
       await mkdir(dataDir, { recursive: true });
-      const trusted = join(folder, 'ca.pem');
-      if (origin.caCert !== undefined) await writeFile(trusted, origin.caCert);
       peer = new Peer({
         index: 0,
         program,
@@ -79,53 +80,34 @@ export function peerContender(options: PeerContenderOptions): Contender {
         restPort: await freePort(),
         dataPort: await freePort(),
         join: [],
-        mounts: [origin.mount, ...(warmUp ? [warmUp.mount] : [])],
+        mounts: [mount, ...(warmUp ? [warmUp.mount] : [])],
         args: ['--cache-dir', `${join(folder, 'cache')}=${capacity}`, '--log-level', 'warn'],
         env: {
+          ...peerEnv(),
           ...origin.env,
           ...(profileFolder !== undefined && { BENCH_PROFILE_FOLDER: profileFolder }),
-          ...(origin.caCert !== undefined && { NODE_EXTRA_CA_CERTS: trusted }),
         },
       });
       await peer.start();
       await peer.waitReady();
-      if (warmUp) await loadOn(peer, { path: warmUp.path, segmentSize: segmentSizeBytes });
+      if (warmUp) await runJob(peer, { path: warmUp.path, segmentSize: segmentSizeBytes });
     },
     run: async () => {
       if (peer === undefined) throw new Error('no peer was prepared');
       if (byCommand === true) {
-        const peerFlag = `--peer=${peer.restUrl.replace('http://', '')}`;
-        const words = ['load', origin.path, '--quiet', peerFlag];
+        const words = ['load', origin.path, '--quiet', '--peer', restUrlOf(peer)];
         await promisify(execFile)(process.execPath, [options.program ?? PROGRAM, ...words], {
-          env: cleanEnvironment(),
+          env: cleanEnvironment(clientEnv()),
         });
+        isLoaded = true;
         return { bytes: origin.count * origin.sizeBytes, objects: origin.count };
       }
       const request = { path: origin.path, segmentSize: segmentSizeBytes, ...options.request };
       const endOtherWork = options.beside?.(peer);
-      return loadOn(peer, request).finally(endOtherWork);
+      const { counters, amplification } = await runJob(peer, request).finally(endOtherWork);
+      if (amplification !== 1) throw new Error(`the amplification is ${amplification}, not 1`);
+      isLoaded = true;
+      return { bytes: counters.loadedBytes, objects: counters.loadedFiles };
     },
   };
-}
-
-async function loadOn(peer: Peer, request: SubmitRequest): Promise<Work> {
-  const { api } = peer;
-  const { jobId } = await api.submit(request);
-  const job = await waitFor(
-    async () => {
-      const status = await api.json<JobStatus>('GET', `/v1/jobs/${jobId}?wait=${WAIT}`);
-      return status.endedAtMs === undefined ? undefined : status;
-    },
-    {
-      what: 'the load to end',
-      deadlineMs: LOAD_DEADLINE_MS,
-      intervalMs: 0,
-      context: () => peer.logs(),
-    },
-  );
-  const { counters, state, failure, amplification } = job;
-  if (state !== 'SUCCEEDED') throw new Error(`the load ${state}: ${failure?.message ?? ''}`);
-  if (amplification !== 1) throw new Error(`the amplification is ${amplification}, not 1`);
-  const { loadedBytes, loadedFiles, checkedFiles } = counters;
-  return { bytes: loadedBytes, objects: loadedFiles, checkedObjects: checkedFiles };
 }

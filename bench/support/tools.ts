@@ -1,149 +1,80 @@
 /**
  * Programs that people load with today, as contenders: each brings all objects of an origin into
- * files of a new folder, with its own defaults where they are meant for speed. The clock runs
+ * files of a new folder, with its own defaults, and checks the store's certificate. The clock runs
  * until the files are synced: what is still in the page cache is not loaded.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { cleanEnvironment } from '../../tests/support/child.ts';
+import { clientEnv } from './conditions.ts';
 import { isExecutable } from './executable.ts';
 import { type Origin, ORIGIN_BUCKET } from './origin.ts';
 import type { Contender, Work } from './pairs.ts';
 import { peakBytes } from './usage.ts';
 
 /** Where `bench/install-tools.sh` puts them. */
-const TOOLS = join(process.cwd(), '.cache/bench-tools/bin');
+const HOME = join(process.cwd(), '.cache/bench-tools');
 const PEAK_INTERVAL_MS = 50;
-/** Arguments that a command line surely takes. */
-const FILES_PER_SYNC = 1_000;
 
 export interface Tool {
   readonly name: string;
-  /** It cannot be told to trust a certificate of ours. */
-  readonly isPlainOnly?: boolean;
   /** Prints its version on the first line. */
   readonly version: readonly [program: string, ...args: string[]];
   readonly command: (origin: ToolOrigin, target: string) => readonly [string, ...string[]];
-  /** Further arguments, in place of defaults that are not meant for speed. */
-  readonly tuning?: readonly string[];
 }
 
-type ToolOrigin = Pick<Origin, 'endpoint' | 'tls' | 'keyOf' | 'count' | 'sizeBytes'>;
+type ToolOrigin = Pick<Origin, 'endpoint' | 'count' | 'sizeBytes'>;
 
 /** A program was ended because it took too long. */
 export class TimeIsUp extends Error {}
 
 const CRT_COPY = join(process.cwd(), 'bench/support/crt-copy.py');
 
-/** AWS's client in C, called from Python. It is installed if it tells its version. */
-export const CRT: Tool = {
-  name: 'awscrt',
-  isPlainOnly: true,
-  version: ['python3', CRT_COPY, '--version'],
+export const S5CMD: Tool = {
+  name: 's5cmd',
+  version: ['s5cmd', 'version'],
   command: ({ endpoint }, target) => [
-    'python3',
-    CRT_COPY,
-    new URL(endpoint).host,
-    ORIGIN_BUCKET,
-    target,
+    's5cmd',
+    ...['--log', 'error', '--no-sign-request', '--endpoint-url', endpoint],
+    ...['cp', `s3://${ORIGIN_BUCKET}/*`, `${target}/`],
   ],
 };
 
-const TOOLS_BY_PREFERENCE: readonly Tool[] = [
-  {
-    name: 's5cmd',
-    version: ['s5cmd', 'version'],
-    command: ({ endpoint, tls }, target) => [
-      's5cmd',
-      ...(tls ? ['--no-verify-ssl'] : []),
-      ...['--log', 'error', '--no-sign-request', '--endpoint-url', endpoint],
-      ...['cp', `s3://${ORIGIN_BUCKET}/*`, `${target}/`],
-    ],
-  },
+export const TOOLS: readonly Tool[] = [
+  S5CMD,
   {
     name: 'rclone',
     version: ['rclone', 'version'],
-    command: ({ endpoint, tls }, target) => [
+    command: ({ endpoint }, target) => [
       'rclone',
-      ...(tls ? ['--no-check-certificate'] : []),
       ...['copy', '--config', '/dev/null', '--s3-provider', 'Other', '--s3-endpoint', endpoint],
       ...['--s3-region', 'us-east-1', `:s3:${ORIGIN_BUCKET}`, target],
     ],
-    // The origin's ETags are no MD5 of the contents; the others do not compare them either.
-    tuning: ['--ignore-checksum', '--transfers', '16'],
   },
   {
-    name: 'aws s3 cp',
-    version: ['aws', '--version'],
-    command: ({ endpoint, tls }, target) => [
-      'aws',
-      ...(tls ? ['--no-verify-ssl'] : []),
-      ...['s3', 'cp', '--recursive', '--no-sign-request', '--only-show-errors'],
-      ...['--endpoint-url', endpoint, `s3://${ORIGIN_BUCKET}/`, target],
-    ],
-  },
-  {
-    // Its `warmup` reads only what JuiceFS itself has stored; this is its way to plain objects.
-    name: 'juicefs',
-    isPlainOnly: true,
-    version: ['juicefs', '--version'],
-    command: ({ endpoint }, target) => [
-      'juicefs',
-      ...['sync', '--threads', '16', '--log-level', 'error'],
-      ...[
-        `minio://any:any@${endpoint.replace(/^https?:\/\//, '')}/${ORIGIN_BUCKET}/`,
-        `${target}/`,
-      ],
-    ],
-  },
-  {
-    name: 'curl',
-    version: ['curl', '--version'],
-    command: (origin, target) => {
-      const [first, last] = [origin.keyOf(0), origin.keyOf(origin.count - 1)];
-      const digits = `[${first.replace(/\D/g, '')}-${last.replace(/\D/g, '')}]`;
-      const url = `${origin.endpoint}/${ORIGIN_BUCKET}/${first.replace(/\d+$/, digits)}`;
-      return [
-        'curl',
-        ...(origin.tls ? ['--insecure'] : []),
-        ...['--silent', '--show-error', '--fail', '--parallel', '--parallel-max', '64'],
-        ...['--create-dirs', '--output', `${target}/#1`, url],
-      ];
-    },
+    // AWS's client in C, called from Python.
+    name: 'awscrt',
+    version: ['python3', CRT_COPY, '--version'],
+    command: ({ endpoint }, target) => ['python3', CRT_COPY, endpoint, ORIGIN_BUCKET, target],
   },
 ];
 
-/** Installed ones of these, or of all, the yardstick of the targets first. @throws for no tool */
-export function installedTools(names?: readonly string[]): readonly Tool[] {
-  return toolsNamed(names).filter(({ version: [program] }) => pathOf(program) !== undefined);
+/** Undefined: it is not installed. */
+export async function versionOf(tool: Tool): Promise<string | undefined> {
+  const [program, ...args] = tool.version;
+  const result = await runProgram(program, args).catch(() => undefined);
+  const text = result?.stdout.split('\n')[0]?.trim();
+  return text === undefined || text.startsWith(tool.name) ? text : `${tool.name} ${text}`;
 }
 
-export function missingTools(names?: readonly string[]): readonly string[] {
-  const installed = installedTools(names);
-  return toolsNamed(names).flatMap((tool) => (installed.includes(tool) ? [] : [tool.name]));
-}
-
-function toolsNamed(names: readonly string[] | undefined): readonly Tool[] {
-  const known = TOOLS_BY_PREFERENCE.map(({ name }) => name);
-  const foreign = names?.find((name) => !known.includes(name));
-  if (foreign !== undefined) throw new Error(`no tool ${foreign}: there are ${known.join(', ')}`);
-  return TOOLS_BY_PREFERENCE.filter(({ name }) => names?.includes(name) ?? true);
-}
-
-export async function versionOf({ name, version: [program, ...args] }: Tool): Promise<string> {
-  const { stdout } = await runProgram(program, args);
-  const text = stdout.split('\n')[0]?.trim() ?? '';
-  return text.startsWith(name) ? text : `${name} ${text}`;
-}
-
-export function toolContender(tool: Tool, origin: Origin, folder: string): Contender {
-  return programContender(
-    tool.name,
-    (target) => [...tool.command(origin, target), ...(tool.tuning ?? [])],
-    folder,
-  );
+/** The path of the program. @throws if it is not installed */
+export function s5cmdProgram(): string {
+  const path = pathOf(S5CMD.name);
+  if (path !== undefined) return path;
+  throw new Error('this benchmark needs s5cmd, which bench/install-tools.sh installs');
 }
 
 /**
@@ -178,28 +109,6 @@ export function plainContender(
       if (bytes !== work.bytes)
         throw new Error(`${tool.name} has left ${bytes} of ${work.bytes} bytes`);
     },
-  };
-}
-
-/** @param command brings the objects into the folder `target` */
-export function programContender(
-  name: string,
-  command: (target: string) => readonly [string, ...string[]],
-  folder: string,
-): Contender {
-  const target = join(folder, name.replaceAll(' ', '-'));
-  return {
-    name,
-    prepare: async () => {
-      await rm(target, { recursive: true, force: true });
-      await mkdir(target, { recursive: true });
-    },
-    run: async () => {
-      const [program, ...args] = command(target);
-      const { peakBytes: peak } = await runProgram(program, args);
-      return { ...(await syncFiles(target)), peakBytes: peak };
-    },
-    cleanUp: () => rm(target, { recursive: true, force: true }),
   };
 }
 
@@ -239,15 +148,6 @@ export function fioContender(bytes: number, folder: string): Contender | undefin
   };
 }
 
-/** Syncs every file and says what is there. */
-async function syncFiles(folder: string): Promise<Work> {
-  const files = await filesIn(folder);
-  for (let at = 0; at < files.length; at += FILES_PER_SYNC) {
-    await runProgram('sync', files.slice(at, at + FILES_PER_SYNC));
-  }
-  return workIn(files);
-}
-
 async function filesIn(folder: string): Promise<string[]> {
   return (await readdir(folder, { recursive: true, withFileTypes: true }))
     .filter((entry) => entry.isFile())
@@ -260,8 +160,14 @@ async function workIn(files: readonly string[]): Promise<Work> {
   return { bytes, objects: files.length };
 }
 
+/** The `s5cmd` that pip puts into `bin` is a script, which would add the start of Python to each run. */
 function pathOf(program: string): string | undefined {
-  const folders = [TOOLS, ...(process.env['PATH'] ?? '').split(delimiter)];
+  const pythons = existsSync(join(HOME, 'lib')) ? readdirSync(join(HOME, 'lib')) : [];
+  const folders = [
+    ...pythons.map((python) => join(HOME, 'lib', python, 'site-packages/s5cmd/bin')),
+    join(HOME, 'bin'),
+    ...(process.env['PATH'] ?? '').split(delimiter),
+  ];
   return folders.map((folder) => join(folder, program)).find(isExecutable);
 }
 
@@ -273,7 +179,7 @@ async function runProgram(
 ): Promise<{ stdout: string; peakBytes: number }> {
   const child = spawn(pathOf(program) ?? program, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: cleanEnvironment({ AWS_REGION: 'us-east-1' }),
+    env: cleanEnvironment({ ...clientEnv(), AWS_REGION: 'us-east-1' }),
     ...(limitMs !== undefined && { timeout: limitMs, killSignal: 'SIGKILL' }),
   });
   let stdout = '';

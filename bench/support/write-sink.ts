@@ -1,32 +1,39 @@
 /**
- * A process that takes the writes of S3, keeps only their sizes, and prints its port. All connections
- * share the bytes per second of its argument.
+ * A process that takes the writes of S3, keeps only their sizes, and prints its port. All connections share the
+ * bytes per second of its first argument. With a second one, which is `KeyFiles` as JSON, it has TLS.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import * as https from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
+import { type KeyFiles, tlsOptionsOf } from './node-server.ts';
 
 /** The line may be so far ahead, or behind: timers are coarse. */
 const SLACK_MS = 10;
 const MODIFIED = new Date().toUTCString();
-const bytesPerMs = Number(process.argv[2]) / 1000;
+const [bytesPerSecond, keyFiles] = process.argv.slice(2);
+const bytesPerMs = Number(bytesPerSecond) / 1000;
 let freeAtMs = 0;
 /** By path. A FUSE mount asks for a file after its upload in parts, and sends it again if it is missing. */
 const sizes = new Map<string, number>();
 /** By path: the bytes of the parts of the open upload. */
 const partBytes = new Map<string, number>();
 
-/** @returns the length of the body */
-async function receive(request: IncomingMessage): Promise<number> {
+/** TLS delivers 16 KiB at a time, so a promise for each piece would make this process the limit. */
+function receive(request: IncomingMessage, response: ServerResponse): void {
   let length = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
+  request.on('data', (chunk: Buffer) => {
     length += chunk.length;
     const nowMs = performance.now();
     freeAtMs = Math.max(freeAtMs, nowMs - SLACK_MS) + chunk.length / bytesPerMs;
-    if (freeAtMs > nowMs + SLACK_MS) await delay(freeAtMs - nowMs);
-  }
-  return length;
+    if (freeAtMs <= nowMs + SLACK_MS) return;
+    request.pause();
+    setTimeout(() => request.resume(), freeAtMs - nowMs);
+  });
+  request.on('error', () => response.destroy());
+  request.on('end', () => {
+    respond(request, length, response);
+  });
 }
 
 function documentFor({ method, url = '' }: IncomingMessage): string {
@@ -55,13 +62,9 @@ function respond(request: IncomingMessage, length: number, response: ServerRespo
   else response.writeHead(200, { 'content-length': size, 'last-modified': MODIFIED }).end();
 }
 
-const server = createServer((request, response) => {
-  receive(request).then(
-    (length) => {
-      respond(request, length, response);
-    },
-    () => response.destroy(),
-  );
-}).listen(0, '127.0.0.1');
-await once(server, 'listening');
+const server =
+  keyFiles === undefined
+    ? createServer(receive)
+    : https.createServer(tlsOptionsOf(JSON.parse(keyFiles) as KeyFiles), receive);
+await once(server.listen(0, '127.0.0.1'), 'listening');
 console.log((server.address() as AddressInfo).port);

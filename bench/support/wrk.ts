@@ -10,6 +10,8 @@ import { promisify } from 'node:util';
 import { isExecutable } from './executable.ts';
 
 export const WRK_PROGRAM = '/usr/bin/wrk';
+/** For the head of a report. */
+export const WRK_EXCEPTION = 'wrk checks the certificate of no server.';
 const THREAD_COUNT = 2;
 
 /** What may be asked for: `slots` ranges of one resource. */

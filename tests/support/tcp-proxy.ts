@@ -46,8 +46,6 @@ export interface Faults {
   /** Of each connection. */
   readonly bandwidthBytesPerSecond?: number;
   readonly line?: Line;
-  /** In place of {@link HELD_MAX_BYTES}. */
-  readonly heldMaxBytes?: number;
   /** Chunks are cut into slices of that many bytes, each written by itself. */
   readonly sliceBytes?: number;
   /** Pause between two slices. Default 0. */
@@ -301,7 +299,7 @@ class SpoiltStream {
   }
 
   get #isFull(): boolean {
-    return this.#heldBytes >= (this.#faults.heldMaxBytes ?? HELD_MAX_BYTES);
+    return this.#heldBytes >= HELD_MAX_BYTES;
   }
 
   #enqueue(bytes: Buffer): void {

@@ -95,7 +95,7 @@ test('bench: the far store serves ranges, holds back a bad connection, and count
   const sizeBytes = 3_000_000;
   await using server = new FarServer({
     ...{ bucket: 'b', count: 1, sizeBytes, responseMs: 1, listMs: 1, bytesPerSecond: 1e9 },
-    bad: { every: 3, bytesPerSecond: 1 },
+    ...{ bad: { every: 3, bytesPerSecond: 1 }, keyFiles: undefined, hasChecksum: false },
   });
   const endpoint = await server.listen();
   const ask = async (path: string, headers = {}): Promise<IncomingMessage> => {

@@ -1,6 +1,6 @@
 /**
  * Alluxio 2.9: a master, a worker with one cache tier on the disk, and the proxy for S3 clients. It is
- * loaded by a load job and read through the proxy.
+ * loaded by a load job and read through the proxy. It reads the store with TLS, but has none for its own ports.
  *
  * Its Java machines compile while they work, so the first loads take several times as long as later ones.
  * It is therefore loaded and read a few times before anything is measured.
@@ -13,6 +13,7 @@ import { promisify } from 'node:util';
 import { Child, cleanEnvironment } from '../../../tests/support/child.ts';
 import { freePort } from '../../../tests/support/free-port.ts';
 import { waitFor } from '../../../tests/support/wait-for.ts';
+import { conditions } from '../conditions.ts';
 import { isExecutable } from '../executable.ts';
 import { type Origin, ORIGIN_BUCKET } from '../origin.ts';
 import { CommandedChild } from './commanded-child.ts';
@@ -21,6 +22,7 @@ import type { CacheSystem, SystemKind } from './system.ts';
 const LIBRARIES = join(process.cwd(), '.cache/bench-tools/alluxio');
 const CLIENT = join(process.cwd(), 'bench/support/systems/AlluxioClient.java');
 const JAVA = '/usr/bin/java';
+const KEYTOOL = '/usr/bin/keytool';
 const START_DEADLINE_MS = 60_000;
 /** Rounds before the measurement: until one is hardly faster than the best before. */
 const WARM_UP_MIN_ROUNDS = 3;
@@ -153,6 +155,7 @@ async function settingsOf(origin: Origin, folder: string): Promise<Settings> {
     workerPort,
     proxyPort,
     properties: {
+      ...(await trustIn(folder)),
       'alluxio.home': folder,
       'alluxio.logs.dir': join(folder, 'logs'),
       'alluxio.master.hostname': host,
@@ -188,6 +191,18 @@ async function settingsOf(origin: Origin, folder: string): Promise<Settings> {
       's3a.secretKey': 'any',
     },
   };
+}
+
+/** The properties with which Java trusts the store. */
+async function trustIn(folder: string): Promise<Readonly<Record<string, string>>> {
+  const { certificates } = conditions();
+  if (!certificates) return {};
+  const [file, password] = [join(folder, 'authorities.p12'), 'benchmark'];
+  await promisify(execFile)(KEYTOOL, [
+    ...['-importcert', '-noprompt', '-file', certificates.caFile],
+    ...['-keystore', file, '-storepass', password],
+  ]);
+  return { 'javax.net.ssl.trustStore': file, 'javax.net.ssl.trustStorePassword': password };
 }
 
 const LOG4J_1 = `log4j.rootLogger=WARN, out

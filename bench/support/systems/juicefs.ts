@@ -5,13 +5,15 @@
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { copyFile, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Child, cleanEnvironment } from '../../../tests/support/child.ts';
 import { freePort } from '../../../tests/support/free-port.ts';
 import { waitFor } from '../../../tests/support/wait-for.ts';
 import { presign } from '../../../tests/http/s3/presign.ts';
+import { ask } from '../ask.ts';
+import { conditions, urlOf } from '../conditions.ts';
 import { isExecutable } from '../executable.ts';
 import { fastFolder } from '../nginx.ts';
 import { ORIGIN_BUCKET } from '../origin.ts';
@@ -33,7 +35,8 @@ export const juicefs: SystemKind = {
     const cacheDir = join(folder, 'cache');
     const mountPoint = join(folder, 'mnt');
     const meta = `sqlite3://${join(folder, 'meta.db')}`;
-    const env = cleanEnvironment({ ...KEYS, VOLUME: meta });
+    await giveCertificate(folder);
+    const env = cleanEnvironment({ ...KEYS, VOLUME: meta, HOME: folder });
     const run = async (...args: string[]): Promise<void> => {
       await promisify(execFile)(PROGRAM, [...args, '--log-level', 'error'], { env });
     };
@@ -50,8 +53,7 @@ export const juicefs: SystemKind = {
       '--trash-days',
       '0',
     );
-    const source = `minio://any:any@${new URL(origin.endpoint).host}/${ORIGIN_BUCKET}/`;
-    await run('sync', '--threads', '16', source, `jfs://VOLUME/${ORIGIN_BUCKET}/`);
+    await run('sync', '--threads', '16', `${origin.directory}/`, `jfs://VOLUME/${ORIGIN_BUCKET}/`);
     const start = (...args: string[]): Promise<Child> =>
       Child.start({ command: PROGRAM, args: [...args, ...cache, '--log-level', 'warn'], env });
     const mount = await start('mount', meta, mountPoint);
@@ -65,7 +67,7 @@ export const juicefs: SystemKind = {
     return {
       name: 'juicefs',
       pids: () => [mount.pid, ...(gateway ? [gateway.pid] : [])],
-      endpoint: `http://${host}`,
+      endpoint: urlOf(host),
       targetOf: (number) =>
         presign({
           host,
@@ -81,17 +83,10 @@ export const juicefs: SystemKind = {
       open: async () => {
         await gateway?.stop();
         gateway = await start('gateway', meta, host);
-        await waitFor(
-          () =>
-            fetch(`http://${host}/`).then(
-              () => true,
-              () => false,
-            ),
-          {
-            what: 'the gateway of JuiceFS to listen',
-            context: () => gateway?.logs() ?? '',
-          },
-        );
+        await waitFor(() => ask(`${urlOf(host)}/`, { status: 403 }), {
+          what: 'the gateway of JuiceFS to listen',
+          context: () => gateway?.logs() ?? '',
+        });
       },
       empty: () => run('warmup', '--evict', files),
       [Symbol.asyncDispose]: async () => {
@@ -103,3 +98,13 @@ export const juicefs: SystemKind = {
     };
   },
 };
+
+/** The gateway is MinIO's, which has TLS if it finds these files in its home. */
+async function giveCertificate(home: string): Promise<void> {
+  const { certificates } = conditions();
+  if (!certificates) return;
+  const folder = join(home, '.minio/certs');
+  await mkdir(folder, { recursive: true });
+  await copyFile(certificates.certFile, join(folder, 'public.crt'));
+  await copyFile(certificates.keyFile, join(folder, 'private.key'));
+}

@@ -14,8 +14,7 @@ export const nginxCache: SystemKind = {
   missing: () =>
     isNginxInstalled() && isWrkInstalled() ? undefined : 'nginx or wrk is not installed',
   async start(origin, folder) {
-    const start = (): Promise<Nginx> =>
-      startNginx({ root: '/', sliceCacheOf: origin.endpoint, cachesWhole: true });
+    const start = (): Promise<Nginx> => startNginx({ serves: { cacheOf: origin.endpoint } });
     let nginx = await start();
     let pids = await nginx.pids();
     const targetOf = (number: number): string => `/${ORIGIN_BUCKET}/${origin.keyOf(number)}`;

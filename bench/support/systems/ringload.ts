@@ -4,14 +4,12 @@ import { join } from 'node:path';
 import { fillCache } from '../../../tests/support/fill-cache.ts';
 import { freePort } from '../../../tests/support/free-port.ts';
 import { Peer } from '../../../tests/support/peer-process.ts';
-import { waitFor } from '../../../tests/support/wait-for.ts';
+import { peerEnv } from '../conditions.ts';
 import { ORIGIN_BUCKET } from '../origin.ts';
+import { freeOn, loadOn, s3UrlOf } from '../peers.ts';
 import type { SystemKind } from './system.ts';
 
 const PROGRAM = join(process.cwd(), 'dist/cli/main.js');
-const POLL_MS = 20;
-const DEADLINE_MS = 600_000;
-
 const RESIDENT_BYTES = 1024;
 
 /** @param residentCount number of other objects that its cache already has */
@@ -35,7 +33,7 @@ export const ringloadWith = (residentCount: number): SystemKind => ({
       join: [],
       mounts: [origin.mount, `file://${others}`],
       args: ['--cache-dir', `${cache.path}=${capacity}`, '--log-level', 'warn'],
-      env: {},
+      env: peerEnv(),
     });
     await peer.start();
     await peer.waitReady();
@@ -50,28 +48,12 @@ export const ringloadWith = (residentCount: number): SystemKind => ({
     return {
       name: 'ringload',
       pids: () => [peer.pid],
-      endpoint: peer.s3Url,
+      endpoint: s3UrlOf(peer),
       targetOf: (number) => `/${ORIGIN_BUCKET}/${origin.keyOf(number)}`,
       load: async () => {
-        const { jobId } = await peer.api.submit({ path });
-        const job = await waitFor(
-          async () => {
-            const status = await peer.api.job(jobId);
-            return status.endedAtMs === undefined ? undefined : status;
-          },
-          { what: 'the load to end', deadlineMs: DEADLINE_MS, intervalMs: POLL_MS },
-        );
-        if (job.state !== 'SUCCEEDED') throw new Error(`the load ${job.state}`);
+        await loadOn(peer, { path });
       },
-      empty: async () => {
-        const response = await fetch(`${peer.restUrl}/v1/cache/free`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json' },
-          body: JSON.stringify({ path }),
-        });
-        const text = await response.text();
-        if (!response.ok) throw new Error(`the free answered ${response.status}: ${text}`);
-      },
+      empty: () => freeOn(peer, path),
       [Symbol.asyncDispose]: () => peer.stop().then(() => undefined),
     };
   },

@@ -1,4 +1,4 @@
-/** What `load-peers` and `read-peers` need of a cache that stands between a store and its readers. */
+/** What `read-peers` needs of a cache that stands between a store and its readers. */
 import type { Origin } from '../origin.ts';
 
 export interface CacheSystem extends AsyncDisposable {

@@ -1,11 +1,11 @@
 /** One member of one build, which believes in a given number of cores, and what is done with it. */
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Folder, ringload } from '../../../tests/fuse/folder.ts';
-import { CertificateFiles } from '../../../tests/support/certificate-files.ts';
-import { Cluster, type ClusterOptions } from '../../../tests/support/cluster.ts';
+import type { Folder } from '../../../tests/fuse/folder.ts';
+import type { Cluster } from '../../../tests/support/cluster.ts';
 import type { Peer } from '../../../tests/support/peer-process.ts';
 import { tempFolder } from '../../../tests/support/temp-folder.ts';
+import { command, mountFolder, startCluster } from '../peers.ts';
 import type { Stores } from './stores.ts';
 import { withCores } from '../../../tests/support/cores.ts';
 
@@ -32,27 +32,18 @@ export interface Bed extends AsyncDisposable {
   mount(path: string, flags?: readonly string[]): Promise<Folder>;
 }
 
-/** If the stores have TLS, the peers require it. */
+/** @param settings of the peers */
 export async function startBed(
   { program, coreCount }: Build,
   stores: Stores,
-  more: Partial<ClusterOptions> = {},
+  settings: Readonly<Record<string, string>> = {},
 ): Promise<Bed> {
   const { origin, directory, bytes } = stores;
   const folder = await tempFolder('threads');
-  const [authorities, written] = ['all.crt', 'written'].map((name) => join(folder.path, name)) as [
-    string,
-    string,
-  ];
-  const certificates = await CertificateFiles.write(folder.path);
+  const written = join(folder.path, 'written');
   await mkdir(written);
-  await writeFile(authorities, `${certificates.authority.cert}\n${origin.caCert ?? ''}`);
-  const env = {
-    ...withCores(coreCount),
-    ...(origin.tls && { NODE_EXTRA_CA_CERTS: authorities }),
-  };
-  const cluster = await Cluster.start({
-    timers: 'default',
+  const env = withCores(coreCount);
+  const cluster = await startCluster({
     peers: 1,
     program,
     mounts: [
@@ -63,32 +54,19 @@ export async function startBed(
     ],
     args: ['--guest-label', GUEST_LABEL],
     cacheCapacity: String(4 * bytes),
-    ...more,
-    env: {
-      ...env,
-      ...(origin.tls && { ...certificates.env, RINGLOAD_TLS_REQUIRED: true }),
-      RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
-      ...more.env,
-    },
+    env: { ...env, RINGLOAD_CACHE_REGION_SIZE_BYTES: '', ...settings },
   });
   const peer = cluster.peers[0]!;
-  const url = `${origin.tls ? 'https' : 'http'}://${peer.advertisedAddress}`;
-  const command = async (...words: string[]): Promise<void> => {
-    const { code, stderr } = await ringload([...words, '--peer', url], {
-      program,
-      env,
-      deadlineS: 600,
-    });
-    if (code !== 0) throw new Error(`${stderr}\n${cluster.logs()}`);
-  };
+  const options = { program, env };
   return {
     stores,
     cluster,
     peer,
     writable: `file://${written}`,
-    load: (path, on) => command('load', path, '--quiet', ...(on ? ['--on', on] : [])),
-    free: (path) => command('cache', 'free', path),
-    mount: (path, flags) => Folder.mount(url, path, flags, { program, env }),
+    load: (path, on) =>
+      command(peer, ['load', path, '--quiet', ...(on ? ['--on', on] : [])], options),
+    free: (path) => command(peer, ['cache', 'free', path], options),
+    mount: (path, flags) => mountFolder(peer, path, flags, options),
     async [Symbol.asyncDispose]() {
       await cluster.stop();
       await folder[Symbol.asyncDispose]();

@@ -1,6 +1,9 @@
 /** The paths that bytes take. Each moves all files of the stores once in a round. */
-import { cp } from 'node:fs/promises';
+import { copyFile, link, mkdir, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { Folder } from '../../../tests/fuse/folder.ts';
+import { expectCompared } from '../peers.ts';
 import { type Bed, GUEST_LABEL, READ_ALL, WRITE_ALL } from './bed.ts';
 import { MODEL } from './stores.ts';
 
@@ -56,7 +59,9 @@ function load(bed: Bed, path: string): Promise<Transfer> {
     pids: { peer: bed.peer.pid },
     reset: () => bed.free(path),
     move: () => bed.load(path),
-    [Symbol.asyncDispose]: () => Promise.resolve(),
+    async [Symbol.asyncDispose]() {
+      expectCompared(path, await bed.peer.api.newestJobOf(path));
+    },
   });
 }
 
@@ -90,11 +95,19 @@ async function scatteredRead(bed: Bed): Promise<Transfer> {
     async reset() {
       await bed.free(bed.writable);
       const path = `${bed.writable}/${++round}`;
-      await cp(bed.stores.directory, new URL(path), { recursive: true });
+      await linkAll(bed.stores.directory, fileURLToPath(path));
       await bed.load(path);
     },
     move: () => folder.sh(readScattered(`$M/${round}`, 'O_RDONLY'), { deadlineS: 600 }),
   };
+}
+
+/** The files are equal, so one copy stands for all. */
+async function linkAll(from: string, to: string): Promise<void> {
+  const [first = '', ...others] = await readdir(from);
+  await mkdir(to);
+  await copyFile(join(from, first), join(to, first));
+  for (const name of others) await link(join(to, first), join(to, name));
 }
 
 async function checkpoint(bed: Bed): Promise<Transfer> {

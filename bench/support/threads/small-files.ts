@@ -7,16 +7,13 @@
  * thread looks up no file. What remains there is mostly the receiving and counting of what the other threads
  * report.
  */
-import { once } from 'node:events';
-import { Agent, get, type IncomingMessage } from 'node:http';
-import { buffer } from 'node:stream/consumers';
 import { threadSeconds } from '../../../src/base/io/thread-times.ts';
 import { KIB, MIB } from '../../../src/base/units.ts';
-import { ringload } from '../../../tests/fuse/folder.ts';
-import { Cluster } from '../../../tests/support/cluster.ts';
 import { withCores } from '../../../tests/support/cores.ts';
-import { type FarTotals, keyOf, TOTALS_PATH } from '../far-server.ts';
+import { ask } from '../ask.ts';
+import { keyOf } from '../far-server.ts';
 import { startFarStore } from '../far-store.ts';
+import { command, s3UrlOf, startCluster } from '../peers.ts';
 import { ownCpuSeconds, untilAtRest } from '../usage.ts';
 import type { Build } from './bed.ts';
 
@@ -98,7 +95,7 @@ export async function fileCostsOf(
   { program, coreCount }: Build,
   count: number,
 ): Promise<FileCost[]> {
-  const { endpoint, stop } = await startFarStore({
+  await using store = await startFarStore({
     bucket: MEASURED,
     other: { bucket: WARM, count },
     count,
@@ -107,22 +104,16 @@ export async function fileCostsOf(
     listMs: 0,
     bytesPerSecond: Number.MAX_SAFE_INTEGER,
   });
-  await using _store = {
-    async [Symbol.asyncDispose]() {
-      await stop();
-    },
-  };
   const env = withCores(coreCount);
   const regionCount = Math.max(
     REGION_MIN_COUNT,
     Math.round((cacheShare * count * FILE_BYTES) / REGION_BYTES),
   );
-  await using cluster = await Cluster.start({
-    timers: 'default',
+  await using cluster = await startCluster({
     peers: 1,
     program,
     mounts: [WARM, MEASURED].map(
-      (bucket) => `s3://${bucket},endpoint=${endpoint},region=us-east-1`,
+      (bucket) => `s3://${bucket},endpoint=${store.endpoint},region=us-east-1`,
     ),
     cacheCapacity: String(regionCount * REGION_BYTES),
     env: {
@@ -133,22 +124,19 @@ export async function fileCostsOf(
       RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 256 * KIB,
     },
   });
-  const { pid, restUrl, s3Url } = cluster.peers[0]!;
+  const peer = cluster.peers[0]!;
+  const { pid } = peer;
   const totalsNow = async (title: string): Promise<FileCost> => ({
     title,
-    requestCount: ((await (await fetch(endpoint + TOTALS_PATH)).json()) as FarTotals).requestCount,
+    requestCount: (await store.takeTotals()).requestCount,
     mainSeconds: (await threadSeconds([pid])).get(pid) ?? Number.NaN,
     peerSeconds: await ownCpuSeconds([pid]),
     seconds: performance.now() / 1000,
   });
   const costs: FileCost[] = [];
   await take({
-    async command(...words) {
-      const options = { program, deadlineS: 3600 };
-      const { code, stderr } = await ringload([...words, '--peer', restUrl], options);
-      if (code !== 0) throw new Error(`${stderr}\n${cluster.logs()}`);
-    },
-    epoch: (bucket) => readShuffled(`${s3Url}/${bucket}`, count),
+    command: (...words) => command(peer, words, { program }),
+    epoch: (bucket) => readShuffled(`${s3UrlOf(peer)}/${bucket}`, count),
     rest: () => untilAtRest([pid]),
     async measure(title, work) {
       const before = await totalsNow(title);
@@ -168,19 +156,14 @@ export async function fileCostsOf(
 
 /** Reads each file of the bucket once. @throws if a read fails */
 async function readShuffled(bucketUrl: string, count: number): Promise<void> {
-  const agent = new Agent({ keepAlive: true });
   const order = Array.from({ length: count }, (_, number) => ({ number, at: Math.random() }));
   order.sort((a, b) => a.at - b.at);
   const readAll = async (): Promise<void> => {
     for (let next = order.pop(); next; next = order.pop()) {
       const url = `${bucketUrl}/${keyOf(next.number)}`;
-      const [response] = (await once(get(url, { agent }), 'response')) as [IncomingMessage];
-      const { length } = await buffer(response);
-      if (response.statusCode !== 200 || length !== FILE_BYTES)
-        throw new Error(`${url} has the status ${response.statusCode} and ${length} bytes`);
+      const { length } = await ask(url);
+      if (length !== FILE_BYTES) throw new Error(`${url} has ${length} bytes`);
     }
   };
-  await Promise.all(Array.from({ length: CONNECTION_COUNT }, readAll)).finally(() =>
-    agent.destroy(),
-  );
+  await Promise.all(Array.from({ length: CONNECTION_COUNT }, readAll));
 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { link, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fastFolder } from '../nginx.ts';
-import { type Origin, ORIGIN_BUCKET, startOrigin } from '../origin.ts';
+import { type Origin, startOrigin } from '../origin.ts';
 
 export const MODEL = 'hf://org/model';
 const COMMIT = 'c'.repeat(40);
@@ -16,10 +16,10 @@ export interface Stores extends AsyncDisposable {
   readonly bytes: number;
 }
 
-export async function startStores(count: number, sizeBytes: number, tls: boolean): Promise<Stores> {
+export async function startStores(count: number, sizeBytes: number): Promise<Stores> {
   const folder = await fastFolder();
-  const origin = await startOrigin({ count, sizeBytes, tls, folder });
-  const directory = join(folder, ORIGIN_BUCKET);
+  const origin = await startOrigin({ count, sizeBytes, folder });
+  const { directory } = origin;
   const names = Array.from({ length: count }, (_, number) => origin.keyOf(number));
   const first = join(directory, origin.keyOf(0));
   const lfs = {
