@@ -4,6 +4,7 @@ import { metricsPage } from './metrics-page.ts';
 import { plantedDefectsPage } from '../planted/planted-page.ts';
 import { chartNames } from './chart-names.ts';
 import { commandPage } from './command-page.ts';
+import { pythonPage } from './python-page.ts';
 import { restPage } from './rest-page.ts';
 
 export interface GeneratedDocument {
@@ -22,6 +23,7 @@ export function generatedDocuments(): GeneratedDocument[] {
     'docs/reference/configuration.md': configurationPage(),
     'docs/reference/errors.md': errorsPage(),
     'docs/reference/metrics.md': metricsPage(),
+    'docs/reference/python.md': pythonPage(),
     'docs/reference/rest.md': restPage(),
     'tests/PLANTED_DEFECTS.md': plantedDefectsPage(),
   };

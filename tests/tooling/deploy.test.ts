@@ -79,6 +79,24 @@ requires(missing(PROMTOOL))('deploy: each alert fires when it should, and only t
   await t.notThrowsAsync(run(PROMTOOL, ['test', 'rules', 'deploy/prometheus/alerts.test.yml']));
 });
 
+requires(missing(PROMTOOL))('deploy: Prometheus takes the page on monitoring', async (t) => {
+  const page = await readFile('docs/operate/monitoring.md', 'utf8');
+  await using folder = await tempFolder('prometheus');
+  const at = (name: string): string => join(folder.path, name);
+  await cp('deploy/prometheus/alerts.yml', at('alerts.yml'));
+  for (const name of ['ca.crt', 'prometheus.token']) await writeFile(at(name), '');
+  const configs = [...page.matchAll(/^```yaml\n([^]*?)^```$/gm)];
+  t.is(configs.length, 2);
+  for (const [, config = ''] of configs) {
+    await writeFile(at('prometheus.yml'), config);
+    await t.notThrowsAsync(run(PROMTOOL, ['check', 'config', at('prometheus.yml')]));
+  }
+  const queries = [...page.matchAll(/^\| .*\? \| `(.+?)` \|/gm)];
+  const rules = queries.map(([, expr], number) => ({ record: `query${number}`, expr }));
+  await writeFile(at('queries.yml'), JSON.stringify({ groups: [{ name: 'page', rules }] }));
+  t.regex((await run(PROMTOOL, ['check', 'rules', at('queries.yml')])).stdout, /5 rules found/);
+});
+
 requires(missing(SYSTEMD))('deploy: systemd takes the unit, and finds it confined', async (t) => {
   await using folder = await tempFolder('unit');
   const unit = join(folder.path, 'ringload.service');
