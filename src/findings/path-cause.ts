@@ -1,6 +1,9 @@
 /**
  * Decides why the caches cannot answer for a path, from its rules, its last load and its state. A remedy is a
  * command only if nothing is known that would make it fail.
+ *
+ * The load that it advises for lost files repeats `--include` and `--exclude`, but no filter by size or
+ * time, so it may load more than the first one did.
  */
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';

@@ -233,8 +233,10 @@ step('pods read an inline and a persistent volume', async (t) => {
   const volume = { persistentVolumeClaim: { claimName: 'datasets' } };
   await startPod('claimant', { node: 'gpu-7', volume, script: 'cat /data/train/7; touch /data/x' });
   t.is((await outputOf('train')).match(/^-rw-r--r-- /gm)?.length, FILE_COUNT);
-  t.regex(await sh('kubectl events --for pod/train'), /Loaded .* 20 of 20 files/);
   t.regex(await outputOf('claimant'), /^sample 7\ntouch: .* Read-only file system$/);
+  const loading = { csi: { volumeAttributes: { path: 's3://datasets/train', load: 'true' } } };
+  await runPod('loader', { node: 'gpu-7', volume: loading, script: 'ls /data' });
+  t.regex(await sh('kubectl events --for pod/loader'), /Loaded .* 20 of 20 files/);
 });
 
 step('the guest copies a model, and serves the pods of its node', async (t) => {

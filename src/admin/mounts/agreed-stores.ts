@@ -5,6 +5,8 @@
  * peer would serve other bytes under one path.
  *
  * Objects that a load has brought into the caches are served without a question to any store.
+ *
+ * Listings are compared too, if the store lists in the order of Amazon S3.
  */
 import { createHash } from 'node:crypto';
 import { type Clock, sleep } from '../../base/clock.ts';

@@ -3,6 +3,8 @@
  *
  * The last ones that this peer knew are in a file of its data directory. Without it a peer that starts
  * while the cluster has no quorum could not serve what it has cached of them.
+ *
+ * A mount whose kind or setting only a newer release knows is logged, and cannot be used at this peer.
  */
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';

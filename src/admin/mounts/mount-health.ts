@@ -1,6 +1,9 @@
 /**
  * What operators are told about each mount's store: the outcome of the last call, which may also be a refusal
  * of the credentials. A remote store that got no request for a minute is probed. Readers go by `stores/reach.ts`.
+ *
+ * If S3, a web server or a directory denies that probe, it still counts as healthy, because it may forbid
+ * listings and allow reads.
  */
 import { within, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';

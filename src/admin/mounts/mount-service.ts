@@ -1,4 +1,9 @@
-/** Changes the mounts of the cluster through Raft, and shows what each peer says about them. */
+/**
+ * Changes the mounts of the cluster through Raft, and shows what each peer says about them.
+ *
+ * A change waits until all responding peers know it. A removal does not end a load that also reads other
+ * stores, or takes its paths from an index file.
+ */
 import { type Clock, pollUntil } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';

@@ -2,6 +2,9 @@
  * Gathers the waits of all readers. A FUSE mount reports to a peer while it reads, and once more when it
  * stops. Peers send nothing until somebody asks: then each member asks its guests, once for all who ask at
  * that moment. A mount or guest that falls silent keeps a row, because its readers may be blocked.
+ *
+ * A principal with paths sees only the reads of these paths, the mounts below them, and the mounts that use
+ * its token.
  */
 import { call, type BoundCalls } from '../../base/calls/peer-call.ts';
 import type { Clock } from '../../base/clock.ts';

@@ -1,4 +1,10 @@
-/** The figures of a FUSE mount or a peer as all surfaces show them, and one sentence for many of them. Pure. */
+/**
+ * The figures of a FUSE mount or a peer as all surfaces show them, and one sentence for many of them. Pure.
+ *
+ * Reads and writes are measured apart, and the larger share counts as the wait. Time that a slow client
+ * needs to receive its bytes does not count. Bytes that the peer on this host first had to fetch count as
+ * those of the store, and for a mount the shares of the sources are estimates.
+ */
 import type { Origins } from './activity.ts';
 import type { Station } from './cause.ts';
 

@@ -1,4 +1,10 @@
-/** `bench`: the peers measure the store, their disks and their links. Then this host measures its reads. */
+/**
+ * `bench`: the peers measure the store, their disks and their links. Then this host measures its reads.
+ *
+ * It reads from the own caches of up to three peers over HTTP, and from a mount with `O_DIRECT`, so that
+ * the page cache serves none of the reads. At a guest, it reads only the files that the guest has. For a
+ * `file://` store on a FUSE file system, the note `page cache` can be wrong.
+ */
 import { errorText, invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { peerEndpoint } from '../../base/net/endpoint.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';

@@ -3,6 +3,9 @@
  * what it tells over a link. What the cluster state says of a member may be from before its upgrade.
  *
  * A handshake tells the version from 0.4.0 on, so a peer that tells none is too old.
+ *
+ * Two running members that are more than one release apart stop talking to each other, and the side with a
+ * majority of the voters keeps working.
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';

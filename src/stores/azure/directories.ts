@@ -1,6 +1,8 @@
 /**
  * The directories of an account with a hierarchical namespace. There a directory is an entry with the
  * name that has no slash at its end, and only the Data Lake API renames one.
+ *
+ * An empty blob with `hdi_isfolder=true` marks a directory too. No directory is shown as a file.
  */
 import { toRingloadError } from '../../base/errors.ts';
 import type { HttpStore } from '../kit/http-store.ts';

@@ -1,4 +1,11 @@
-/** The requests for blobs, and what Azure's responses mean. */
+/**
+ * The requests for blobs, and what Azure's responses mean.
+ *
+ * S3 clients see the tiers Cool, Cold and Archive as storage classes. A metadata name that is no valid
+ * identifier, such as `s3cmd-attrs`, is stored as `s3_` followed by its hex digits, and clients see the
+ * original name. A blob name with `.` or `..` as a part is refused, because a server could resolve it to
+ * another blob.
+ */
 import { RingloadError } from '../../base/errors.ts';
 import type { WriteField } from '../store-writer.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/model/object-attributes.ts';

@@ -5,6 +5,10 @@
  * commit of that name. So an upload is a small blob in the mount, which holds the attributes until the
  * commit, and a part is a block. The id of a block has the upload, the part's number, its time and a
  * random number. The part's ETag is the end of that id. So any peer can list and commit the parts.
+ *
+ * An abort does not remove the blocks. If two uploads of one key run at once, the later completion gets
+ * `InvalidPart`. After another program's unfinished upload, Azure can refuse the blocks of that name with
+ * `InvalidBlobOrBlock`, until a blob of that name is written.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';

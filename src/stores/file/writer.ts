@@ -6,6 +6,10 @@
  * directory if that is empty. Content type, user metadata and other attributes are not stored, because a
  * file system has no place for them. If a crash interrupts a write, the unfinished file stays under its
  * hidden name.
+ *
+ * A directory stays when its last file is deleted. A write to a link replaces the link, and a delete
+ * removes it. Both are refused below a link to a directory. A write to a file shows through all links to
+ * that file, except in a snapshot, where each link is a separate file.
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';

@@ -1,4 +1,8 @@
-/** Google Cloud Storage as an under store: listings and descriptions of objects. */
+/**
+ * Google Cloud Storage as an under store: listings and descriptions of objects.
+ *
+ * Managed folders and the empty directories of a hierarchical namespace are not listed.
+ */
 import { RingloadError } from '../../base/errors.ts';
 import { comparePaths, parsePath } from '../path.ts';
 import type { ObjectChecksum } from '../object-sums.ts';

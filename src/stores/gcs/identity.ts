@@ -5,6 +5,8 @@
  * Google's library exchanges the content of a file for a token, and is loaded only for that. Its own
  * search for credentials is not used, because it also starts gcloud to find a project. Its errors hold
  * the request with its secrets, so only a status and an error code are passed on.
+ *
+ * A file of credentials is read again for each new token.
  */
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'node:http';

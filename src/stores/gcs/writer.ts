@@ -1,6 +1,9 @@
 /**
  * Writes into Google Cloud Storage. Whole objects, copies and deletes use the JSON API. Uploads in parts
  * use the XML API.
+ *
+ * For UploadPartCopy, the peer downloads the bytes and uploads them again. At the completion of an upload,
+ * it verifies the checksum of the whole object only if the client has sent the checksum of each part.
  */
 import { randomUUID } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';

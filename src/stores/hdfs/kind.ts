@@ -1,4 +1,8 @@
-/** HDFS, by the REST protocol of its name nodes and data nodes. */
+/**
+ * HDFS, by the REST protocol of its name nodes and data nodes.
+ *
+ * Paths in `/.reserved` are refused.
+ */
 import type { StoreKind } from '../kind.ts';
 
 const HOST = String.raw`\w[\w.-]*(?::[1-9]\d{0,4})?`;

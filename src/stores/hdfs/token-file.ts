@@ -1,6 +1,8 @@
 /**
  * Takes the delegation token out of a file: its URL-safe text, or Hadoop's token file, as `hdfs fetchdt`
  * and YARN write it. That begins with `HDTS` and a version: 0 for Writables, 1 for Protocol Buffers.
+ *
+ * Of several tokens, the one counts whose `service` names the store or one of its name nodes.
  */
 import { RingloadError } from '../../base/errors.ts';
 

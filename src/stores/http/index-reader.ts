@@ -1,4 +1,9 @@
-/** Fetches the index of a directory, with all its pages. */
+/**
+ * Fetches the index of a directory, with all its pages.
+ *
+ * An index fails as truncated if it has no length, is not chunked, and leaves its `<html>`, `<body>` or
+ * `<pre>` open.
+ */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { RingloadError } from '../../base/errors.ts';

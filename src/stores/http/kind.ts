@@ -4,6 +4,9 @@
  * A key is the plain name of the file: `a%20b` is another spelling of `a b`. An escape stays in the key
  * only where decoding would lose something: `%2F`, `%3F`, `%00`, bytes that are not UTF-8, and `%25`
  * before two hex digits. So a canonical path respells to itself, and is requested with those escapes.
+ *
+ * A `#` is part of the name. A URL with a query, a password, an IPv6 address, or `.` or `..` in its path is
+ * refused.
  */
 import type { PathParts, StoreKind } from '../kind.ts';
 

@@ -2,6 +2,14 @@
  * Decides what a page in HTML is that comes for the name of a file: that file, the index of a directory,
  * or a page in the file's place, for signing in or for maintenance. Such a page has the status 200 and
  * a version of its own, so it would replace the cached file.
+ *
+ * A page is *static* if it has `Last-Modified` or a strong ETag. For a name such as `.html` or `.php`, a
+ * page is refused if it comes from a redirect to another name, and that address has a query or the page is
+ * not static. For a name with another extension, all HTML is refused. For a name without one, HTML is
+ * refused unless it is static and comes from that name.
+ *
+ * Whatever the name, a page is refused if the server also sends one for a name that does not exist, unless
+ * it is static and differs from that one. These checks cost one or two requests.
  */
 import type { Scope } from '../cancel.ts';
 import { refusedIn, type StoreClient, type StoreResponse } from '../kit/requests/store-client.ts';

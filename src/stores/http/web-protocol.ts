@@ -4,6 +4,10 @@
  * The version of a file is its strong ETag. Without one it is made of the time, the size and the weak
  * ETag. Requests have no condition, because servers differ too much in how they treat one: the version
  * in each response is compared instead.
+ *
+ * Files are requested uncompressed. One that arrives compressed anyway is kept that way, with its
+ * `Content-Encoding`. If the server reports no size, even for a range, the file is read once more to count
+ * its bytes. The download of a file with neither an ETag nor a time is never resumed.
  */
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/model/object-attributes.ts';

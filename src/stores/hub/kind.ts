@@ -1,6 +1,8 @@
 /**
  * The Hugging Face hub, or a mirror of it. Its paths are `hf://[type/]org/name[@revision]/file`. A
  * slash within a revision is written `%2F`, as the hub's own clients do.
+ *
+ * A store with a token has a bucket at the S3 port only with `bucket=NAME`. So has a store around it.
  */
 import { bucketFault, ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, type StoreKind } from '../kind.ts';
 

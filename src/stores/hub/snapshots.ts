@@ -4,6 +4,8 @@
  *
  * A listing goes on when its callers have left, and one that fails keeps its pages for the next attempt:
  * a large data set needs more requests than the hub allows in one window.
+ *
+ * A listing that leaves out a file of the commit fails, so that no load removes that file from the caches.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';

@@ -11,6 +11,8 @@
  * has been listed. So another peer can continue a listing. Without a token for the cursor, the peer
  * lists from the beginning until it finds the key. Some stores can *seek*: they begin the listing of a
  * directory at any of its names. That is used once the store has shown it.
+ *
+ * A listing fails if a continuation token repeats, or after 1,000 empty pages in a row.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';

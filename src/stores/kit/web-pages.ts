@@ -1,4 +1,8 @@
-/** Tells a page for people, such as a proxy's sign-in or maintenance page, from what a store sends. */
+/**
+ * Tells a page for people, such as a proxy's sign-in or maintenance page, from what a store sends.
+ *
+ * Such a page has the status 200. The request then fails, and cached data stays.
+ */
 import type { Headers } from './protocol.ts';
 
 export const WEB_PAGE =

@@ -1,4 +1,9 @@
-/** What the errors of S3 mean, by the error code in the XML body or by the status. */
+/**
+ * What the errors of S3 mean, by the error code in the XML body or by the status.
+ *
+ * A request that fails because of a wrong clock, throttling by KMS, or a temporary error of STS or SSO is
+ * retried.
+ */
 import type { Failure } from '../retry.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { CHANGED, CREDENTIALS, FORBIDDEN, INVALID, NO_BUCKET, NOT_FOUND } from '../kit/failures.ts';

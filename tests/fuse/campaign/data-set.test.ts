@@ -1,5 +1,5 @@
 /**
- * A data set from its first load to its removal, with the commands of its guide and the example script. Jobs of
+ * A data set from its first load to its removal, with the commands of the guides and the example script. Jobs of
  * two teams start all the while, and each of them reads exactly one published version.
  */
 import { readFile, writeFile } from 'node:fs/promises';
@@ -47,7 +47,8 @@ test('data set: jobs of two teams read one published version each, whatever the 
   await stage.restore();
   const { api } = cluster.peers[0]!;
 
-  const page = await readFile('docs/guide/data-set.md', 'utf8');
+  const guides = ['data-set', 'snapshots'].map((name) => readFile(`docs/guide/${name}.md`, 'utf8'));
+  const page = (await Promise.all(guides)).join('\n');
   const commandsOf = (heading: string): string =>
     /^```sh\n([^]*?)^```$/m
       .exec(page.slice(page.indexOf(`\n## ${heading}\n`)))![1]!
@@ -143,7 +144,7 @@ test('data set: jobs of two teams read one published version each, whatever the 
     t.deepEqual(await nextJobs(), ['first', 'first']);
     await publish('bad');
 
-    await as('publisher', commandsOf('Roll it back'));
+    await as('publisher', commandsOf('Roll back'));
     t.deepEqual(await nextJobs(), ['first', 'first']);
     origin.script({ action: { kind: 'status', status: 500 } });
     t.deepEqual(await nextJobs(), ['first', 'first']);
@@ -168,7 +169,7 @@ test('data set: jobs of two teams read one published version each, whatever the 
   const { jobs } = await get<{ jobs: { spec: { owner: string } }[] }>('jobs');
   t.deepEqual([...new Set(jobs.map(({ spec }) => spec.owner))], ['publisher']);
 
-  await as('publisher', commandsOf('Retire it'));
+  await as('publisher', commandsOf('Retire a data set'));
   t.deepEqual(await snapshots(), []);
   t.deepEqual((await get<{ schedules: unknown[] }>('schedules')).schedules, []);
 });

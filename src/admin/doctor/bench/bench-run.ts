@@ -1,6 +1,13 @@
 /**
  * The steps of one run of `ringload bench`. Peers work at the same time, or a few of them in turn, so the
  * duration does not grow with the cluster. A peer that does not respond is left out of the later steps.
+ *
+ * Three peers download alone: the fastest, a middle one and the slowest of the step in which all do. Each
+ * member copies from up to three others in turn, and its best rate counts as that of its link. Directories
+ * on one disk are measured once. Only one run is allowed at a time, and it obeys the limits on bandwidth.
+ *
+ * The first byte is timed on an open connection. The listing takes one page after the other, so a load can
+ * be faster.
  */
 import type { Call } from '../../../base/calls/peer-call.ts';
 import { errorText, RingloadError, toRingloadError } from '../../../base/errors.ts';

@@ -1,4 +1,8 @@
-/** `events`: follows the changes of jobs, members, mounts and rules. */
+/**
+ * `events`: follows the changes of jobs, members, mounts and rules.
+ *
+ * If its peer stops, it continues at another one, and may then print the whole state again.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import type { CliContext } from '../../context.ts';

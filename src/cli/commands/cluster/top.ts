@@ -1,4 +1,9 @@
-/** `top`: whether readers wait for data, and why, once a second. */
+/**
+ * `top`: whether readers wait for data, and why, once a second.
+ *
+ * If its output is redirected, it writes one line a second, and each other problem of the cluster once on
+ * stderr.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { isWaiting, type ReaderRow } from '../../../base/waits/reader-rows.ts';

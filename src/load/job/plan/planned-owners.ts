@@ -1,4 +1,9 @@
-/** What a plan asks the owners, and the sums of their responses. */
+/**
+ * What a plan asks the owners, and the sums of their responses.
+ *
+ * The estimate of bytes between zones leaves out peers without a zone, and the segments that one peer reads
+ * to check the hash of a whole file.
+ */
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
