@@ -49,6 +49,20 @@ test('pages: every link leads to a file and a heading of this repository', async
   t.true(linkCount > 50);
 });
 
+test('pages: the index leads to every page, at most through the page of its directory', async (t) => {
+  const pages = (await allPages()).filter(({ name }) => name.startsWith('docs/'));
+  const index = await textOf('docs/README.md');
+  const missing = pages.filter(({ name }) => {
+    const [, directory = '', file = ''] = /^docs\/(.*?)\/?([^/]+)$/.exec(name) ?? [];
+    const overview = pages.find((page) => page.name === `docs/${directory}.md`)?.text ?? '';
+    return !index.includes(`](${name.slice('docs/'.length)})`) && !overview.includes(`/${file})`);
+  });
+  t.deepEqual(
+    missing.map(({ name }) => name),
+    ['docs/README.md'],
+  );
+});
+
 test('pages: every test file that is cited exists, and has the titles that are quoted', async (t) => {
   const faults: string[] = [];
   let titleCount = 0;
