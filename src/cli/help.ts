@@ -103,8 +103,9 @@ function section(
   if (terms.length === 0) return '';
   const longest = Math.max(...terms.map(([term]) => term.length));
   const fitted = Math.min(termMaxWidth, longest, width - 22);
-  // Where long terms leave a narrow column, all descriptions go below their terms.
-  const termWidth = longest > TERM_MAX_WIDTH && width - fitted < 28 ? 2 : fitted;
+  // Where long terms leave a narrow column, or an example is longer than its column, all descriptions go below their terms.
+  const isCramped = width - fitted < 28 || (termMaxWidth > TERM_MAX_WIDTH && longest > fitted);
+  const termWidth = longest > TERM_MAX_WIDTH && isCramped ? 2 : fitted;
   const indent = ' '.repeat(termWidth + 4);
   const lines = terms.flatMap(([term, description]) => {
     const text = wrap(description, width - indent.length);

@@ -28,7 +28,7 @@ const cluster: CommandSpec = {
   summary:
     'manage the cluster: status, peers, leader, transfer, remove, drain, placement, recover, audit, export, apply',
   examples: [
-    { line: 'cluster status', does: 'leader, ring version, members' },
+    { line: 'cluster status', does: 'problems, members, leader' },
     { line: 'cluster transfer 10.0.0.7:19999', does: 'make that peer the leader' },
   ],
   subcommands: [

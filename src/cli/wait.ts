@@ -10,6 +10,7 @@ import { isActive, isDone, type JobStatus } from '../load/job/report/job-status.
 import type { RingloadClient } from '../client/client.ts';
 import { pause } from '../client/peer-caller.ts';
 import type { ProgressReporter } from './progress/reporter.ts';
+import { markerText } from './progress/view.ts';
 
 const POLL_FIRST_MS = 200;
 const POLL_MAX_MS = 1_000;
@@ -66,7 +67,9 @@ export async function waitForJob(
     }
     const leftMs = startedMs + (options.waitMaxMs ?? Number.POSITIVE_INFINITY) - nowMs;
     if (leftMs <= 0) {
-      throw new RingloadError('deadline_exceeded', 'the job has not ended within --max-wait');
+      const wait = status && markerText(status);
+      const message = `the job has not ended within --max-wait${wait ? `, because it is ${wait}` : ''}`;
+      throw new RingloadError('deadline_exceeded', message);
     }
     // The peer responds as soon as the job has ended. A peer that responded early does not wait.
     const isEarly = waitMs > 0 && nowMs - askedMs < waitMs / 2;

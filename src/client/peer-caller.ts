@@ -343,13 +343,13 @@ export class PeerCaller {
   }
 
   /**
-   * Shows a message once per peer and kind of failure. When there is only one peer and it cannot be
+   * Shows a message once per peer and kind of failure, and a failure of the store only once. When there is only one peer and it cannot be
    * reached, the final error is enough.
    */
   #notice(origin: string, error: RingloadError): void {
     const isLone = this.#peers.order().length === 1;
     if (isLone && error.details['httpStatus'] === undefined) return;
-    const key = `${origin} ${error.code}`;
+    const key = error.code.startsWith('ufs_') ? error.code : `${origin} ${error.code}`;
     if (this.#noticed.has(key)) return;
     this.#noticed.add(key);
     const text = describeFailure(origin, error);

@@ -59,7 +59,11 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkKeptPaths(view),
     ...checkLosses(view),
     ...(view.failedLoads ?? []).map(({ path, text }) => ({
-      ...note('loads', text, AFTER_FAILURE),
+      ...note(
+        'loads',
+        text,
+        `${AFTER_FAILURE}; to give it up, run: ringload cache free ${shellWord(path)}`,
+      ),
       path,
     })),
     ...checkZones(view),
@@ -72,7 +76,8 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
 function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckResult[] {
   const voters = members.filter(({ role }) => role !== 'learner');
   const lost = voters.filter(({ reachable }) => reachable === false);
-  const counts = `${String(voters.length - lost.length)} of ${String(voters.length)} voters are reachable`;
+  const noun = voters.length === 1 ? 'voter is' : 'voters are';
+  const counts = `${String(voters.length - lost.length)} of ${String(voters.length)} ${noun} reachable`;
   const leader = members.find(({ id }) => id === leaderId);
   if (stale || !leader) {
     const [text, remedy] = withoutLeader(leader, lost, voters.length);
@@ -85,7 +90,7 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
   const text = `${voters.length === 1 ? 'only one peer votes' : 'only two peers vote'}, so no load goes on while a voter is down`;
   const remedy =
     members.length < 3
-      ? 'add peers: peer.join'
+      ? "start more peers, with this peer's address in --join"
       : 'keep three peers running, with raft.maxVoters at 3 or more';
   return [hint(CLUSTER, text, remedy), ...results];
 }

@@ -28,7 +28,7 @@ export interface Facts {
   readonly jobs?: readonly JobFacts[] | undefined;
 }
 
-type JobFacts = Pick<JobStatus, 'spec' | 'counters' | 'warning' | 'missedPeers'>;
+type JobFacts = Pick<JobStatus, 'spec' | 'counters' | 'warning' | 'missedPeers' | 'awaitedMarker'>;
 
 export const READERS = 'readers';
 const LEVELS: readonly CheckLevel[] = ['wrong', 'note', 'ok'];
@@ -61,7 +61,7 @@ export function findingsOf({
     // Peers fail at different requests to one store: one of them is shown.
     const name = [
       check.level,
-      check.text.replace(/, request [^\s)]+|(?<=be used:) cannot \w+ .*?: /g, ''),
+      withoutRequestId(check.text).replace(/(?<=be used:) cannot \w+ .*?: /g, ''),
       check.remedy,
     ].join();
     merged.set(name, {
@@ -72,6 +72,11 @@ export function findingsOf({
   const rankOf = ({ level, isHint }: CheckResult): number =>
     LEVELS.indexOf(level) + (isHint ? 0.5 : 0);
   return [...merged.values()].sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** The message of a store's error, as far as it is the same at all peers. */
+export function withoutRequestId(text: string): string {
+  return text.replace(/, request [^\s)]+/g, '');
 }
 
 export function probedOf({ cluster, peers }: ClusterChecks): NonNullable<Facts['probed']> {
@@ -108,7 +113,12 @@ function jobChecks({
   counters,
   warning,
   missedPeers = [],
+  awaitedMarker,
 }: JobFacts): CheckResult[] {
+  if (awaitedMarker !== undefined)
+    return [
+      { ...note('loads', `the load of ${path} waits for its marker ${awaitedMarker}`), path },
+    ];
   const texts = [
     counters.failedFiles > 0 && `${counters.failedFiles} of its files have failed so far`,
     missedPeers.length > 0 && `it gets no response from ${missedPeers.join(', ')}`,

@@ -31,6 +31,7 @@ import { isOnRing } from '../cluster/state/records/member.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
 import { AFTER_FAILURE, MORE_ROOM } from './check.ts';
+import { causeOfFailure, isGivenUp, lackedRoom } from './failed-jobs.ts';
 import { replacedPinOf } from '../cluster/state/replaced-pins.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 
@@ -91,7 +92,7 @@ export async function lackOf(
   // A schedule has a finding of its own, which no single load ends.
   const isOpen =
     load.state === 'FAILED'
-      ? job !== undefined && !isScheduled(state, job)
+      ? job !== undefined && !isScheduled(state, job) && !isGivenUp(state, job, directory)
       : (await facts.conditionOf(load))?.pathState === 'short';
   if (!isOpen || lastLoadOf(state, directory) !== load) return undefined;
   // What a rule further in lets expire, or keeps out of the caches, no load brings for good.
@@ -100,24 +101,6 @@ export async function lackOf(
   if (load.state !== 'FAILED' && facts.rules.rules.some(isRuledOut)) return undefined;
   const reason = await pathCauseOf({ directory, of: 'bytes' }, facts);
   return reason[0] === 'loading' || reason[0] === 'rule' ? undefined : reason;
-}
-
-/** Of snapshots and index files, whose failure no record of a path shows. A schedule has a finding of its own. */
-export function failedLoadsOf({ jobs }: ClusterState): { path: string; text: string }[] {
-  // A failed import concerns only the one who has waited for it.
-  const byStart = [...jobs.values()]
-    .filter(({ spec }) => !spec.from)
-    .sort((a, b) => a.runStartedAtMs - b.runStartedAtMs);
-  const lastJobs = new Map(byStart.map((job) => [job.spec.path, job]));
-  return [...lastJobs].flatMap(([path, { spec, state, scheduleId, checkpoint, failure }]) => {
-    const kind = spec.snapshot ? 'a snapshot of' : spec.index !== undefined && 'the index file';
-    if (state !== 'FAILED' || !kind || scheduleId) return [];
-    const error = checkpoint?.failures[0] ?? failure;
-    return {
-      path,
-      text: `the last load of ${kind} ${path} has failed${error ? `: ${error.message}` : ''}`,
-    };
-  });
 }
 
 function lastLoadOf(state: ClusterState, path: string): PathRecord | undefined {
@@ -154,13 +137,14 @@ function ruleReason({ directory, of, rules, load, wallMs }: Asked): Reason | und
 async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
   const { state, directory, wallMs, sinceMs = 0 } = asked;
   const path = load.paths.find((root) => isWithin(root, directory)) ?? directory;
-  const { failure, checkpoint, endedAtMs = -Infinity } = state.jobs.get(load.jobId) ?? {};
+  const job = state.jobs.get(load.jobId);
+  const { endedAtMs = -Infinity } = job ?? {};
   const again = (reason: Reason) => withLoad(reason, { path, ...load.filters }, asked);
   if (load.state === 'STOPPED') return again(['not-loaded', `the load of ${path} was stopped`]);
   if (load.state === 'FAILED') {
     const text = `the last load of ${path} has failed`;
-    if (lackedRoom(state, load)) return again(['room', `${text} for lack of room`]);
-    const error = checkpoint?.failures[0] ?? failure;
+    if (job && lackedRoom(job)) return again(['room', `${text} for lack of room`]);
+    const error = job && causeOfFailure(job);
     if (!error) return again(['not-loaded', text]);
     return ['not-loaded', `${text}: ${error.message}`, AFTER_FAILURE];
   }
@@ -188,11 +172,6 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
   return asked.hasChecks
     ? again(['not-loaded', `${directory} has files that are new or changed since its load`])
     : again(['evicted', `the caches lack a part of ${path}`]);
-}
-
-function lackedRoom({ jobs }: ClusterState, { jobId, state }: PathRecord): boolean {
-  const { failure, checkpoint } = (state === 'FAILED' && jobs.get(jobId)) || {};
-  return [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full');
 }
 
 /** Advises this load if it has room, and otherwise what makes room. */

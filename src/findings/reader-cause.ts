@@ -31,6 +31,8 @@ const ALIKE_PEER_COUNT = 3;
 const FAILING_SHARE = 0.1;
 /** A run that has read no file, and has waited less, has not used Ringload. */
 const GLANCE_MS = 1000;
+/** Every program has such waits at its start, so a shorter wait than that says nothing about them. */
+const UNPROVED_CAUSES: readonly Cause[] = ['unknown', 'cpu', 'link', 'metadata', 'store'];
 
 export function waitShareOf(activity: Activity): number {
   return Math.min(1, Math.max(activity.waitMs, writeMsOf(activity)) / Math.max(1, activity.spanMs));
@@ -82,6 +84,8 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
     read && activity.waitMs >= leastMs
       ? unlessGuessed(await reasonAt(station, read, around), around)
       : writeReason(activity, around);
+  if (around.isPast && !failed && activity.waitMs < GLANCE_MS && UNPROVED_CAUSES.includes(cause))
+    return ['program', `${waits}: less than a second in all`];
   if (failed && cause === 'writing') return ['failing', `${has} ${failed.text}`];
   return [cause, `${waits}: ${text}${failed ? `; it ${has} ${failed.text}` : ''}`, remedy];
 }

@@ -6,7 +6,6 @@ import type { Usage } from '../contract/schemas/usage.ts';
 import type { CheckResult } from '../contract/values.ts';
 import { MORE_ROOM, note } from './check.ts';
 import { shellWord } from '../base/text/shell-word.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 
 type Room = Pick<Usage, 'room' | 'unread'>;
@@ -21,11 +20,11 @@ export function removalOf({ path }: UnreadSnapshots): string {
 function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
   const [first] = unread;
   if (first) {
-    const named = unread.map(({ path, bytes }) => `${path} (${formatSize(bytes)})`).join(', ');
-    return `${UNREAD_TITLE} are ${named}; to remove the first, run: ${removalOf(first)}`;
+    const unreadFor = first.lastReadAtMs ? `in the last ${String(UNREAD_DAYS)} days` : 'so far';
+    return `if nobody needs the snapshots of ${first.path} (${formatSize(first.bytes)}, not read ${unreadFor}), run: ${removalOf(first)}`;
   }
   return room && room.snapshotBytes > 0
-    ? `'ringload cache usage' shows the size and the last read of each path, and 'ringload snapshot remove PATH --all' removes its snapshots; a pinned path also needs 'ringload cache unpin PATH'`
+    ? `find a path that nobody needs with 'ringload cache usage', and remove it with 'ringload snapshot remove PATH --all' (and 'ringload cache unpin PATH', if it is pinned)`
     : undefined;
 }
 
@@ -56,16 +55,6 @@ export function loadRemedyOf(
     return `${text}: 'ringload snapshot list ${word}' shows them, and 'ringload snapshot remove ${word} ID' removes one`;
   const remedy = isOwn(largest) ? MORE_ROOM : snapshotRemedyOf({ ...usage, unread: [] });
   return `${text}: ${remedy ?? MORE_ROOM}`;
-}
-
-/** Whether the last job of some path has failed for lack of room. */
-export function hasLackedRoom({ jobs }: ClusterState): boolean {
-  const newest = new Map([...jobs.values()].map((job) => [job.spec.path, job]));
-  return [...newest.values()].some(
-    ({ state, failure, checkpoint }) =>
-      state === 'FAILED' &&
-      [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full'),
-  );
 }
 
 export function checkRoom(usage: Room, hasLacked: boolean): CheckResult[] {

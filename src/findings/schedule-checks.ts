@@ -1,4 +1,5 @@
 /** The schedules whose runs fail, or do not reach readers. */
+import { shellWord } from '../base/text/shell-word.ts';
 import type { CheckResult, ScheduleStatus } from '../contract/values.ts';
 import { hint, note, ok, wrong } from './check.ts';
 
@@ -15,9 +16,11 @@ export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly C
   return [ok(SCHEDULE, 'no schedule is behind')];
 }
 
-function checkRuns({ spec: { path }, behind, failure }: ScheduleStatus): CheckResult[] {
-  const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
-  const remedy = 'see its last success in ringload job list';
+function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): CheckResult[] {
+  const delay = `a run takes long${when === undefined ? '' : `, or waits for its marker ${when}`}`;
+  const [reason, remedy] = failure
+    ? [`its last run has failed: ${failure.message}`, 'fix that, and the next run catches up']
+    : [delay, `'ringload job status ${shellWord(path)}' shows what the run does`];
   if (behind) return [wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy)];
   return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
 }

@@ -7,6 +7,7 @@ import { RingloadError } from '../../src/base/errors.ts';
 import { jobId } from '../../src/base/ids.ts';
 import type { PathRule } from '../../src/base/model/path-rule.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
+import { formatSize } from '../../src/base/units.ts';
 import type { Retention } from '../../src/cache/index/retention.ts';
 import type { Admission, SegmentKey } from '../../src/cache/segment-cache.ts';
 import { RuleBook } from '../../src/cluster/state/rule-book.ts';
@@ -102,7 +103,7 @@ export function retentionSuite(
       { instanceOf: RingloadError },
     );
     t.is(error.code, 'cache_full');
-    t.regex(error.message, /rules pin \d+/);
+    t.regex(error.message, /rules pin [\d.]+ [KM]iB/);
     t.true(count >= 16, `${count} segments`);
     t.is(await countOf(cache, 's3://b/'), count);
     t.is(cache.usage().evictedSegmentCount, 0);
@@ -117,7 +118,10 @@ export function retentionSuite(
     const { message } = await t.throwsAsync(async () => {
       for (; count < 100; count += 1) await put(cache, `s3://b/${count}`, 'wanted', JOB);
     });
-    t.regex(message, new RegExp(` ${count * SIZE} and rules pin ${6 * SIZE}\\b`));
+    t.regex(
+      message,
+      new RegExp(` ${formatSize(count * SIZE)} and rules pin ${formatSize(6 * SIZE)}`),
+    );
   });
 
   check('low goes before medium, medium before high', async (t, cache) => {

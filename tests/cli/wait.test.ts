@@ -41,7 +41,7 @@ test.serial('load: waits for the end and reports, exit 0', async (t) => {
   const { stdout, stderr, exitCode } = await cli.result;
   t.is(exitCode, 0, stderr);
   t.regex(stdout, /^state +SUCCEEDED$/m);
-  t.regex(stdout, /amplification 1\.000/);
+  t.regex(stdout, /^files +2 listed: 2 loaded$/m);
   t.regex(stdout, /^digest +00000000deadbeef$/m);
   t.deepEqual(stderr.split('\n').slice(0, 2), [`loading s3://b/p, job ${JOB}`, 'RUNNING listing']);
   t.regex(stderr, /\nSUCCEEDED 100%, 2\.00 KiB\/2\.00 KiB, 2\/2 files/);

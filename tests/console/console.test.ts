@@ -391,7 +391,7 @@ further('console: a fault that only a probe of doctor finds is on the first page
   stage.script({ operation: 'get', action: { kind: 'status', status: 403, code: 'AccessDenied' } });
   await api.json('POST', '/v1/doctor');
   const page = await enter(api.url);
-  const fault = page.getByText(/^Peer .*s3:\/\/origin: cannot read it/).first();
+  const fault = page.getByText(/^Peer .*s3:\/\/origin: cannot read /).first();
   await fault.waitFor();
   t.regex(await page.getByRole('heading', { level: 1 }).innerText(), /to look at$/);
   stage.calm();

@@ -129,7 +129,7 @@ test.serial(
 
     const { exitCode, stdout } = await cli(stage, 'load', next.path, '--snapshot');
     t.is(exitCode, 1);
-    t.regex(stdout, /cache_full.*ringload snapshot remove '[^']*un used[^']*' --all/);
+    t.regex(stdout, /cache_full.*\nto do .*ringload snapshot remove '[^']*un used[^']*' --all/);
     t.false(stdout.includes(used.path), stdout);
     const { room } = await usageOf();
     t.true(room!.protectedBytes > 44 * 256 * KIB && room!.protectedBytes < 48 * 256 * KIB);
@@ -306,6 +306,13 @@ inCampaign('remedies: a snapshot whose load has failed', async (t) => {
   stage.calm();
   await cli(stage, 'load', path, '--snapshot');
   await find(STATUS, finding, false);
+  const other = await fresh();
+  stage.script({
+    key: other.keys[0]!,
+    action: { kind: 'status', status: 403, code: 'AccessDenied' },
+  });
+  await cli(stage, 'load', other.path, '--snapshot');
+  await mend(t, STATUS, finding);
 });
 
 inCampaign('remedies: data of unknown size gets a load that cannot lack room', async (t) => {

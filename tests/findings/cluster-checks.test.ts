@@ -233,7 +233,7 @@ test('cluster checks: a small cluster is told one number of voters', (t) => {
   const texts = checkCluster(view({ members: [member('a', { role: 'leader' })] }), clocks({})).map(
     ({ text }) => text,
   );
-  t.deepEqual([...(texts.join().match(/\d of \d voters/g) ?? [])], ['1 of 1 voters']);
+  t.deepEqual([...(texts.join().match(/\d of \d voters?/g) ?? [])], ['1 of 1 voter']);
   t.regex(texts.join(), /only one peer votes/);
 });
 

@@ -36,7 +36,7 @@ test.serial('write outcome: a store that dies over a request may have changed', 
     socket.destroy();
   });
   const error = await t.throwsAsync(writer.delete(PATH, never), {
-    message: /ECONNREFUSED; the store cannot be reached/,
+    message: /the store cannot be reached \(ECONNREFUSED\)/,
   });
   t.false(leftUntouched(error));
 });

@@ -1,6 +1,8 @@
 /** One load: its figures, its peers, what failed and why, and what can be done with it. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import { averageRates } from '../../src/cli/progress/view.ts';
+import { repeatedText } from '../../src/cli/text/job-report.ts';
 import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
 import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { Failures } from '../parts/failures.tsx';
@@ -168,14 +170,9 @@ function Buttons({
   );
 }
 
-function onceOf(amplification: number | undefined): string | undefined {
-  if (amplification === undefined) return undefined;
-  return amplification < 1.0005 ? 'each byte once' : `${amplification.toFixed(3)} × the data`;
-}
-
 function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
-  const { counters, amplification, elapsedMs, trafficIncomplete } = job;
-  const rate = elapsedMs > 0 ? (1000 * counters.loadedBytes) / elapsedMs : 0;
+  const { counters, trafficIncomplete } = job;
+  const { bytesPerSecond: rate } = averageRates(job);
   // An older leader does not send the second counter.
   const uncompared = counters.uncheckedFiles + (counters.missedCheckFiles || 0);
   const least = trafficIncomplete ? 'at least ' : '';
@@ -203,9 +200,9 @@ function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
       ? [['not compared', formatCount(uncompared), 'no usable checksum'] as const]
       : []),
     ['stored', formatSize(counters.replicaBytes), 'all copies'],
-    ['from the store', `${least}${formatSize(counters.ufsBytes)}`, onceOf(amplification)],
+    ['from the store', `${least}${formatSize(counters.ufsBytes)}`, repeatedText(job)],
     ['between peers', `${least}${formatSize(counters.copiedBytes)}`],
-    ['on average', `${formatSize(rate)}/s`],
+    ...(rate === undefined ? [] : [['on average', `${formatSize(rate)}/s`] as const]),
   ];
   return (
     <dl class="figures-grid card">

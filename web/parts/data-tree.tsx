@@ -59,8 +59,7 @@ function Summary({
   if (!report) {
     return (
       <p class="waiting" role="status">
-        Comparing the under store with the caches …{' '}
-        {found > 0 && `${formatCount(found)} entries so far`}
+        Comparing the store with the caches … {found > 0 && `${formatCount(found)} entries so far`}
       </p>
     );
   }
@@ -90,9 +89,7 @@ function Summary({
         <div class="banner warn">
           <Icon name="bad" />
           <div>
-            <strong>
-              The under store did not answer, so only files that were loaded are shown
-            </strong>
+            <strong>The store did not answer, so only files that were loaded are shown</strong>
             <p class="words">{storeError}</p>
           </div>
         </div>

@@ -42,8 +42,8 @@ export function Loaded(): JSX.Element | null {
         <div class="card empty">
           <Icon name="load" />
           <p>
-            Nothing was loaded yet. Choose a path of the under store, and the peers fetch it into
-            their caches before your job needs it.
+            Nothing was loaded yet. Choose a path of the store, and the peers fetch it into their
+            caches before your job needs it.
           </p>
         </div>
       ) : (

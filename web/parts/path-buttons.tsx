@@ -104,7 +104,7 @@ function Confirmation({
   const no = useFocus<HTMLButtonElement>();
   return (
     <span class="confirm" role="group" aria-label="Free it?">
-      Remove it from all caches? The under store keeps it.
+      Remove it from all caches? The store keeps it.
       <button type="button" class="danger" onClick={onYes}>
         Free it
       </button>

@@ -23,7 +23,8 @@ import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
 import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
-import { checkRoom, hasLackedRoom } from '../../findings/room-checks.ts';
+import { hasLackedRoom } from '../../findings/failed-jobs.ts';
+import { checkRoom } from '../../findings/room-checks.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
 
 /** For each group of checks. */

@@ -93,7 +93,9 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const remedy = remedyOf(error, mount, progress.step);
     // An error of credentials ends with its remedy.
     const cause = (known ?? reason).replace(`: ${remedy}`, '');
-    const result = wrong(MOUNT, `${path}: cannot ${progress.step} it: ${cause}`, remedy);
+    const attempt = `cannot ${progress.step} `;
+    const text = cause.startsWith(attempt) ? cause : `${attempt}it: ${cause}`;
+    const result = wrong(MOUNT, `${path}: ${text}`, remedy);
     return [isLate && known === undefined ? timed(result) : result];
   }
 }

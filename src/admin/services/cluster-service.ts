@@ -28,7 +28,7 @@ import { changePlacement, expectedMoves } from './placement-change.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
 import type { GuestRoll } from '../../cluster/membership/guests/guest-roll.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
-import { failedLoadsOf } from '../../findings/path-cause.ts';
+import { failedLoadsOf } from '../../findings/failed-jobs.ts';
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,

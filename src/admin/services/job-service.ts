@@ -376,6 +376,7 @@ export class JobService {
       storeWaitMs: driver?.storeWaitMs,
       refusal: driver?.refusal,
       bottlenecks: driver?.bottlenecks,
+      awaitsMarker: driver?.awaitsMarker,
       stalledMs: driver?.standstill.ms,
       guests: driver?.guests,
       queuePlace: places.get(job.id),

@@ -1,4 +1,5 @@
 /** How much room the caches have left, and which snapshots could make more. */
+import { formatSize } from '../units.ts';
 
 /** A snapshot counts as unread after so many days. */
 export const UNREAD_DAYS = 7;
@@ -31,4 +32,28 @@ export interface LargestSnapshots {
   readonly bytes: number;
   /** Of its snapshots. */
   readonly count: number;
+}
+
+interface TakenRoom {
+  readonly capacityBytes: number;
+  /** Who holds `heldBytes`, with the verb. */
+  readonly holders: string;
+  readonly heldBytes: number;
+  readonly pinnedBytes: number;
+  readonly pinnedPaths: readonly string[];
+}
+
+const NAMED_MAX_COUNT = 3;
+
+/** What takes the room of one cache. It leaves out what takes none. */
+export function takenRoomText(room: TakenRoom): string {
+  const { capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths } = room;
+  const more = pinnedPaths.length > NAMED_MAX_COUNT ? ['…'] : [];
+  const names = [...pinnedPaths.slice(0, NAMED_MAX_COUNT), ...more].join(', ');
+  const takers = [
+    heldBytes > 0 ? `${holders} ${formatSize(heldBytes)}` : [],
+    pinnedBytes > 0 ? `rules pin ${formatSize(pinnedBytes)}${names && ` (${names})`}` : [],
+  ].flat();
+  const size = formatSize(capacityBytes);
+  return takers.length > 0 ? `of its ${size}, ${takers.join(' and ')}` : `its size is ${size}`;
 }

@@ -5,6 +5,7 @@
  */
 
 import { RingloadError } from '../../base/errors.ts';
+import { formatSize } from '../../base/units.ts';
 
 /**
  * Ranks, in the order in which they are evicted. On trial: read through, and not in the stable part
@@ -104,8 +105,8 @@ export const NO_RETENTION: Retention = {
 export function quotaFull(path: string, lengthBytes: number, quota: Quota): RingloadError {
   return new RingloadError(
     'cache_full',
-    `no space in the cache for ${lengthBytes} bytes of ${path}: the quota of ${quota.path} allows ` +
-      `${quota.bytes} bytes on this peer, and segments that are pinned or protected from eviction use them`,
+    `the cache has no room for ${path}: the quota of ${quota.path} allows ` +
+      `${formatSize(quota.bytes)} on this peer, and pins, snapshots or running loads take all of it`,
     { details: { lengthBytes, quotaBytes: quota.bytes } },
   );
 }

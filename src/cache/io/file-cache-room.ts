@@ -1,6 +1,6 @@
 /** Tells how much room a cache on disk has for a load, and makes room: for the part that was chosen, or by ending leases. */
 import type { JobId } from '../../base/ids.ts';
-import { formatSize } from '../../base/units.ts';
+import { takenRoomText } from '../../base/model/cache-room.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { isInPart, stepOf, WHOLE_PART } from '../../base/model/part.ts';
@@ -68,15 +68,10 @@ export class FileCacheRoom {
       .sort((a, b) => a.bytes - b.bytes);
     if (quota && quota.bytes < bytes)
       return { bytes: quota.bytes, reason: `that is its share of the quota of ${quota.path}` };
-    const names = retention.pinnedPaths.filter(isPinned);
-    const named =
-      names.length > 0 ? ` (${names.slice(0, 3).join(', ')}${names.length > 3 ? ', …' : ''})` : '';
-    // No bytes can also mean that the caller counts no snapshot.
-    const held = heldBytes > 0 ? `snapshots hold ${formatSize(heldBytes)} and ` : '';
-    return {
-      bytes,
-      reason: `of its ${formatSize(capacityBytes)}, ${held}rules pin ${formatSize(pinnedBytes)}${named}`,
-    };
+    const pinnedPaths = retention.pinnedPaths.filter(isPinned);
+    const holders = 'snapshots hold';
+    const reason = takenRoomText({ capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths });
+    return { bytes, reason };
   }
 
   /** The bytes that nothing but these leases keeps from eviction. */

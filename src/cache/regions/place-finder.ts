@@ -4,6 +4,7 @@
  * waits for a limited time until a place is free.
  */
 import type { Clock } from '../../base/clock.ts';
+import { takenRoomText } from '../../base/model/cache-room.ts';
 import { shortageText } from '../../base/model/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { EvictionReason } from '../index/evictions.ts';
@@ -12,6 +13,9 @@ import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer, type NoPlace, type ShrinkRequest } from './region-reclaimer.ts';
 import type { NewSegmentPlace, Region } from './region.ts';
+
+/** A smaller rest of a full cache is only the gaps between segments. */
+const REST_MIN_SHARE = 0.1;
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -30,8 +34,6 @@ export interface FoundPlace<Directory extends ReclaimedDirectory> {
   readonly place: NewSegmentPlace;
 }
 
-/** Pinned paths that an error names. */
-const NAMED_MAX_COUNT = 3;
 /** After this wait for regions that are in use, a fill takes others that it would rather spare. */
 const PRESSED_AFTER_MS = 250;
 /** One disk is too slow for such segments, so a directory that has missed its turn opens a region. */
@@ -168,20 +170,17 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     const fullDisks = parts.directories.flatMap(({ files, room }) =>
       room.missing ? [{ directory: files.directoryPath, ...room.missing }] : [],
     );
-    const paths = parts.retention.pinnedPaths;
-    const others = paths.length > NAMED_MAX_COUNT ? ', …' : '';
-    const pinned =
-      pinnedBytes > 0 && paths.length > 0
-        ? ` (${paths.slice(0, NAMED_MAX_COUNT).join(', ')}${others})`
-        : '';
     const holders = this.#options.isPlanned
       ? 'this load, running loads and snapshots would hold'
       : 'running loads and snapshots hold';
-    const causes = fullDisks.map((disk) => `${shortageText(disk.directory, disk)}; `);
+    const { pinnedPaths } = parts.retention;
+    const taken = takenRoomText({ capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths });
+    const causes = fullDisks.map((disk) => shortageText(disk.directory, disk));
+    const hasRest = capacityBytes - heldBytes - pinnedBytes > REST_MIN_SHARE * capacityBytes;
+    const rest = hasRest && causes.length === 0 ? ['the rest is being written or read'] : [];
     return new RingloadError(
       'cache_full',
-      `no space in the cache for ${lengthBytes} bytes: ${causes.join('')}of ${capacityBytes} ` +
-        `bytes, ${holders} ${heldBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
+      `the cache is full: ${[...causes, taken, ...rest].join(', and ')}`,
       { details: { lengthBytes, capacityBytes, leasedBytes, pinnedBytes, ...fullDisks[0] } },
     );
   }

@@ -5,7 +5,15 @@
  */
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
 import { printable } from '../text/format.ts';
-import { averageRates, percentOf, type ProgressView, progressView, renderBar } from './view.ts';
+import { warningsOf } from '../text/job-outcome.ts';
+import {
+  averageRates,
+  movedBytesOf,
+  percentOf,
+  type ProgressView,
+  progressView,
+  renderBar,
+} from './view.ts';
 
 export const PLAIN_INTERVAL_MS = 10_000;
 const SETBACK =
@@ -43,9 +51,8 @@ export class ProgressReporter {
 
   /** @param nowMs monotonic */
   update(status: JobStatus, nowMs: number): void {
-    const { loadedBytes, loadedFiles } = status.counters;
-    this.#bytes.add(nowMs, loadedBytes);
-    this.#files.add(nowMs, loadedFiles);
+    this.#bytes.add(nowMs, movedBytesOf(status));
+    this.#files.add(nowMs, status.counters.loadedFiles);
     this.#explainSetback(status);
     this.#lastStatus = status;
     const warning = this.#warningOf(status);
@@ -85,7 +92,7 @@ export class ProgressReporter {
   }
 
   #warningOf(status: JobStatus | undefined): string {
-    const parts = status?.warning?.split('; ') ?? [];
+    const parts = status ? warningsOf(status) : [];
     return printable(parts.filter((part) => !this.#said.includes(part)).join('; '));
   }
 

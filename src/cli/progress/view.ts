@@ -63,12 +63,13 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
     files: hasCounts
       ? `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`
       : '',
-    rate: rateOf(spec.metadataOnly, rates),
+    rate: status.awaitedMarker === undefined ? rateOf(spec.metadataOnly, rates) : '',
     eta: etaOf(status, total - done, perSecond),
     peers: peerCount === 0 ? '' : plural(peerCount, 'peer'),
     failed: counters.failedFiles === 0 ? '' : `${formatCount(counters.failedFiles)} failed`,
     note:
       note ||
+      markerText(status) ||
       guestWaitText(status) ||
       missedText(status.missedPeers) ||
       startText(status) ||
@@ -76,14 +77,24 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
   };
 }
 
-/** The rates over all the time that the job ran. */
-export function averageRates({ counters, elapsedMs }: JobStatus): ProgressRates {
+/** The rates over all the time that the job ran. A job with a marker has none, because that time includes its wait. */
+export function averageRates(status: JobStatus): ProgressRates {
+  const { counters, elapsedMs, spec } = status;
   const perSecond = (count: number): number | undefined =>
-    elapsedMs > 0 && count > 0 ? (1000 * count) / elapsedMs : undefined;
+    elapsedMs > 0 && count > 0 && spec.when === undefined ? (1000 * count) / elapsedMs : undefined;
   return {
-    bytesPerSecond: perSecond(counters.loadedBytes),
+    bytesPerSecond: perSecond(movedBytesOf(status)),
     filesPerSecond: perSecond(counters.loadedFiles),
   };
+}
+
+/**
+ * What the job has brought to peers that lacked it, counted once for all copies. The counter `loadedBytes` leaves out
+ * a segment whose first owner had it already, even if the job has copied it to the others.
+ */
+export function movedBytesOf({ counters, spec, peers }: JobStatus): number {
+  const copyCount = Math.max(spec.replicaCount, spec.on ? peers.length : 0);
+  return Math.max(counters.loadedBytes, counters.replicaBytes / copyCount);
 }
 
 /**
@@ -101,6 +112,11 @@ function fractionOf({ state, listingDone, spec, counters }: JobStatus): number |
           counters.listedFiles - counters.filteredFiles,
         ];
   return total > 0 ? Math.max(0, Math.min(0.99, cached / total)) : 0;
+}
+
+/** Empty unless the store lacks the file of `--when`. */
+export function markerText({ awaitedMarker }: Pick<JobStatus, 'awaitedMarker'>): string {
+  return awaitedMarker === undefined ? '' : `waiting for ${printable(awaitedMarker)}`;
 }
 
 /** Empty unless the ring has all files, and guests still copy them. */
@@ -152,7 +168,7 @@ function rateOf(metadataOnly: boolean, rates: ProgressRates): string {
 }
 
 function etaOf(status: JobStatus, left: number, perSecond: number | undefined): string {
-  if (!isActive(status.state)) return '';
+  if (!isActive(status.state) || status.awaitedMarker !== undefined) return '';
   if (!status.listingDone) return 'listing';
   if (status.stalledMs !== undefined) return 'ETA -';
   if (perSecond === undefined || !(perSecond > 0) || left <= 0) return 'ETA -';

@@ -176,7 +176,7 @@ function ruleReasons(rules: readonly RuleAnswer[], isLive = false): string[] {
         freshness === 'always'
           ? 'for each read'
           : `when the last answer is older than ${freshness}`;
-      return `by the rule of ${path}, the under store is asked for its version ${when}`;
+      return `by the rule of ${path}, the store is asked for its version ${when}`;
     }),
     ...first('pinned', (pinned, path) =>
       pinned ? `it is pinned by the rule of ${path}, so it is never evicted` : undefined,

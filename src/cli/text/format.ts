@@ -5,6 +5,7 @@
 
 import { selectionText, type Copies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { ANYONE_NAME } from '../../base/model/principal-limits.ts';
 import { formatSize } from '../../base/units.ts';
 
 export { formatSize };
@@ -134,13 +135,18 @@ export function systemWords(thrown: unknown): string {
   return message.replace(/^[A-Z0-9_]+: /, '').replace(/, \w+(?: '[^]*)?$/, '');
 }
 
-/** As {@link tableLines}. If any row has an owner, the owners stand before the last column. */
+/** Without an access file, everybody is the same principal, which is not worth a column. */
+export function isNamed(principal: string | undefined): boolean {
+  return principal !== undefined && principal !== ANYONE_NAME;
+}
+
+/** As {@link tableLines}. If any row has a named owner, the owners stand before the last column. */
 export function ownedTableLines(
   columns: readonly string[],
   rows: readonly (readonly string[])[],
   owned: readonly { readonly spec: { readonly owner?: string } }[],
 ): string[] {
-  if (owned.every(({ spec }) => spec.owner === undefined)) return tableLines(columns, rows);
+  if (!owned.some(({ spec }) => isNamed(spec.owner))) return tableLines(columns, rows);
   const withOwners = rows.map((row, at) =>
     row.toSpliced(-1, 0, printable(owned[at]?.spec.owner ?? '-')),
   );

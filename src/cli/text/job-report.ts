@@ -1,4 +1,5 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
+import { groupBy } from '../../base/collections/group-by.ts';
 import { selectionText } from '../../base/model/copies.ts';
 import { bottleneckText, bottleneckWord } from './bottleneck-text.ts';
 import {
@@ -7,7 +8,6 @@ import {
   isActive,
   type JobCounters,
   type JobStatus,
-  type PeerRow,
 } from '../../load/job/report/job-status.ts';
 import {
   type Field,
@@ -22,52 +22,87 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import { averageRates, guestWaitText, inflightCountOf, stallText } from '../progress/view.ts';
+import {
+  averageRates,
+  guestWaitText,
+  inflightCountOf,
+  markerText,
+  stallText,
+} from '../progress/view.ts';
+import { failureOf, warningsOf, withoutRemedy } from './job-outcome.ts';
 
 const FAILED_FILES_SHOWN_MAX = 20;
+const ALIKE_SHOWN_MAX = 3;
+/** A store that has sent less beyond the size of the files has only repeated a request or two. */
+const REPEATED_MIN_FACTOR = 1.01;
 
-export function jobReportLines(status: JobStatus): string[] {
+/** @param hasDetails adds the counts of tasks, and the digests of the verification */
+export function jobReportLines(status: JobStatus, hasDetails = true): string[] {
   return [
-    ...fieldLines(fields(status)),
-    ...peerTable(status.peers),
-    ...certificateTable(status.certificate),
+    ...fieldLines([
+      ...outcomeFields(status),
+      ...workFields(status),
+      ...jobFields(status, hasDetails),
+    ]),
+    ...peerTable(status),
+    ...(hasDetails ? certificateTable(status.certificate) : []),
     ...failedFileLines(status),
   ];
 }
 
-function fields(status: JobStatus): (Field | false)[] {
-  const { certificate, counters, spec } = status;
-  const { bytesPerSecond: speed } = averageRates(status);
-  const copies = copiesText(status);
-  const limit = bottleneckText(status) ?? (status.state === 'RUNNING' ? 'not known' : undefined);
+function outcomeFields(status: JobStatus): (Field | false)[] {
+  const { extent, reason = '', remedy } = failureOf(status) ?? {};
+  const warning = warningsOf(status).join('; ');
   return [
-    pathField(spec),
-    spec.alias !== undefined && ['alias', printable(spec.alias)],
-    ['job', status.id],
+    pathField(status.spec),
     ['state', stateText(status)],
+    extent !== undefined && ['reason', printable(reason)],
+    remedy !== undefined && ['to do', printable(remedy)],
+    warning !== '' && ['warning', printable(warning)],
+    status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
     snapshotField(status),
-    ['created', formatTime(status.createdAtMs)],
-    ['elapsed', formatDuration(status.elapsedMs)],
-    ['options', optionsText(status)],
+  ];
+}
+
+/** Empty while there is nothing to count. */
+function workFields(status: JobStatus): (Field | false)[] {
+  const { counters, spec } = status;
+  if (status.awaitedMarker !== undefined && counters.listedFiles === 0) return [];
+  const { bytesPerSecond: speed } = averageRates(status);
+  const limit = bottleneckText(status) ?? (status.state === 'RUNNING' ? 'not known' : undefined);
+  const stored = `${formatSize(counters.replicaBytes)} by this job, for ${copiesText(status)}`;
+  return [
     ['files', filesText(status)],
     removedField(counters),
     ['bytes', bytesText(status)],
     speed !== undefined && ['throughput', formatRate(speed)],
     limit !== undefined && ['limited by', limit],
-    !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
+    !spec.metadataOnly && ['stored', stored],
     !spec.metadataOnly && ['from store', ufsText(status)],
     !spec.metadataOnly && ['from peers', formatSize(counters.copiedBytes)],
     stallText(status) !== '' && ['stalled', stallText(status)],
     inflightField(status),
+    lastRetryField(status),
     guestsField(status),
     checksumsField(counters, status.trafficIncomplete),
-    ['tasks', tasksText(counters, status.retryQueueLength)],
-    lastRetryField(status),
-    certificate !== undefined && ['verification', certificateText(certificate)],
-    !certificate && status.digest !== undefined && ['digest', printable(status.digest)],
-    status.warning !== undefined && ['warning', printable(status.warning)],
     ...caveatFields(status),
-    status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
+  ];
+}
+
+function jobFields(status: JobStatus, hasDetails: boolean): (Field | false)[] {
+  const { certificate, digest, spec } = status;
+  const details: (Field | false)[] = [
+    ['tasks', tasksText(status.counters, status.retryQueueLength)],
+    certificate !== undefined && ['verification', certificateText(certificate)],
+    !certificate && digest !== undefined && ['digest', printable(digest)],
+  ];
+  return [
+    ['job', status.id],
+    spec.alias !== undefined && ['alias', printable(spec.alias)],
+    ['created', formatTime(status.createdAtMs)],
+    ['elapsed', formatDuration(status.elapsedMs)],
+    ['options', optionsText(status)],
+    ...(hasDetails ? details : []),
   ];
 }
 
@@ -123,9 +158,12 @@ export function loadedText({ path, paths, index }: JobStatus['spec']): string {
   return paths === undefined ? path : `${path} … (${paths.length} paths)`;
 }
 
-function stateText({ state, failure, pass, queuePlace, fit }: JobStatus): string {
+function stateText(status: JobStatus): string {
+  const { state, pass, queuePlace, fit } = status;
   if (queuePlace !== undefined) return `${state}, position ${queuePlace} in the queue`;
-  const why = failure ? ` (${failure.code}: ${printable(failure.message)})` : '';
+  if (markerText(status) !== '') return `${state}, ${markerText(status)} in the store`;
+  const failure = failureOf(status);
+  const why = failure ? ` (${failure.code}: ${printable(failure.extent ?? failure.reason)})` : '';
   const part = fit && fit.bytes < fit.totalBytes ? ' for a part' : '';
   return `${state}${part}${why}${pass > 1 ? `, pass ${pass}` : ''}`;
 }
@@ -133,6 +171,8 @@ function stateText({ state, failure, pass, queuePlace, fit }: JobStatus): string
 function optionsText({ spec }: JobStatus): string {
   const bandwidth = spec.bandwidthBps;
   return [
+    ...(spec.snapshot ? ['snapshot'] : []),
+    ...(spec.when === undefined ? [] : [`when ${printable(spec.when)} exists`]),
     `copies ${spec.replicaCount}`,
     ...(spec.on ? [`on ${printable(selectionText(spec.on))}`] : []),
     spec.segmented ? `segments of ${formatSize(spec.segmentSizeBytes)}` : 'files not segmented',
@@ -167,30 +207,50 @@ function filterTexts(spec: JobStatus['spec']): string[] {
 }
 
 function filesText({ counters, listingDone }: JobStatus): string {
-  const parts = [
-    `${formatCount(counters.loadedFiles)} loaded`,
-    `${formatCount(counters.skippedFiles)} skipped`,
-    `${formatCount(counters.failedFiles)} failed`,
-    `${formatCount(counters.filteredFiles)} filtered`,
-  ];
-  const soFar = listingDone ? '' : ' so far';
-  return `${formatCount(counters.listedFiles)} listed${soFar}: ${parts.join(', ')}`;
+  const { listedFiles, loadedFiles, skippedFiles, failedFiles, filteredFiles } = counters;
+  const counts = {
+    'cached already': skippedFiles,
+    failed: failedFiles,
+    'left out by filters': filteredFiles,
+  };
+  const listed = `${formatCount(listedFiles)} listed${listingDone ? '' : ' so far'}`;
+  return `${listed}: ${formatCount(loadedFiles)} loaded${countsText(counts, formatCount)}`;
 }
 
+/** A file counts as loaded if any peer lacked it, and bytes are new only if the first peer did. */
 function bytesText({ counters, listingDone }: JobStatus): string {
-  const listed = `${formatSize(counters.listedBytes)} listed${listingDone ? '' : ' so far'}`;
-  const failed = counters.failedBytes === 0 ? '' : `, ${formatSize(counters.failedBytes)} failed`;
-  return `${listed}: ${formatSize(counters.loadedBytes)} loaded, ${formatSize(counters.skippedBytes)} skipped${failed}`;
+  const { listedBytes, loadedBytes, skippedBytes, failedBytes } = counters;
+  const counts = { 'on some peer already': skippedBytes, failed: failedBytes };
+  const listed = `${formatSize(listedBytes)} listed${listingDone ? '' : ' so far'}`;
+  return `${listed}: ${formatSize(loadedBytes)} new${countsText(counts, formatSize)}`;
 }
 
-function ufsText({ counters, amplification, trafficIncomplete }: JobStatus): string {
-  const bytes = formatSize(counters.ufsBytes);
-  if (amplification === undefined) return bytes;
-  // Why not shown: below 1 it only tells that a part of the traffic is unknown.
-  if (trafficIncomplete && amplification < 1) {
-    return `at least ${bytes}; a peer ended before it had reported all that it read`;
-  }
-  return `${bytes}, read amplification ${trafficIncomplete ? 'at least ' : ''}${amplification.toFixed(3)}`;
+/** Continues a list with those counts that are not zero. */
+export function countsText(
+  counts: Readonly<Record<string, number>>,
+  format: (count: number) => string,
+): string {
+  const given = Object.entries(counts).filter(([, count]) => count > 0);
+  return given.map(([words, count]) => `, ${format(count)} ${words}`).join('');
+}
+
+function ufsText(status: JobStatus): string {
+  const bytes = formatSize(status.counters.ufsBytes);
+  const repeated = repeatedText(status);
+  const text = repeated === undefined ? bytes : `${bytes}, ${repeated}`;
+  return status.trafficIncomplete
+    ? `at least ${text}; a peer ended before it had reported all that it read`
+    : text;
+}
+
+/**
+ * Undefined unless the store has sent more than the size of the files. The status's `amplification` divides by the
+ * new bytes alone, which may be few of those that the job had to fetch.
+ */
+export function repeatedText({ counters }: JobStatus): string | undefined {
+  const factor = counters.ufsBytes / counters.listedBytes;
+  const isRepeated = Number.isFinite(factor) && factor >= REPEATED_MIN_FACTOR;
+  return isRepeated ? `${factor.toFixed(2)} times the size of the files` : undefined;
 }
 
 /** Older peers do not send `missedCheckFiles`. */
@@ -202,7 +262,7 @@ function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): F
     checkedFiles > 0
       ? `${plural(checkedFiles, 'file matches', 'files match')} the object's checksum`
       : [],
-    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the under store${lost}` : [],
+    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the store${lost}` : [],
     missedCheckFiles > 0 ? `${have(missedCheckFiles)} one that could not be compared` : [],
   ].flat();
   return checkedFiles + uncheckedFiles + missedCheckFiles > 0 && ['checksums', parts.join(', ')];
@@ -217,7 +277,7 @@ function tasksText(counters: JobCounters, retryQueueLength: number): string {
   return `${formatCount(counters.taskCount)}: ${formatCount(counters.retriedTaskCount)} retried, ${formatCount(counters.failedTaskCount)} failed${waiting}`;
 }
 
-function peerTable(peers: readonly PeerRow[]): string[] {
+function peerTable({ peers, state }: JobStatus): string[] {
   if (peers.length === 0) return [];
   const hasLimits = peers.some(({ bottleneck }) => bottleneck !== undefined);
   const hasAbsences = peers.some(({ absence }) => absence !== undefined);
@@ -230,7 +290,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         '>STORED',
         '>FROM STORE',
         '>FROM PEERS',
-        '>IN FLIGHT',
+        ...(isActive(state) ? ['>IN FLIGHT'] : []),
         ...(hasLimits ? ['LIMITED BY'] : []),
         ...(hasAbsences ? ['NOTE'] : []),
       ],
@@ -240,7 +300,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         formatSize(peer.storedBytes),
         formatSize(peer.ufsBytes),
         formatSize(peer.copiedBytes),
-        formatCount(peer.inflightTaskCount),
+        ...(isActive(state) ? [formatCount(peer.inflightTaskCount)] : []),
         ...(hasLimits ? [peer.bottleneck ? printable(bottleneckWord(peer.bottleneck)) : '-'] : []),
         ...(hasAbsences ? [printable(peer.absence ?? '-')] : []),
       ]),
@@ -272,12 +332,14 @@ function certificateTable(certificate: Certificate | undefined): string[] {
   ];
 }
 
-export function failedFileLines({
-  failedFiles: files,
-  counters,
-  failedFilesSavedTo,
-}: JobStatus): string[] {
-  if (files.length === 0) return [];
+export function failedFileLines(status: JobStatus): string[] {
+  const { counters, failedFilesSavedTo, failure } = status;
+  const files = status.failedFiles.map((file) => ({
+    ...file,
+    message: withoutRemedy(file.message, status),
+  }));
+  // A load that is too large names the file at which that has shown, for programs that look among the files.
+  if (files.length === 0 || (failure?.code === 'cache_full' && files.length === 1)) return [];
   const total = Math.max(counters.failedFiles, files.length);
   return [
     '',
@@ -289,15 +351,20 @@ export function failedFileLines({
   ];
 }
 
-/** The first failures, and the number of the others. */
+/** The first failures, and the number of the others. A reason that many files share is told once. */
 export function failureLines(
   files: readonly Pick<FailedFile, 'path' | 'code' | 'message'>[],
   totalCount: number,
   maxCount = FAILED_FILES_SHOWN_MAX,
 ): string[] {
-  const shown = files
-    .slice(0, maxCount)
-    .map(({ path, code, message }) => `  ${printable(path)}  ${code}: ${printable(message)}`);
+  const alike = [...groupBy(files, ({ code, message }) => [`${code}: ${message}`])];
+  const lines = alike.flatMap(([reason, group]) => {
+    const named = group.slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX);
+    return named.map(
+      ({ path }, at) => `  ${printable(path)}  ${at === 0 ? printable(reason) : 'the same'}`,
+    );
+  });
+  const shown = lines.slice(0, maxCount);
   const rest = Math.max(totalCount, files.length) - shown.length;
   return rest > 0 ? [...shown, `  … and ${formatCount(rest)} more`] : shown;
 }

@@ -1,4 +1,4 @@
-/** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
+/** The end of a load, for a terminal: what is there, how long it took and how to read it, or why it has failed. */
 import { hasSeveralCopies } from '../../base/model/copies.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
@@ -22,6 +22,8 @@ import {
   guestsField,
   snapshotField,
 } from './job-report.ts';
+import { failureOf } from './job-outcome.ts';
+import { withPeer } from '../findings.ts';
 import { averageRates } from '../progress/view.ts';
 import { hubEndpointOf, isOfHub, servingMembers } from './reader-addresses.ts';
 
@@ -52,6 +54,26 @@ export async function loadSummaryLines(
   return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
 }
 
+/** What has happened, why, and what helps. Undefined unless the job has failed. */
+export function failureSummaryLines(status: JobStatus, peerFlag: string): string[] | undefined {
+  const failure = status.state === 'FAILED' ? failureOf(status) : undefined;
+  if (!failure) return undefined;
+  const { id, spec, warning } = status;
+  const { code, extent, reason, remedy } = failure;
+  const name = printable(loadedText(spec));
+  const result = spec.snapshot
+    ? `No snapshot of ${name} was made`
+    : `The load of ${name} has failed`;
+  const fields: (Field | false)[] = [
+    ['reason', `${printable(reason)} (${code})`],
+    remedy !== undefined && ['to do', printable(withPeer(remedy, peerFlag))],
+    warning !== undefined && ['warning', printable(warning)],
+    ['details', `ringload job status ${id}${peerFlag}`],
+  ];
+  const lines = fieldLines(fields).map((line) => `  ${line}`);
+  return [extent === undefined ? result : `${result}: ${extent}`, ...lines];
+}
+
 function headline(status: JobStatus, files: number): string {
   const { spec, counters, fit } = status;
   const name = printable(loadedText(spec));
@@ -65,11 +87,14 @@ function headline(status: JobStatus, files: number): string {
 }
 
 function tookText(status: JobStatus): string {
-  const { loadedFiles, skippedFiles } = status.counters;
+  const { loadedFiles, skippedFiles, skippedBytes } = status.counters;
   const { bytesPerSecond } = averageRates(status);
   const rate = bytesPerSecond === undefined ? '' : ` at ${formatRate(bytesPerSecond)}`;
   const took = `${formatDuration(status.elapsedMs)}${rate}`;
-  if (skippedFiles === 0) return took;
+  if (skippedFiles === 0)
+    return skippedBytes > 0
+      ? `${took}; ${formatSize(skippedBytes)} was on some peer already`
+      : took;
   const cached =
     loadedFiles === 0 ? 'everything was' : plural(skippedFiles, 'file was', 'files were');
   return `${took}; ${cached} cached already`;

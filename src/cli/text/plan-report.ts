@@ -12,7 +12,7 @@ import {
   tableLines,
 } from './format.ts';
 import { changedCountOf, changeLine, changesText } from './file-changes.ts';
-import { caveatFields, failureLines, pathField, removedField } from './job-report.ts';
+import { caveatFields, countsText, failureLines, pathField, removedField } from './job-report.ts';
 
 const EVICTIONS_SHOWN_MAX = 20;
 
@@ -48,7 +48,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
       'bytes',
       `${formatSize(counters.listedBytes)}: ${formatSize(counters.loadedBytes)} to load, ${formatSize(counters.skippedBytes)} cached`,
     ],
-    ['to store', `${formatSize(counters.replicaBytes)} in ${copies}`],
+    ['room needed', `${formatSize(counters.replicaBytes)} for ${copies}`],
     ['from store', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
     ['from peers', formatSize(counters.copiedBytes)],
     plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
@@ -69,13 +69,13 @@ function exampleLines({ changes }: LoadPlan): string[] {
 }
 
 function filesText({ counters, complete }: LoadPlan): string {
-  const parts = [
-    `${formatCount(counters.loadedFiles)} to load`,
-    `${formatCount(counters.skippedFiles)} cached`,
-    `${formatCount(counters.failedFiles)} failed`,
-    `${formatCount(counters.filteredFiles)} filtered`,
-  ];
-  return `${formatCount(counters.listedFiles)} listed${complete ? '' : ' so far'}: ${parts.join(', ')}`;
+  const counts = {
+    'cached already': counters.skippedFiles,
+    failed: counters.failedFiles,
+    'left out by filters': counters.filteredFiles,
+  };
+  const listed = `${formatCount(counters.listedFiles)} listed${complete ? '' : ' so far'}`;
+  return `${listed}: ${formatCount(counters.loadedFiles)} to load${countsText(counts, formatCount)}`;
 }
 
 function requestsText({ storeRequests: { list, head, get } }: LoadPlan): string {
@@ -94,7 +94,7 @@ function peerTable(peers: readonly PlannedPeer[]): string[] {
   return [
     '',
     ...tableLines(
-      ['PEER', '>CACHED', '>NEW', '>EVICTED', '>USED THEN', '>OF', '>NO ROOM FOR'],
+      ['PEER', '>HAS ALREADY', '>GETS', '>EVICTS', '>USED THEN', '>CAPACITY', '>NO ROOM FOR'],
       peers.map((peer) => [
         printable(peer.address),
         formatSize(peer.skippedBytes),

@@ -40,17 +40,24 @@ export const load: CommandSpec = {
   examples: [
     {
       line: 'load s3://bucket/data --snapshot --replicas 2',
-      does: 'keep one version on two peers',
+      does: 'publish one version of a data set, with two copies',
+    },
+    {
+      line: 'load s3://bucket/data --snapshot --replicas 2 --every 10m',
+      does: 'and keep it current: look at the store every 10 minutes, and publish what has changed',
+    },
+    {
+      line: 'load s3://bucket/data --snapshot --replicas 2 --plan',
+      does: 'only show what the load would do',
     },
     {
       line: 'load s3://bucket/data --snapshot --replicas 2 --if-missing',
-      does: 'start a job on it',
+      does: 'load only if the cluster lacks the path, and print the id of its snapshot',
     },
-    { line: 'load s3://bucket/data -d', does: 'print the id of the job, do not wait' },
-    { line: 'load s3://bucket/data --every 10m', does: 'and keep it current' },
-    { line: 'load s3://bucket/data --plan', does: 'only show what it would do' },
-    { line: "load s3://b/a s3://b/c --exclude '*.tmp'", does: 'several paths, not all files' },
-    { line: 'load --index-file s3://b/list.txt', does: 'paths in a list, one per line' },
+    {
+      line: "load s3://bucket/logs s3://bucket/events --exclude '*.tmp'",
+      does: 'load several paths, without a snapshot',
+    },
   ],
   arguments: [
     { name: '[paths...]', description: 'files or directories, such as s3://bucket/data' },
@@ -66,7 +73,7 @@ export const load: CommandSpec = {
 
 const jobFree: CommandSpec = {
   name: 'free',
-  summary: 'remove a path from the caches of all peers; the under store is not changed',
+  summary: 'remove a path from the caches of all peers; the store is not changed',
   examples: [
     { line: 'job free s3://bucket/data', does: 'show what each peer has freed' },
     { line: 'job free --path s3://bucket/data --submit', does: 'do not wait' },
@@ -126,7 +133,14 @@ export const job: CommandSpec = {
         { line: 'job status s3://bucket/data --wait', does: 'show progress until it ends' },
       ],
       arguments: [JOB_ARGUMENT],
-      options: [WAIT_OPTION],
+      options: [
+        WAIT_OPTION,
+        {
+          flags: '--details',
+          description:
+            'on a terminal, also print the counts of tasks and the digests of the copies',
+        },
+      ],
       run: async (context, input) =>
         (await import('../commands/loads/job.ts')).runJobStatus(context, input),
     },
@@ -182,7 +196,7 @@ const CHECK_OPTIONS: readonly OptionSpec[] = [
   { flags: '--files', description: 'one line per file: how much of it has 1, 2, … copies' },
   {
     flags: '--cached-only',
-    description: 'check only files that the cluster knows; do not ask the under store',
+    description: 'check only files that the cluster knows; do not ask the store',
   },
 ];
 
@@ -215,7 +229,7 @@ export const cache: CommandSpec = {
   subcommands: [
     {
       name: 'free',
-      summary: 'remove a path from the caches of all peers; the under store is not changed',
+      summary: 'remove a path from the caches of all peers; the store is not changed',
       examples: [{ line: 'cache free s3://bucket/data', does: 'exit 1 if something was kept' }],
       arguments: [PATH_ARGUMENT],
       options: [
@@ -292,7 +306,7 @@ export const cache: CommandSpec = {
     {
       name: 'usage',
       summary: 'show who uses the caches, by path and by principal (a user or team)',
-      examples: [{ line: 'cache usage', does: 'cached and pinned bytes, limits, reads' }],
+      examples: [{ line: 'cache usage', does: 'cached and protected bytes, limits, reads' }],
       run: async (context) => (await import('../commands/data/usage.ts')).runUsage(context),
     },
     {

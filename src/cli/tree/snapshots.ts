@@ -110,7 +110,7 @@ export const snapshot: CommandSpec = {
     },
     {
       name: 'remove',
-      summary: 'remove a snapshot; the under store is not changed',
+      summary: 'remove a snapshot; the store is not changed',
       examples: [
         { line: 'snapshot remove s3://bucket/data 7', does: 'one that is not current' },
         {

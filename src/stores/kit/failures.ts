@@ -124,13 +124,13 @@ export function classifyFailure(thrown: unknown, action: string, dialect: StoreD
   const name = tokenOf(foreign.name) ?? 'Error';
   const code = tokenOf(foreign.code) ?? name;
   const verdict = explained(thrown) ?? {
-    ...(NOT_CONNECTED.test(code) && { hint: 'the store cannot be reached' }),
     ...proxyHint(foreign),
     ...transportVerdict(code),
     ...lookupHint(foreign),
   };
   const hint = verdict.hint === undefined ? '' : `; ${verdict.hint}`;
-  const message = `cannot ${action}: ${code}${hint}`;
+  const cause = NOT_CONNECTED.test(code) && !hint ? `the store cannot be reached (${code})` : code;
+  const message = `cannot ${action}: ${cause}${hint}`;
   const details = { cause: code, ...(verdict.isFinal && { final: true }) };
   const error = new RingloadError(verdict.code, message, { details });
   return { error, again: verdict.again };

@@ -183,7 +183,7 @@ test('explain: tells the rules that say something about the file, the longest pa
     ],
   });
   t.deepEqual(told.reasons, [
-    'by the rule of s3://b/d, the under store is asked for its version when the last answer is older than 30s',
+    'by the rule of s3://b/d, the store is asked for its version when the last answer is older than 30s',
     'it is pinned by the rule of s3://b/d, so it is never evicted',
     'its priority is high, by the rule of s3://b/d',
     'the rule of s3://b evicts it after 1h00m',

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { MIB } from '../../../src/base/units.ts';
 import { percentOf, progressView, renderBar } from '../../../src/cli/progress/view.ts';
 import { jobReportLines } from '../../../src/cli/text/job-report.ts';
 import { Standstill } from '../../../src/load/job/leader/progress/standstill.ts';
@@ -21,7 +22,7 @@ test('job words: neither a count of no matches nor a default looks like a findin
     counters: { ...counters, uncheckedFiles: 9 },
     spec: { ...RUNNING.spec, skipIfExists: true },
   });
-  t.regex(report, /^checksums +9 files have no checksum in the under store$/m);
+  t.regex(report, /^checksums +9 files have no checksum in the store$/m);
   t.notRegex(report, /skip if exists/);
 });
 
@@ -56,4 +57,45 @@ test('job words: a load that waits for guests names one', (t) => {
   });
   t.deepEqual([percentOf(view), view.note], ['', 'waiting for guest gpu7:1 and 1 more']);
   t.is(viewOf({ guests }).note, 'waiting for 2 guests');
+});
+
+test('job words: bytes that are copied between peers are not called skipped, and count for the rate', (t) => {
+  const copied = { listedBytes: 60 * MIB + 1, loadedBytes: 1, skippedBytes: 60 * MIB };
+  const report = reportOf({
+    state: 'SUCCEEDED',
+    spec: { ...RUNNING.spec, replicaCount: 2 },
+    counters: { ...counters, ...copied, replicaBytes: 60 * MIB + 2, ufsBytes: 115 },
+    amplification: 115,
+  });
+  t.regex(report, /^bytes +60.0 MiB listed: 1 B new, 60.0 MiB on some peer already$/m);
+  t.regex(report, /^throughput +512 KiB\/s$/m);
+  t.regex(report, /^from store +115 B$/m);
+  const repeated = reportOf({ counters: { ...counters, ufsBytes: 150 } });
+  t.regex(repeated, /^from store +150 B, 1.50 times the size of the files$/m);
+});
+
+test('job words: a load whose files have failed has their cause as its own, and tells it once', (t) => {
+  const remedy = 'run: ringload snapshot remove s3://b/old --all';
+  const failedFiles = Array.from({ length: 30 }, (_, at) => ({
+    path: `s3://b/p/${at}`,
+    code: 'cache_full' as const,
+    message: at === 0 ? `the cache is full; ${remedy}` : 'the cache is full',
+  }));
+  const report = reportOf({
+    state: 'FAILED',
+    failure: { code: 'partially_failed', message: 'Job partially failed.' },
+    counters: { ...counters, failedFiles: 30 },
+    failedFiles,
+    remedy,
+  });
+  t.deepEqual(
+    report.split('\n', 4).map((line) => line.replace(/ {2,}/, ' | ')),
+    [
+      'path | s3://b/p',
+      'state | FAILED (cache_full: 30 of 100 files failed)',
+      'reason | s3://b/p/0: the cache is full',
+      `to do | ${remedy}`,
+    ],
+  );
+  t.regex(report, /p\/0 +cache_full: the cache is full\n(?:.* the same\n){2} +… and 27 more$/);
 });

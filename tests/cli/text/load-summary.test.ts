@@ -89,14 +89,28 @@ test('load on a terminal: a warning stays, and nothing is called cached that is 
   t.notRegex(text, /cached|read it/);
 });
 
-test('load on a terminal: --details, a failure, a pipe and the commands of Alluxio have the whole report', async (t) => {
+test('load on a terminal: --details, a stop, a pipe and the commands of Alluxio have the whole report', async (t) => {
   const load = ['load', 's3://b/p'];
   const piped = await printed(load, { isScreen: false });
   t.regex(piped, /^state +SUCCEEDED$/m);
   t.is(await printed([...load, '--details']), piped);
-  t.regex(await printed(load, { end: { state: 'FAILED' } }), /^state +FAILED$/m);
+  t.regex(await printed(load, { end: { state: 'STOPPED' } }), /^state +STOPPED$/m);
   t.regex(await printed(['job', ...load, '--submit', '--wait']), /^state +SUCCEEDED$/m);
   t.like(JSON.parse(await printed([...load, '--json'])), { state: 'SUCCEEDED' });
+});
+
+test('load on a terminal: a failure says what has happened, why, and what helps', async (t) => {
+  const failure = { code: 'ufs_unavailable', message: 'cannot list s3://b/p' } as const;
+  const text = await printed(['load', 's3://b/p', '--snapshot'], {
+    end: { state: 'FAILED', failure },
+  });
+  t.deepEqual(text.split('\n'), [
+    'No snapshot of s3://b/p was made',
+    '  reason   cannot list s3://b/p (ufs_unavailable)',
+    "  to do    check the store with 'ringload doctor', and load again when it works",
+    `  details  ringload job status ${jobNumber(1)}`,
+    '',
+  ]);
 });
 
 test('load: the report tells which files were compared, and what the store cannot promise', async (t) => {

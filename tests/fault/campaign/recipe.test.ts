@@ -125,7 +125,7 @@ test('recipe: the toy store is mounted, checked, loaded, and read at every door'
   t.regex(list, /cannot use the store toy:\/\/locked: .*401/);
   const checks = await ringload('doctor', '--json');
   t.regex(checks, /toy:\/\/origin: lists in \d+ ms, reads /);
-  t.regex(checks, /toy:\/\/locked: cannot list it[^}]*credentials=env:TOKEN/);
+  t.regex(checks, /toy:\/\/locked: cannot list [^}]*credentials=env:TOKEN/);
   t.regex(JSON.stringify(await peer.api.json('GET', '/openapi.json')), /the shelf that is read/);
 
   const client = {

@@ -100,7 +100,7 @@ test.serial('snapshots: cache free tells what keeps the segments', async (t) => 
   const { path: own } = await world.publish(root);
   const { stdout, exitCode } = await world.run(['cache', 'free', root]);
   t.is(exitCode, 1);
-  t.regex(stdout, /kept +1 segment, 3 B: snapshots need them/);
+  t.regex(stdout, /kept +3 B: snapshots need them/);
   t.notRegex(stdout, /running load/);
   t.regex((await world.run(['cache', 'free', own])).stderr, /path of a snapshot.*snapshot remove/);
 });

@@ -116,9 +116,13 @@ test.serial(
       async () => (await cluster.status(job))?.warning?.includes('waits for'),
       'the wait',
     );
+    t.like(await cluster.status(job), { awaitedMarker: '_SUCCESS', bottleneck: undefined });
+    const listed = await world.run(['job', 'list', '--path', path]);
+    t.regex(listed.stdout, /RUNNING \(waiting for _SUCCESS\)/);
     const release = world.stage.holdReadsAfter(0);
     for (const name of ['a', 'b', 'gone', '_SUCCESS']) origin.objects.put(`moving/${name}`, 10);
     await cluster.waitFor(() => origin.getsBelow('moving/').length > 0, 'the first fetch');
+    t.is((await cluster.status(job))?.awaitedMarker, undefined);
     origin.objects.put('moving/c', 30);
     origin.objects.delete('moving/gone');
     release();

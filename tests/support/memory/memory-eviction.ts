@@ -3,6 +3,7 @@
  * the oldest first. What was read through goes before what was loaded.
  */
 import { RingloadError } from '../../../src/base/errors.ts';
+import { takenRoomText } from '../../../src/base/model/cache-room.ts';
 import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import type { HeldSegment, MemoryContents } from './memory-contents.ts';
 import {
@@ -150,10 +151,10 @@ export class MemoryEviction {
     const heldBytes = [...this.#contents.segments.values()]
       .filter((held) => held.leases.size > 0 && this.#rankOf(held) !== RANK_PINNED)
       .reduce((sum, { lengthBytes }) => sum + paddedBytesOf(lengthBytes), 0);
+    const holders = 'running loads and snapshots hold';
     throw new RingloadError(
       'cache_full',
-      `no space in the cache for ${space} bytes: of ${capacityBytes} bytes, running loads and snapshots hold ` +
-        `${heldBytes} and rules pin ${pinnedBytes}`,
+      `the cache is full: ${takenRoomText({ capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths: [] })}`,
       { details: { lengthBytes: space, capacityBytes, leasedBytes, pinnedBytes } },
     );
   }

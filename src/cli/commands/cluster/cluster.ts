@@ -22,7 +22,7 @@ import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
 import { PATH_STATES } from '../../../base/model/path-state.ts';
 import { MORE_ROOM } from '../../../findings/check.ts';
-import { findingsOf, isUrgent, type Facts } from '../../../findings/findings.ts';
+import { findingsOf, isUrgent, type Facts, type Finding } from '../../../findings/findings.ts';
 import { findingLines, workOf } from '../../findings.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
@@ -31,31 +31,54 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
   const work = await workOf(client, view);
   const findings = findingsOf({ view, ...work }).filter(isUrgent);
   const leader = leaderOf(view);
-  const lines = fieldLines([
-    ['cluster', view.clusterId],
+  const fields = fieldLines([
+    ['members', membersText(view)],
+    ['votes', votesText(view)],
     ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
-    ['term', formatCount(view.term)],
+    view.guests !== undefined && ['guests', formatCount(view.guests.length)],
+    pathsField(view, work),
+    ['repair', repairText(view)],
+  ]);
+  const internals = fieldLines([
+    ['cluster', view.clusterId],
+    view.placement !== undefined && ['placement', placementText(view)],
     ['ring version', formatCount(view.epoch)],
+    ['term', formatCount(view.term)],
     [
       'log',
       `${formatCount(view.appliedIndex)} applied of ${formatCount(view.commitIndex)} committed`,
     ],
-    ['members', membersText(view)],
-    ['votes', votesText(view)],
-    view.guests !== undefined && ['guests', formatCount(view.guests.length)],
-    view.placement !== undefined && ['placement', placementText(view)],
-    ['repair', repairText(view)],
-    pathsField(view, work),
   ]);
-  const repairing = repairTable(view);
-  const tables = [
+  const blocks = [
     findingLines(findings, context.peerFlag),
+    fields,
     peerTable(view),
     guestTable(view),
-    repairing,
-  ].flatMap((table) => (table.length > 0 ? ['', ...table] : []));
-  await context.print({ ...view, findings }, () => [...lines, ...tables]);
+    repairTable(view),
+    internals,
+  ].flatMap((block) => (block.length > 0 ? ['', ...block] : []));
+  await context.print({ ...view, findings }, () => [headline(view, findings), ...blocks]);
   return 0;
+}
+
+/** Whether the cluster works, and how much of what follows needs attention. */
+function headline(view: ClusterView, findings: readonly Finding[]): string {
+  const { members, stale } = view;
+  const absent = members.filter((member) => isDead(member) || member.state === 'suspect');
+  const upCount = members.length - absent.length;
+  const peers = `${formatCount(upCount)} of ${plural(members.length, 'peer')} ${upCount === 1 ? 'is' : 'are'} up`;
+  if (stale || !leaderOf(view)) return `No leader responds, so loads have to wait. ${peers}.`;
+  const wrongCount = findings.filter(({ level }) => level === 'wrong').length;
+  const noteCount = findings.length - wrongCount;
+  const counts = [
+    wrongCount > 0 ? plural(wrongCount, 'problem') : [],
+    noteCount > 0 ? plural(noteCount, 'note') : [],
+  ].flat();
+  if (counts.length > 0) return `${peers}, with ${counts.join(' and ')}:`;
+  const [first] = absent;
+  if (!first) return `${peers}, and no problem is known.`;
+  const others = absent.length > 1 ? ` and ${plural(absent.length - 1, 'other')} do` : ' does';
+  return `${peers}: ${printable(first.address)}${others} not respond.`;
 }
 
 export async function runClusterPeers(context: CliContext): Promise<number> {
@@ -205,6 +228,13 @@ function isDead({ state, reachable }: MemberView): boolean {
   return state === 'down' || reachable === false;
 }
 
+const PATH_STATE_WORDS: Readonly<Record<(typeof PATH_STATES)[number], string>> = {
+  whole: 'fully cached',
+  restoring: 'being restored',
+  short: 'short of files',
+  unproved: 'not known to be complete',
+};
+
 /** How many loaded paths and snapshots have each state. */
 function pathsField(
   { keptPaths = [], unlistedSnapshots }: ClusterView,
@@ -214,11 +244,11 @@ function pathsField(
   const all = [...keptPaths, ...loads.filter(({ paths: [path = ''] }) => !pinned.has(path))];
   const counts = PATH_STATES.flatMap((state) => {
     const { length } = all.filter(({ pathState }) => pathState === state);
-    return length > 0 ? `${formatCount(length)} ${state}` : [];
+    return length > 0 ? `${formatCount(length)} ${PATH_STATE_WORDS[state]}` : [];
   });
   if (unlistedSnapshots)
     counts.push(`${formatCount(unlistedSnapshots)} older snapshots without a known fault`);
-  return counts.length > 0 && ['paths', counts.join(', ')];
+  return counts.length > 0 && ['loaded', `paths and snapshots: ${counts.join(', ')}`];
 }
 
 function leaderOf(view: ClusterView): MemberView | undefined {
@@ -339,7 +369,7 @@ export function repairText({ repair, members, losses = [], lossesUncounted }: Cl
     ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
     ...(leftOut > 0 ? [`${plural(leftOut, 'copy', 'copies')} left out for lack of room`] : []),
     ...(repair.some((it) => it.waitsForRoom) ? [`waiting for room (${MORE_ROOM})`] : []),
-    ...(silentCount > 0 ? [`${plural(silentCount, 'member')} without an answer`] : []),
+    ...(silentCount > 0 ? [`no response from ${plural(silentCount, 'member')}`] : []),
   ];
   return [progressText(repair) ?? (notes.length > 0 ? 'ended' : 'complete'), ...notes].join(', ');
 }
@@ -348,6 +378,7 @@ export function repairText({ repair, members, losses = [], lossesUncounted }: Cl
 function progressText(repair: readonly RepairView[]): string | undefined {
   const busy = repair.filter(({ idle }) => !idle);
   if (busy.length === 0) return undefined;
+  if (!busy.some(hasFigures)) return 'looking for missing copies';
   const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
   const fileCount = sumOf(busy, 'leftFiles');
   const unchecked = fileCount > 0 ? `, ${plural(fileCount, 'file')} still to check` : '';
@@ -355,9 +386,14 @@ function progressText(repair: readonly RepairView[]): string | undefined {
   return `${moved} moved at ${formatRate(sumOf(busy, 'bytesPerSecond'))}, ${left} still to move${unchecked}`;
 }
 
+/** A member that only checks its files has none. */
+function hasFigures({ movedBytes, leftSegments, leftFiles }: RepairView): boolean {
+  return movedBytes + leftSegments + leftFiles > 0;
+}
+
 /** A table of the members that are repairing; empty when there are none. */
 function repairTable({ repair, members }: ClusterView): string[] {
-  const busy = repair.filter(({ idle }) => !idle);
+  const busy = repair.filter((view) => !view.idle && hasFigures(view));
   if (busy.length === 0) return [];
   const nameOf = peerNames({ members });
   return tableLines(

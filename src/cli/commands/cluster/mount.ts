@@ -1,9 +1,11 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
+import { groupBy } from '../../../base/collections/group-by.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
 import type { MountList, MountRecord, MountView } from '../../../contract/values.ts';
+import { withoutRequestId } from '../../../findings/findings.ts';
 import { respelled } from '../../../stores/table.ts';
 import type { CliContext } from '../../context.ts';
 import {
@@ -36,11 +38,21 @@ export async function runMountChange(
   printWarnings(context.terminal, warning === undefined ? [] : [warning]);
   const list = await client.mounts.list();
   const nameOf = peerNames(await client.cluster());
-  await context.print(response, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
-  tellLate(context, waitingFor, nameOf);
   const view = list.mounts.find(({ path }) => path === mount.path);
-  if (view && !context.json) context.terminal.message(`the store's state: ${storeText(view)}`);
-  for (const line of view ? troublesOf(view, nameOf) : []) context.terminal.message(line);
+  const done = change === 'add' ? 'added' : 'changed';
+  const failures = view ? failuresOf(view, nameOf) : [];
+  const isUnusable = failures.length > 0 && !view?.peers.some(({ reachable }) => reachable);
+  const settings = formatMountSettings({ ...mount }).join(' ');
+  const result = `${done} the store ${mount.path}${settings && ` (${settings})`}`;
+  const state = isUnusable ? ', but no peer can use it' : view && `: ${storeText(view)}`;
+  await context.print(response, () => [printable(result + (state ?? ''))]);
+  const advice = `'ringload doctor${context.peerFlag}' says how to fix it`;
+  printWarnings(
+    context.terminal,
+    failures.map((text) => `${text}; ${advice}`),
+  );
+  tellLate(context, waitingFor, nameOf);
+  for (const line of view ? remarksOf(view, nameOf) : []) context.terminal.message(printable(line));
   return 0;
 }
 
@@ -50,7 +62,7 @@ export async function runMountRemove(context: CliContext, input: CommandInput): 
   const response = await client.mounts.remove(path);
   await context.print(response, () => [
     response.removed
-      ? `removed ${printable(path)}; what was cached of it is freed`
+      ? `removed the store ${printable(path)} from the cluster, and its files from the caches; the store itself is unchanged`
       : `the cluster has no store ${printable(path)}`,
   ]);
   const nameOf = peerNames(await client.cluster());
@@ -76,7 +88,10 @@ export async function runMountList(context: CliContext): Promise<number> {
 }
 
 function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[] {
-  const troubles = mounts.flatMap((mount) => troublesOf(mount, nameOf));
+  const troubles = mounts.flatMap((mount) => [
+    ...failuresOf(mount, nameOf),
+    ...remarksOf(mount, nameOf),
+  ]);
   const silent = unanswered.map((id) => `peer ${nameOf(id)} does not answer`);
   const notes = [...troubles, ...silent];
   return [
@@ -105,7 +120,20 @@ function storeText({ peers }: MountView): string {
   return `ok on ${formatCount(usable)} of ${plural(peers.length, 'peer')}`;
 }
 
-function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
+/** One line for each reason, however many peers have it. */
+function failuresOf({ path, peers }: MountView, nameOf: NameOf): string[] {
+  const failing = peers.filter(({ reachable }) => reachable === false);
+  return [...groupBy(failing, ({ reason = '' }) => [withoutRequestId(reason)])].map(([, alike]) => {
+    const names = alike.map(({ id }) => nameOf(id));
+    const who =
+      alike.length > 1 && alike.length === peers.length
+        ? `the ${plural(alike.length, 'peer')}`
+        : `peer ${names[0] ?? ''}${names.length > 1 ? ` and ${plural(names.length - 1, 'other')}` : ''}`;
+    return `${who} cannot use the store ${path}: ${alike[0]?.reason ?? ''}`;
+  });
+}
+
+function remarksOf({ path, peers }: MountView, nameOf: NameOf): string[] {
   const endpoints = new Map<string, string[]>();
   for (const peer of peers) {
     const { endpoint } = peer;
@@ -118,9 +146,6 @@ function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
     ...[...whyNot].map(
       (why) => `${path} is no bucket at the S3 port: ${why}; bucket=NAME gives it a name`,
     ),
-    ...peers
-      .filter(({ reachable }) => reachable === false)
-      .map((peer) => `peer ${nameOf(peer.id)} cannot use the store ${path}: ${peer.reason ?? ''}`),
     ...(endpoints.size > 1 ? [`${path} is reached at ${places.join(', at ')}`] : []),
   ];
 }

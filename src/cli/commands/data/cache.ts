@@ -61,24 +61,32 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
 }
 
 function freeLines(report: FreeReport, nameOf: NameOf): string[] {
-  const { files, freed, leased, inSnapshots, pinned, peers, complete } = report;
+  const { freed, leased, inSnapshots, pinned, peers, complete } = report;
   const inLoads = {
     segments: leased.segments - (inSnapshots?.segments ?? 0),
     bytes: leased.bytes - (inSnapshots?.bytes ?? 0),
   };
   const isDown = (peer: FreeReport['peers'][number]): boolean => complete || peer.isDown === true;
   const failed = peers.filter(({ error }) => error !== undefined);
-  const amountText = ({ segments, bytes }: Amount): string =>
-    `${plural(segments, 'segment')}, ${formatSize(bytes)}`;
+  const amountText = ({ bytes }: Amount): string => formatSize(bytes);
+  const isKept = leased.segments + pinned.segments > 0;
+  const nothing = isKept || !complete ? 'nothing' : 'nothing: none of its bytes were cached';
+  const rows = peers.map((peer) => [
+    printable(nameOf(peer.id)),
+    amountText(peer.freed),
+    peer.error === undefined
+      ? ''
+      : `${isDown(peer) ? 'is down' : `did not respond (${printable(peer.error)})`}, and frees the path when it is back`,
+  ]);
+  const hasRows = freed.segments > 0 || failed.length > 0;
   return [
     ...fieldLines([
       ['path', printable(report.path)],
-      ['files', formatCount(files)],
-      ['freed', amountText(freed)],
+      ['freed', freed.segments > 0 ? `${amountText(freed)}, counting all copies` : nothing],
       inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
       inSnapshots !== undefined && [
         'kept',
-        `${amountText(inSnapshots)}: snapshots need them ('ringload snapshot list' shows these, and 'snapshot remove' ends them)`,
+        `${amountText(inSnapshots)}: snapshots need them ('ringload snapshot list' shows them, 'ringload snapshot remove PATH --all' removes them)`,
       ],
       pinned.segments > 0 && [
         'kept',
@@ -92,19 +100,9 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
       ],
     ]),
     ...endedTagLines(report.endedTags),
-    '',
-    ...tableLines(
-      ['PEER', '>FILES', '>SEGMENTS', '>BYTES', 'NOTE'],
-      peers.map((peer) => [
-        printable(nameOf(peer.id)),
-        formatCount(peer.records),
-        formatCount(peer.freed.segments),
-        formatSize(peer.freed.bytes),
-        peer.error === undefined
-          ? ''
-          : `${isDown(peer) ? 'is down' : `did not respond (${printable(peer.error)})`}, and frees the path when it is back`,
-      ]),
-    ),
+    ...(hasRows
+      ? ['', ...tableLines(['PEER', '>FREED', failed.length > 0 ? 'NOTE' : ''], rows)]
+      : []),
   ];
 }
 
@@ -177,7 +175,7 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
       ...shownCopies(replicaBytes)
         .slice(1)
         .map(([count, bytes]): Field => [
-          `${String(count)} copies`,
+          `in ${String(count)} copies`,
           formatPercent(bytes, sizeBytes),
         ]),
       others.length > 0 && ['of these', others.join(', ')],
@@ -187,12 +185,12 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
       ],
       report.storeError !== undefined && [
         'note',
-        `only files that the cluster knows, because the under store failed: ${printable(report.storeError)}`,
+        `only files that the cluster knows, because the store failed: ${printable(report.storeError)}`,
       ],
     ]),
     ...Object.entries(report.peerBytes).map(
       ([peer, bytes]) =>
-        `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)}`,
+        `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)} of the data`,
     ),
     ...Object.entries(report.lackingBytes ?? {}).map(
       ([peer, bytes]) =>

@@ -58,7 +58,7 @@ export async function runStat(context: CliContext, input: CommandInput): Promise
     ['size', `${formatSize(file.sizeBytes)} (${formatCount(file.sizeBytes)} bytes)`],
     ['modified', formatTime(file.mtimeMs)],
     ['version', printable(file.version)],
-    ['known from', isCached ? 'the metadata in the cluster' : 'the under store, asked now'],
+    ['known from', isCached ? 'the metadata in the cluster' : 'the store, asked now'],
     isCached && ['copies', file.on ? formatCopies(file) : formatCount(file.replicaCount)],
     isCached && [
       'segments',

@@ -1,5 +1,6 @@
 /** `snapshot list`, `tag`, `untag`, `rollback` and `remove`, and what other commands say of lost snapshots. */
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
 import type { EndedTag } from '../../../retention/cache-report.ts';
@@ -9,11 +10,12 @@ import {
   formatCount,
   formatSize,
   formatTime,
+  isNamed,
   plural,
   printable,
   tableLines,
 } from '../../text/format.ts';
-import type { CommandInput } from '../../input.ts';
+import { type CommandInput, withoutSlash } from '../../input.ts';
 import { requireCurrent } from '../../partial.ts';
 import type { SnapshotStatus } from '../../../contract/values.ts';
 
@@ -23,12 +25,13 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
   const list = await client.snapshots.list(path, input.flag('check'));
   const { snapshots, stale } = list;
   const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
+  const hasMakers = snapshots.some(({ madeBy }) => isNamed(madeBy));
   const rows = snapshots.map((each) => [
     `${each.id}${each.current ? ' (current)' : ''}${each.imported ? ' (import)' : ''}`,
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
     formatCount(each.fileCount),
     formatSize(each.bytes),
-    printable(each.madeBy),
+    ...(hasMakers ? [printable(each.madeBy)] : []),
     printable(each.holders.map(({ name }) => name).join(', ')) || '-',
     ...(hasTags ? [tagsText(each)] : []),
     printable(each.path),
@@ -42,7 +45,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
             'TIME',
             '>FILES',
             '>BYTES',
-            'PRINCIPAL',
+            ...(hasMakers ? ['PRINCIPAL'] : []),
             'HOLDERS',
             ...(hasTags ? ['TAGS'] : []),
             'PATH',
@@ -105,7 +108,7 @@ export async function runSnapshotRollback(
   await context.print(snapshot, () => [
     isLive
       ? `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}`
-      : `${printable(snapshot.root)} shows snapshot ${snapshot.id}, and what was written through peers since`,
+      : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; jobs that have mounted another one stay on that`,
     ...paused.map((it) =>
       printable(withPeer(`its schedule is paused; ${resumeAdviceOf(it)}`, context.peerFlag)),
     ),
@@ -123,14 +126,21 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
   const force = input.flag('force');
   let endedTags: readonly EndedTag[] | undefined;
   const request = { path, force, ...(id === undefined ? { all } : { id }) };
+  const before = all ? await client.schedules.list().catch(() => []) : [];
   const removed = await client.snapshots.remove(request, (tags) => (endedTags = tags));
+  const after = before.length > 0 ? await client.schedules.list().catch(() => before) : [];
+  const hasEndedSchedule = before.some(
+    ({ id: own, spec }) => spec.path === withoutSlash(path) && !after.some((it) => it.id === own),
+  );
+  const schedule = hasEndedSchedule ? ', and its schedule' : '';
+  const free = `'ringload cache free ${shellWord(path)}${context.peerFlag}'`;
   await context.print({ removed, endedTags }, () => [
     all
-      ? `removed ${plural(removed.length, 'snapshot')}: ${printable(path)} is a path like any other`
+      ? `removed ${plural(removed.length, 'snapshot')} of ${printable(path)}${schedule}; the store is unchanged`
       : `removed snapshot ${removed.join(', ')}`,
     ...endedTagLines(endedTags),
     ...(all
-      ? ['files that the store has replaced or deleted since do not stay loaded, even below a pin']
+      ? [printable(`files that the store still has stay cached until evicted, or until ${free}`)]
       : []),
   ]);
   return 0;

@@ -3,7 +3,7 @@ import { LOOKUP_REMEDY, lookupCostOf } from '../../../contract/lookup-cost.ts';
 import type { Usage } from '../../../contract/schemas/usage.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
-import { formatSize, formatTime, printable, tableLines } from '../../text/format.ts';
+import { formatSize, formatTime, isNamed, printable, tableLines } from '../../text/format.ts';
 import { figuresOf, limitsOf, pinnedText, summaryOf } from '../../text/usage-text.ts';
 import { removalOf, UNREAD_TITLE } from '../../../findings/room-checks.ts';
 
@@ -42,12 +42,13 @@ function usageLines(usage: Usage): string[] {
     dateOf(row.lastReadAtMs),
     ...figuresOf(row),
   ];
+  const hasOwners = owners.some(({ name }) => isNamed(name));
   const byPath = paths.map((row) => [
     formatSize(row.cachedBytes),
     pinnedText(row),
     row.quotaBytes === undefined ? '-' : formatSize(row.quotaBytes),
     ...readsOf(row),
-    printable(row.owner ?? '-'),
+    ...(hasOwners ? [printable(row.owner ?? '-')] : []),
     printable(row.path),
   ]);
   const byOwner = owners.map((row) => [
@@ -57,9 +58,11 @@ function usageLines(usage: Usage): string[] {
     ...readsOf(row),
     printable(row.name),
   ]);
+  const owner = hasOwners ? ['PRINCIPAL'] : [];
+  const pathColumns = ['>CACHED', '>PROTECTED', '>QUOTA', ...reads, ...owner, 'PATH'];
   const ownerColumns = [
     '>CACHED',
-    '>PINNED',
+    '>PROTECTED',
     '>KEPT',
     '>JOBS',
     '>SCHEDULES',
@@ -68,12 +71,10 @@ function usageLines(usage: Usage): string[] {
   ];
   const costs = paths.flatMap((row) => lookupCostOf(row) ?? []).map(printable);
   return [
-    ...(byPath.length > 0
-      ? tableLines(['>CACHED', '>PINNED', '>QUOTA', ...reads, 'PRINCIPAL', 'PATH'], byPath)
-      : ['nothing is cached']),
-    ...(byOwner.length > 0 ? ['', ...tableLines(ownerColumns, byOwner)] : []),
+    ...(summary.length > 0 ? [...summary, ''] : []),
+    ...(byPath.length > 0 ? tableLines(pathColumns, byPath) : ['nothing is cached']),
+    ...(hasOwners ? ['', ...tableLines(ownerColumns, byOwner)] : []),
     ...(costs.length > 0 ? ['', ...costs, `to avoid that, ${LOOKUP_REMEDY}`] : []),
     ...unreadLines(usage),
-    ...(summary.length > 0 ? ['', ...summary] : []),
   ];
 }

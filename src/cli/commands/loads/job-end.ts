@@ -12,7 +12,7 @@ import type { CliContext } from '../../context.ts';
 import { ProgressReporter } from '../../progress/reporter.ts';
 import { formatCount, plural, printable } from '../../text/format.ts';
 import { jobReportLines } from '../../text/job-report.ts';
-import { loadSummaryLines } from '../../text/load-summary.ts';
+import { failureSummaryLines, loadSummaryLines } from '../../text/load-summary.ts';
 import { waitForJob } from '../../wait.ts';
 
 export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
@@ -34,8 +34,8 @@ interface FollowOptions {
 }
 
 interface ReportOptions extends FollowOptions {
-  /** Whether a job that succeeds ends with a few lines on a terminal. */
-  readonly mayBeShort?: boolean;
+  /** What a terminal gets. Anything else always gets the report with its details. Default: `details`. */
+  readonly form?: 'summary' | 'report' | 'details';
 }
 
 /** Whether the job that serves a request was there before it. */
@@ -51,15 +51,18 @@ export async function waitAndReport(
   context: CliContext,
   client: RingloadClient,
   jobId: string,
-  { mayBeShort = false, ...options }: ReportOptions = {},
+  { form = 'details', ...options }: ReportOptions = {},
 ): Promise<number> {
   const status = await follow(context, client, jobId, options);
   const exitCode = jobExitCode(status);
-  const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
-  const lines = isShort
-    ? await loadSummaryLines(status, client, context.peerFlag)
-    : jobReportLines(status);
-  await context.print(status, () => lines);
+  const { terminal, peerFlag } = context;
+  const shown = terminal.isStdoutScreen && !context.json ? form : 'details';
+  const summary =
+    shown === 'summary' &&
+    (exitCode === 0
+      ? await loadSummaryLines(status, client, peerFlag)
+      : failureSummaryLines(status, peerFlag));
+  await context.print(status, () => summary || jobReportLines(status, shown === 'details'));
   // Without --quiet the report is enough.
   if (exitCode !== 0 && context.terminal.quiet) {
     context.terminal.error(`ringload: ${failureLine(status)}`);

@@ -31,7 +31,7 @@ import {
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
 import { jobReportLines, loadedText } from '../../text/job-report.ts';
-import { averageRates, percentOf, progressView } from '../../progress/view.ts';
+import { averageRates, markerText, percentOf, progressView } from '../../progress/view.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { waitAndReport } from './job-end.ts';
 import { scheduleLines, schedulesNamed } from './schedule.ts';
@@ -51,7 +51,7 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
   await context.print({ jobs, ...(schedules.length > 0 && { schedules }) }, () => {
     if (input.flag('ids')) return jobs.map((job) => job.id);
     const lines = jobs.length > 0 ? ownedTableLines(LIST_COLUMNS, jobs.map(listRow), jobs) : [];
-    return schedules.length > 0 ? [...lines, '', ...scheduleLines(schedules)] : lines;
+    return schedules.length > 0 ? [...lines, '', ...scheduleLines(schedules, jobs)] : lines;
   });
   return 0;
 }
@@ -59,8 +59,10 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
 export async function runJobStatus(context: CliContext, input: CommandInput): Promise<number> {
   const client = await context.connect();
   const status = await findJob(client, input.argument(0));
-  if (input.flag('wait')) return waitAndReport(context, client, status.id);
-  await context.print(status, () => jobReportLines(status));
+  const hasDetails = input.flag('details') || !context.terminal.isStdoutScreen;
+  if (input.flag('wait'))
+    return waitAndReport(context, client, status.id, { form: hasDetails ? 'details' : 'report' });
+  await context.print(status, () => jobReportLines(status, hasDetails));
   return 0;
 }
 
@@ -83,7 +85,7 @@ export async function runJobRetry(context: CliContext, input: CommandInput): Pro
   const client = await context.connect();
   const status = await findJob(client, input.argument(0));
   const jobId = await client.retry(status.id);
-  if (input.flag('wait')) return waitAndReport(context, client, jobId);
+  if (input.flag('wait')) return waitAndReport(context, client, jobId, { form: 'summary' });
   await context.print({ jobId, retryOf: status.id }, () => [jobId]);
   return 0;
 }
@@ -161,7 +163,7 @@ function listRow(job: JobStatus): string[] {
   const { counters } = job;
   return [
     job.id,
-    job.queuePlace === undefined ? job.state : `${job.state} (${job.queuePlace})`,
+    stateCell(job),
     percentOf(progressView(job, averageRates(job))) || '-',
     formatCount(counters.listedFiles),
     formatSize(counters.listedBytes),
@@ -171,7 +173,15 @@ function listRow(job: JobStatus): string[] {
   ];
 }
 
+function stateCell(job: JobStatus): string {
+  const remark = job.queuePlace ?? markerText(job);
+  return remark === '' ? job.state : `${job.state} (${remark})`;
+}
+
 const SHOWN_MAX_COUNT = 50;
+
+const EQUAL_TEXT = 'EQUAL: the caches have all that the job has loaded';
+const DIFFERENT_TEXT = 'DIFFERENT: the caches do not have all that the job has loaded';
 
 /** The result of a verification, for people. */
 function verifyReportLines(report: VerifyReport): string[] {
@@ -179,13 +189,12 @@ function verifyReportLines(report: VerifyReport): string[] {
   return [
     ...fieldLines([
       ['path', printable(report.path)],
-      ['job', report.jobId],
-      ['result', report.equal ? 'EQUAL' : 'DIFFERENT'],
-      ['expected', sumsText(report.certified)],
-      ['found', sumsText(report.found)],
-      ['checked', progressText(checked)],
+      ['result', report.equal ? EQUAL_TEXT : DIFFERENT_TEXT],
       ['differences', countsText(report)],
-      ['ring', `version ${report.epoch}`],
+      ['checked', progressText(checked)],
+      ['job', report.jobId],
+      !report.equal && ['expected', sumsText(report.certified)],
+      !report.equal && ['found', sumsText(report.found)],
     ]),
     ...(differences.length === 0 ? [] : ['', ...differenceTable(differences)]),
     ...restLines(report),

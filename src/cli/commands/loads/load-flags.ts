@@ -25,7 +25,7 @@ export const LOAD_FLAGS: Flags<
   replicas: {
     flags: '--replicas <count>',
     description:
-      'number of copies, each on a different peer; all: one on every peer (default: as before, or 1)',
+      "number of copies, each on a different peer; all: one on every peer (default: that of the path's last load, or 1)",
     read: replicasOf,
   },
   on: {
@@ -43,7 +43,7 @@ export const LOAD_FLAGS: Flags<
   },
   verify: {
     flags: '--verify',
-    description: 'check every segment afterwards, and load missing ones',
+    description: 'check every file a second time; not needed, since every load is verified',
   },
   partialListing: {
     flags: '--partial-listing',
@@ -53,7 +53,10 @@ export const LOAD_FLAGS: Flags<
     flags: '--metadata-only',
     description: 'load only the metadata of files, not their data',
   },
-  skipIfExists: { flags: '--skip-if-exists', description: 'skip files that are fully cached' },
+  skipIfExists: {
+    flags: '--skip-if-exists',
+    description: 'skip files that are cached; this is the default, unless you give --reload',
+  },
   ifMissing: {
     flags: '--if-missing',
     description:
@@ -143,7 +146,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   snapshot: {
     flags: '--snapshot',
     description:
-      'make a snapshot: readers switch to all new files in one step, once they are loaded',
+      'make a snapshot: one fixed version, which is never evicted, and to which readers switch in one step',
   },
   keepSnapshots: {
     flags: '--keep-snapshots <count>',
@@ -153,7 +156,8 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   },
   when: {
     flags: '--when <file>',
-    description: 'make the snapshot when the store has this file, such as _SUCCESS',
+    description:
+      'wait with the snapshot until the directory has this marker file, such as _SUCCESS',
   },
   ignoreNew: {
     flags: '--ignore-new',
@@ -165,6 +169,29 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
       'load exactly the files of a lock file (local, - for stdin, or in a store) as a snapshot that other readers do not get, and print its id',
   },
 };
+
+/** The headings of the help, with their flags. The first are those that most people need. */
+const FLAG_GROUPS: Readonly<Record<string, string>> = {
+  'Main options': '--snapshot --replicas --when --every --plan',
+  'Which files':
+    '--include --exclude --min-size --max-size --modified-after --modified-before --file-filter-regx --index-file',
+  Snapshots: '--if-missing --keep-snapshots --ignore-new --from',
+  'Room and copies': '--fit --keep --on',
+  'The job': '--no-wait --max-wait --details --priority --bandwidth --alias',
+};
+const OTHER_GROUP = 'Rarely needed';
+
+/** The options of `load` under the headings of its help, in the order of that. */
+export function inGroups(options: readonly OptionSpec[]): OptionSpec[] {
+  const grouped = Object.entries(FLAG_GROUPS).flatMap(([group, names]) =>
+    names.split(' ').flatMap((name) => {
+      const option = options.find(({ flags }) => flags.split(/,? /).includes(name));
+      return option ? { ...option, group } : [];
+    }),
+  );
+  const others = options.filter(({ flags }) => !grouped.some((it) => it.flags === flags));
+  return [...grouped, ...others.map((option) => ({ ...option, group: OTHER_GROUP }))];
+}
 
 /** The fields whose flags were given. @throws invalid_argument with flag, value and rule */
 export function fieldsOf(input: CommandInput): SubmitRequest {

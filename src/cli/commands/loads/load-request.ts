@@ -10,7 +10,7 @@ import type { OptionSpec } from '../../command.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import { sourceOf } from './load-source.ts';
 import { parseTimeoutMs } from '../../context.ts';
-import { fieldsOf, LOAD_FLAGS, OWN_LOAD_FLAGS } from './load-flags.ts';
+import { fieldsOf, inGroups, LOAD_FLAGS, OWN_LOAD_FLAGS } from './load-flags.ts';
 
 export type LoadOperation = 'submit' | 'progress' | 'stop';
 
@@ -45,7 +45,7 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--index-file <file>',
-    description: 'list of paths to load: in the under store, a local file, or - for stdin',
+    description: 'list of paths to load: in the store, a local file, or - for stdin',
   },
   {
     flags: '--max-wait <duration>',
@@ -53,7 +53,7 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   },
 ];
 
-export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
+export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = inGroups([
   ...SUBMIT_OPTIONS,
   ...Object.values(OWN_LOAD_FLAGS),
   {
@@ -70,7 +70,7 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
     flags: '--plan',
     description: 'show what the load would do, and load nothing; exit 1 if it does not fit',
   },
-];
+]);
 
 export const ALLUXIO_LOAD_OPTIONS: readonly OptionSpec[] = [
   { flags: '--path <path>', description: 'path to load, if it is not an argument' },

@@ -69,8 +69,9 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const jobId = followUpJobId ?? response.jobId;
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
-    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends that`;
-    context.terminal.message(`${path} is loaded every ${formatExactDuration(everyMs)}: ${hint}`);
+    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends the schedule`;
+    const every = formatExactDuration(everyMs);
+    context.terminal.message(`scheduled a load of ${path} every ${every}; ${hint}`);
   }
   if (!request.wait) {
     await context.print({ path: request.path, ...response }, () => [jobId]);
@@ -82,7 +83,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const { hasDetails = false } = request;
   return waitAndReport(context, client, jobId, {
     waitMaxMs,
-    mayBeShort: !hasDetails,
+    form: hasDetails ? 'details' : 'summary',
     isJoined: hasJoined(response),
     said: response.warnings,
   });

@@ -97,7 +97,7 @@ async function pathsIn(
 function tooMany(file: string): RingloadError {
   const { pathsMaxCount, pathsMaxBytes } = JOB_LIMITS;
   return invalidArgument(
-    `${nameOf(file)} is too long: at most ${pathsMaxCount} paths with ${pathsMaxBytes} bytes in total can be sent; put the list into the under store and use it there, such as --index-file s3://bucket/list`,
+    `${nameOf(file)} is too long: at most ${pathsMaxCount} paths with ${pathsMaxBytes} bytes in total can be sent; put the list into the store and use it there, such as --index-file s3://bucket/list`,
   );
 }
 

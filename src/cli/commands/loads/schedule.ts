@@ -2,6 +2,7 @@
 import { RingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import type { CliContext } from '../../context.ts';
 import { formatTime, printable, ownedTableLines } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
@@ -39,10 +40,17 @@ export function schedulesNamed(all: readonly ScheduleStatus[], name: string): Sc
   );
 }
 
-export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
+/** @param jobs among which those of the schedules are */
+export function scheduleLines(
+  schedules: readonly ScheduleStatus[],
+  jobs: readonly JobStatus[],
+): string[] {
   const rows = schedules.map((schedule) => [
     schedule.id,
-    stateOf(schedule),
+    stateOf(
+      schedule,
+      jobs.find(({ id }) => id === schedule.jobId),
+    ),
     formatExactDuration(schedule.everyMs),
     formatTime(schedule.lastSuccessAtMs ?? 0).replace(/\.\d+Z$/, 'Z'),
     printable(loadedText(schedule.spec)),
@@ -62,9 +70,10 @@ export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
   ];
 }
 
-function stateOf(schedule: ScheduleStatus): string {
+function stateOf(schedule: ScheduleStatus, job: JobStatus | undefined): string {
   const { running, paused, frozen, behind, failure, lastSuccessAtMs } = schedule;
   if (frozen) return 'FROZEN';
+  if (job?.awaitedMarker !== undefined) return `WAITING for ${printable(job.awaitedMarker)}`;
   if (running) return 'RUNNING';
   if (paused) return 'PAUSED';
   if (behind) return 'BEHIND';

@@ -12,6 +12,8 @@ import {
   type JobStatus,
   type TaskIncident,
 } from '../../../load/job/report/job-status.ts';
+import { exceedsCapacity } from '../../../load/job/leader/feasibility.ts';
+import { MORE_CAPACITY } from '../../../findings/check.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
 import { requireAdmin, type Use } from './use.ts';
@@ -136,22 +138,18 @@ export class CallerJobs {
       return status;
     const { listedBytes, loadedBytes, skippedBytes } = status.counters;
     const bytes = Math.max(0, listedBytes - loadedBytes - skippedBytes);
-    const remedy = await this.#usage.roomRemedy(this.#use.caller, {
-      path: status.spec.path,
-      bytes,
-    });
+    const remedy = exceedsCapacity(failure)
+      ? MORE_CAPACITY
+      : await this.#usage.roomRemedy(this.#use.caller, { path: status.spec.path, bytes });
     if (remedy === undefined) return status;
     const withRemedy = <Failure extends { readonly message: string }>(it: Failure): Failure => ({
       ...it,
       message: `${it.message}; ${remedy}`,
     });
     // Clients show the first file in place of a failure that only counts the files.
-    const isCount = first && failure.code === 'partially_failed';
-    return {
-      ...status,
-      failure: withRemedy(failure),
-      failedFiles: isCount ? [withRemedy(first), ...others] : failedFiles,
-    };
+    return first && failure.code === 'partially_failed'
+      ? { ...status, remedy, failedFiles: [withRemedy(first), ...others] }
+      : { ...status, remedy, failure: withRemedy(failure) };
   }
 
   async #shown(job: JobStatus): Promise<JobStatus> {

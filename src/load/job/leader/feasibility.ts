@@ -9,6 +9,8 @@ import type { JobCounters } from '../report/job-status.ts';
 import { noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
+const HOLDS_ONLY = 'can hold only';
+
 /** Undefined when there are enough peers for all replicas. */
 export function lackOfPeers(
   spec: JobSpec,
@@ -46,13 +48,19 @@ export function lackOfCapacity(
   if (metadataOnly) return undefined;
   const small = on && selected?.(on).find((peer) => peer.capacityBytes < listedBytes);
   if (small) {
-    const message = `a copy on ${selectionText(on)} needs at least ${formatSize(listedBytes)} of each cache, but peer ${small.address} has only ${formatSize(small.capacityBytes)}`;
+    const message = `a copy on ${selectionText(on)} needs at least ${formatSize(listedBytes)} of each cache, but the cache of peer ${small.address} ${HOLDS_ONLY} ${formatSize(small.capacityBytes)}`;
     return lackOfRoom(message, advisesFit);
   }
   const neededBytes = listedBytes * replicaCount;
   if (neededBytes <= capacityBytes) return undefined;
-  const message = `the load needs at least ${formatSize(neededBytes)} of cache, but the peers have only ${formatSize(capacityBytes)}`;
+  const copies = replicaCount > 1 ? ` for ${String(replicaCount)} copies` : '';
+  const message = `the load needs at least ${formatSize(neededBytes)}${copies}, but the whole cluster ${HOLDS_ONLY} ${formatSize(capacityBytes)}`;
   return lackOfRoom(message, advisesFit);
+}
+
+/** Whether the failure is one of {@link lackOfCapacity}, so that it would not help to remove other data. */
+export function exceedsCapacity({ message }: Pick<WireError, 'message'>): boolean {
+  return message.includes(HOLDS_ONLY);
 }
 
 /** What follows the reason why a peer has no room, if its cache is too small for its share of the ring. */

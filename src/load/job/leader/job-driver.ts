@@ -100,6 +100,10 @@ export class JobDriver {
     return this.#run.refusal ?? this.#attempts.refusal;
   }
 
+  get awaitsMarker(): boolean {
+    return this.#pages.awaitsMarker;
+  }
+
   get bottlenecks(): Bottlenecks {
     return this.#bottlenecks;
   }
@@ -167,8 +171,10 @@ export class JobDriver {
     this.#dispatch({ kind: 'tick' });
     if (this.#signals.isAborted) return;
     this.#logRefusal();
-    const awaitsStore = this.#pages.isListing || this.storeWaitMs > 0;
-    this.standstill.update(this.#run, this.#options.clock.nowMs());
+    const { awaitsMarker } = this;
+    const awaitsStore = (this.#pages.isListing && !awaitsMarker) || this.storeWaitMs > 0;
+    if (awaitsMarker) this.standstill.forget();
+    else this.standstill.update(this.#run, this.#options.clock.nowMs());
     this.#bottlenecks.update(this.#run, awaitsStore, this.#options.clock.nowMs());
     this.#timer = this.#options.clock.setTimer(TICK_MS, () => {
       this.#tick();

@@ -71,10 +71,10 @@ export function unprovedError({ path }: JobSpec, file: string): RingloadError {
   return new RingloadError('conflict', message);
 }
 
-/** @returns whether it had to wait. @throws RingloadError when the store fails for good */
-export async function untilMarker(parts: Parts): Promise<boolean> {
-  for (let hasWaited = false; ; hasWaited = true) {
-    if (await hasMarker(parts)) return hasWaited;
+/** @param onAbsent is called whenever the store lacks the marker @throws RingloadError when the store fails for good */
+export async function untilMarker(parts: Parts, onAbsent: () => void): Promise<void> {
+  while (!(await hasMarker(parts))) {
+    onAbsent();
     await parts.signals.runAbortable((signal) => sleep(parts.clock, MARKER_POLL_MS, signal));
   }
 }

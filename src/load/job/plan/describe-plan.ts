@@ -172,12 +172,14 @@ function obstaclesOf(
   { placement, state }: PlannedCluster,
 ): string[] {
   const mayFit = advisesFit(state, spec);
+  const tooLarge = lackOfCapacity(spec, outcome.counters.listedBytes, placement, mayFit);
   const general = [
     lackOfPeers(spec, placement),
     outcome.isWhole ? lackOfFiles(spec, outcome.counters) : undefined,
-    lackOfCapacity(spec, outcome.counters.listedBytes, placement, mayFit),
+    tooLarge,
   ].flatMap((error) => error?.message ?? []);
-  const lacking = rows.filter(({ lackingBytes }) => lackingBytes > 0);
+  // What is too large for all caches lacks room on each peer, and the rows of the peers say how much.
+  const lacking = tooLarge ? [] : rows.filter(({ lackingBytes }) => lackingBytes > 0);
   return [
     ...general,
     ...lacking.map(({ peerId, address, lackingBytes }) => {

@@ -178,7 +178,12 @@ export const jobStatus = named('JobStatus', {
     "with the bottleneck `setting`: its name, or `--bandwidth` for the job's own limit",
   ),
   stalledMs: optional(count, 'for how long the running job has finished nothing, from 15 s on'),
+  awaitedMarker: optional(text, 'the file of `when`, while the job waits for the store to have it'),
   failure: optional(object({ code: errorCode, message: text })),
+  remedy: optional(
+    text,
+    'what makes room for a job that has lacked it. The message of its failure, or of its first failed file, ends with this text',
+  ),
   createdAtMs: count,
   endedAtMs: optional(count),
   elapsedMs: described(count, 'the time of all runs; it stops when the job has ended or stopped'),

@@ -110,6 +110,10 @@ export function storeWaitWarning(waitMs: number): string {
   return `the store limits requests, and has asked to wait: the load goes on in ${Math.ceil(waitMs / 1000)} s`;
 }
 
+export function markerWarning(path: string, marker: string): string {
+  return `the load waits for ${path}/${marker}`;
+}
+
 export function refusalWarning({ message }: WireError): string {
   return `the credentials do not work, and the load waits for new ones: ${message}`;
 }

@@ -54,18 +54,24 @@ export class RoomCheck {
     }
     const files = objects.filter((object) => !object.refusal && this.#accepts(object));
     for (const { sizeBytes } of files) this.#listedBytes += sizeBytes;
-    const tooSmall =
-      spec.on && lackOfCapacity(spec, this.#listedBytes, placement, this.#advisesFit);
-    if (tooSmall) return tooSmall;
+    const path = files.at(-1)?.path;
+    const lack =
+      lackOfCapacity(spec, this.#listedBytes, placement, this.#advisesFit) ??
+      (await this.#lackAtOwners(files, placement));
+    return lack && path !== undefined ? { ...lack, details: { path } } : lack;
+  }
+
+  async #lackAtOwners(
+    files: readonly UfsObject[],
+    placement: Placement,
+  ): Promise<WireError | undefined> {
     const smallBytes = (SMALL_SHARE * placement.capacityBytes) / placement.memberCount;
     if (this.#listedBytes <= smallBytes && !this.#rooms.areNarrowed) return undefined;
     this.#place(files, placement);
     const wasKnown = this.#limits !== undefined;
-    let lack = this.#lack((this.#limits ??= await this.#ask(placement)));
+    const lack = this.#lack((this.#limits ??= await this.#ask(placement)));
     // A pin may have ended since the peers were asked.
-    if (lack && wasKnown) lack = this.#lack((this.#limits = await this.#ask(placement)));
-    const path = files.at(-1)?.path;
-    return lack && path !== undefined ? { ...lack, details: { path } } : lack;
+    return lack && wasKnown ? this.#lack((this.#limits = await this.#ask(placement))) : lack;
   }
 
   #place(files: readonly UfsObject[], placement: Placement): void {

@@ -16,6 +16,8 @@ import { withoutSkipped } from '../unchanged/skipped-files.ts';
 
 export class PassPages {
   isListing = false;
+  /** The store lacks the marker of `when`, so the pass has not begun. */
+  awaitsMarker = false;
   readonly #context: EffectContext;
   /** Of the current listing. */
   #roomCheck: RoomCheck | undefined;
@@ -57,8 +59,9 @@ export class PassPages {
     const number = numbers.current?.own ?? 0;
     this.#growing = options.start.spec.ignoreNew && { names: new ListedNames(), number };
     const checked = options.checked?.();
-    const hasWaited = await untilMarker(this.#listing());
-    if (checked && !hasWaited) lister.beginWith(checked);
+    await untilMarker(this.#listing(), () => (this.awaitsMarker = true));
+    if (checked && !this.awaitsMarker) lister.beginWith(checked);
+    this.awaitsMarker = false;
   }
 
   /** The files were checked and claimed when the pass listed them. */

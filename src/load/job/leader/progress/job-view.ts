@@ -27,6 +27,7 @@ import {
   FREE_ADVICE,
   hiddenWarnings,
   keptFileWarnings,
+  markerWarning,
   noMatchWarning,
   partWarning,
   refusalWarning,
@@ -59,6 +60,8 @@ export interface ViewContext {
   /** Why the store refuses the credentials of the live run. */
   readonly refusal?: WireError | undefined;
   /** Of the live run. */
+  readonly awaitsMarker?: boolean | undefined;
+  /** Of the live run. */
   readonly stalledMs?: number | undefined;
   /** Of the live run. */
   readonly bottlenecks?: Bottlenecks | undefined;
@@ -77,18 +80,17 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     job.state === 'SUCCEEDED' ? noMatchWarning(job.spec as JobSpec, counters) : undefined;
   const storeWaitMs = isActiveState(job.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
   const refusal = isActiveState(job.state) ? context.refusal : undefined;
+  const isLive = run !== undefined && isActiveState(job.state);
+  const awaitedMarker = isLive && context.awaitsMarker ? job.spec.when : undefined;
   // A load that stands still has no bottleneck.
-  const bottlenecks =
-    run && isActiveState(job.state) && !refusal && context.stalledMs === undefined
-      ? context.bottlenecks
-      : undefined;
+  const standsStill = (refusal ?? awaitedMarker ?? context.stalledMs) !== undefined;
+  const bottlenecks = isLive && !standsStill ? context.bottlenecks : undefined;
   const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
   const caveats = job.checkpoint?.caveats ?? caveatsOf(job.spec as JobSpec);
   const fit = run?.fit ?? job.checkpoint?.fit;
   const guests = context.guests?.count ? context.guests : job.checkpoint?.guests;
   // The leader does not see how guests get on.
-  const stalledMs =
-    run && isActiveState(job.state) && !guests?.awaited ? context.stalledMs : undefined;
+  const stalledMs = isLive && !guests?.awaited ? context.stalledMs : undefined;
   const warnings = [
     partWarning(fit, job.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
@@ -104,7 +106,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     hiddenWarnings(job.spec as JobSpec, context.state, context.live),
     departureWarningsOfJob(context.state, job),
     keptCountWarnings(job),
-    run && counters.listedFiles === 0 ? markerWarnings(job) : [],
+    awaitedMarker === undefined ? [] : markerWarning(job.spec.path, awaitedMarker),
   ].flat();
   return {
     id: job.id,
@@ -114,6 +116,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     state: stateOf(job, run, context),
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
+    ...(awaitedMarker !== undefined && { awaitedMarker }),
     ...(storeWaitMs > 0 && { storeWaitMs }),
     ...(bottleneck && { bottleneck }),
     ...(bottleneck === 'setting' && bottlenecks && { limitingSettings: bottlenecks.settings }),
@@ -236,11 +239,6 @@ function fullDiskWarnings({ checkpoint }: JobRecord, { members }: ClusterState):
   return [
     `other peers hold copies for ${full.sort().join(', ')}, whose disk is too full or does not work: see 'ringload doctor'`,
   ];
-}
-
-function markerWarnings({ spec, state }: JobRecord): string[] {
-  const { path, when } = spec as JobSpec;
-  return when !== undefined && isActiveState(state) ? [`the load waits for ${path}/${when}`] : [];
 }
 
 /** Says why files that the store has deleted may still be cached. */

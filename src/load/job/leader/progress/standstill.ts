@@ -10,6 +10,11 @@ export class Standstill {
   #mark = '';
   #sinceMs = 0;
 
+  /** The run waits as it was asked to. */
+  forget(): void {
+    [this.ms, this.#mark] = [undefined, ''];
+  }
+
   update(
     { state, pass, counters, tallies }: Pick<RunView, 'state' | 'pass' | 'counters' | 'tallies'>,
     nowMs: number,

@@ -134,6 +134,25 @@ test('job view: the status and its report say what limits a running job and each
   t.notRegex(jobReportLines(view('STOPPED')).join('\n'), /limited by/i);
 });
 
+test('job view: a job waits for its marker only if the store lacks it, and then nothing limits it', (t) => {
+  const run = { state: 'RUNNING', outCountOf: () => 0 } as unknown as RunView;
+  const bottlenecks = { ofJob: 'store', settings: [], ofOwner: () => undefined } as const;
+  const spec = { ...JOB_DEFAULTS, path: 's3://b/d', when: '_SUCCESS' };
+  const view = (awaitsMarker: boolean) =>
+    viewOf(
+      {},
+      [],
+      { state: 'RUNNING', spec },
+      { ...run, counters: ZERO_COUNTERS },
+      { bottlenecks, awaitsMarker },
+    );
+  t.like(view(false), { bottleneck: 'store', awaitedMarker: undefined, warning: undefined });
+  t.like(view(true), { bottleneck: undefined, warning: 'the load waits for s3://b/d/_SUCCESS' });
+  const report = jobReportLines(view(true)).join('\n');
+  t.regex(report, /^state +RUNNING, waiting for _SUCCESS/m);
+  t.notRegex(report, /limited by|warning/);
+});
+
 test('job view: a job that ends early says which files it has not counted, and shows no percentage', (t) => {
   const counters = { listedFiles: 2, loadedFiles: 2, listedBytes: 20, loadedBytes: 20 };
   const early = { pass: 1, epoch: 1, cursor: 's3://b/d/2', listingDone: false, counters };
