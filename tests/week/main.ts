@@ -1,0 +1,15 @@
+/**
+ * `npm run week`: prints the commands of a first week with their output, on real peers. Read it as a new user
+ * would after you have changed a message. It needs FUSE.
+ */
+import type { Entry } from './desk.ts';
+import { playWeek } from './week.ts';
+
+function textOf(entry: Entry): string {
+  if (typeof entry === 'string') return `# ${entry}\n`;
+  const { command, progress, lines, exitCode } = entry;
+  const meanwhile = progress === undefined ? [] : [`[while it ran: ${progress}]`];
+  return [`$ ${command}`, ...meanwhile, ...lines, `[exit ${exitCode}]`, ''].join('\n');
+}
+
+await playWeek((entry) => console.log(textOf(entry)));
