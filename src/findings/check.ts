@@ -6,7 +6,7 @@ import type { CheckResult } from '../contract/values.ts';
 
 export const AFTER_FAILURE = 'fix that, and load it again';
 export const MORE_ROOM = 'add disks or peers, or free or unpin other data';
-export const MORE_CAPACITY = 'add disks or peers, or load fewer files or copies';
+export const MORE_CAPACITY = 'add disks or peers, or choose fewer files with --include';
 export const CLUSTER = 'cluster';
 export const BUSY_REMEDY =
   'give the peer more CPU time: CPUWeight= in its systemd unit, a CPU request in its pod';

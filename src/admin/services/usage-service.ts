@@ -24,6 +24,9 @@ import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { ReadDates } from '../../retention/usage/read-dates.ts';
 import { largestSnapshotsOf, unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
+import type { WireError } from '../../base/errors.ts';
+import { exceedsCapacity } from '../../load/job/leader/feasibility.ts';
+import { MORE_CAPACITY } from '../../findings/check.ts';
 import { loadRemedyOf, type LackingLoad } from '../../findings/room-checks.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
@@ -61,8 +64,13 @@ export class UsageService {
     return this.#room(await this.#recentUsage(), viewer);
   }
 
-  /** For a load that has lacked room. Undefined unless snapshots take some. */
-  async roomRemedy(viewer: Principal, load: LackingLoad): Promise<string | undefined> {
+  /** For a load that has lacked room. Undefined unless snapshots take some, or the load is too large anyway. */
+  async roomRemedy(
+    viewer: Principal,
+    load: LackingLoad,
+    failure: WireError,
+  ): Promise<string | undefined> {
+    if (exceedsCapacity(failure)) return MORE_CAPACITY;
     const results = await this.#recentUsage();
     const largest = largestSnapshotsOf(this.#options.state.current, results, this.#choice(viewer));
     return loadRemedyOf(this.#room(results, viewer), largest, load);

@@ -12,8 +12,6 @@ import {
   type JobStatus,
   type TaskIncident,
 } from '../../../load/job/report/job-status.ts';
-import { exceedsCapacity } from '../../../load/job/leader/feasibility.ts';
-import { MORE_CAPACITY } from '../../../findings/check.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
 import { requireAdmin, type Use } from './use.ts';
@@ -138,9 +136,8 @@ export class CallerJobs {
       return status;
     const { listedBytes, loadedBytes, skippedBytes } = status.counters;
     const bytes = Math.max(0, listedBytes - loadedBytes - skippedBytes);
-    const remedy = exceedsCapacity(failure)
-      ? MORE_CAPACITY
-      : await this.#usage.roomRemedy(this.#use.caller, { path: status.spec.path, bytes });
+    const lacking = { path: status.spec.path, bytes };
+    const remedy = await this.#usage.roomRemedy(this.#use.caller, lacking, failure);
     if (remedy === undefined) return status;
     const withRemedy = <Failure extends { readonly message: string }>(it: Failure): Failure => ({
       ...it,
