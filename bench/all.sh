@@ -1,62 +1,61 @@
 #!/usr/bin/env bash
 # Runs the benchmarks and the simulator that docs/benchmarks cites, one after the other, on the Node of
-# the wheel. Most benchmarks have at least three rounds. On two cores they take several hours.
+# the wheel, with TLS and S3's checksum. Most have three rounds. On two cores they take several hours.
 # `bench/all.sh PATTERN` runs the lines that match. bench/README.md says what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 read_flags='--pairs 3 --seconds 2 --warm-seconds 4'
 fuse_rows=walk,epoch,epoch2,large,model,fastsafetensors
+thread_rows=write,hub,guest,s3,remote,local,scattered,direct,direct-remote
 
 runs=(
   # The figures of README.md.
   'load-sizes --rounds 3 --rows 64k,330k,1m,256m --scale 0.5'
-  "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
-  "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
-  'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
   'load-far --rounds 3 --rows large,many --contenders ringload,s5cmd'
-  'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
-  'epochs --rounds 3 --ways s3'
-  'day --counts 1280000 --names flat --steps 2'
-  'day --aged --counts 12800 --names nested'
-  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
   'fuse --pairs 3 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
-  'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
+  'fuse-write --fast --pairs 3'
+  "read-sweep $read_flags --sets 16x4000,16x60000,128x4000,1024x500"
+  'read-peers --pairs 3 --count 4000'
 
-  # Beside other systems.
+  # The other figures of elapsed time.
+  "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
+  'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
+  'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
+  'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
+  'load-large --pairs 3'
+  'load-cluster --pairs 3 --count 512'
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 3000 --size-kib 64'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 400 --size-kib 1024'
-  'fuse-write --fast --pairs 3'
   'get --pairs 3'
-  'read-peers --pairs 3 --tools "ringload,alluxio,juicefs,nginx cache" --count 4000'
-
-  # Ringload by itself.
-  'upkeep'
   'fuse-changes --rounds 20'
   'resume'
-  'lock-files --objects 1000000'
-  "load-large --count 4 --size-mib 256 --pairs 3 --store 's3 with CRC64' --store 's3 with CRC64,responseChecksums=ignore'"
-  'load-large --tls --count 4 --size-mib 256'
-  'load-cluster --pairs 3 --count 512'
+  'failover --runs 3 --count 1000'
+  'guests --rounds 3 --rows new'
+  'day --counts 1280000 --names flat --steps 2'
+
+  # Mostly CPU time, which other work on the host changes less.
+  "threads --rows $thread_rows"
+  'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 3'
   'idle --rounds 1 --peers 30 --seconds 10'
   'directories --seconds 5'
-  'failover --runs 3 --count 1000'
-  'threads --files 4 --tls off'
-  'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 3'
-  'guests --rounds 3 --rows new'
+  'day --aged --counts 12800 --names nested'
+  'lock-files --objects 1000000'
 
   # From here on nothing is timed, so the host may do other work.
+  'epochs --rounds 3 --ways s3'
+  'upkeep'
   'guests --rows joins'
+  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
 )
 
 # A benchmark leaves out a contender that is not installed, so a whole run checks for all of them first.
 needed=(
   .cache/bench-tools/{alluxio,bin/{s5cmd,rclone,juicefs}}
   .cache/bench-tools/lib/python*/site-packages/awscrt
-  .cache/seaweedfs/bin/weed
   .cache/{model-servers,python-package,boto3}/bin/python
-  /usr/sbin/{nginx,nft} /usr/bin/{wrk,fio,java,curl,fusermount3}
+  /usr/sbin/{nginx,nft} /usr/bin/{wrk,fio,java,keytool,time,fusermount3}
 )
 if (($# == 0)) && ! ls -d "${needed[@]}" >/dev/null; then
   echo 'bench/README.md says how to install what is missing.' >&2

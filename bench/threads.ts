@@ -62,7 +62,7 @@ export async function run(args: readonly string[]): Promise<void> {
     args: [...args],
     options: {
       rows: { type: 'string', default: known.join() },
-      files: { type: 'string', default: '8' },
+      files: { type: 'string', default: '32' },
       mib: { type: 'string', default: '128' },
       count: { type: 'string', default: '20000' },
       rounds: { type: 'string', default: '3' },

@@ -1,9 +1,21 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
+import { readdir, readFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { platform } from 'node:process';
 import { buffer } from 'node:stream/consumers';
+import { connect } from 'node:tls';
 import { promisify } from 'node:util';
+import { ask } from '../../bench/support/ask.ts';
+import { mountOf } from '../../bench/support/bucket.ts';
+import {
+  conditionLines,
+  conditions,
+  HANDSHAKE,
+  setConditions,
+} from '../../bench/support/conditions.ts';
+import { startFarStore } from '../../bench/support/far-store.ts';
+import { loadOn, restUrlOf, startCluster } from '../../bench/support/peers.ts';
 import test from 'ava';
 import { FarServer, type FarTotals, keyOf, TOTALS_PATH } from '../../bench/support/far-server.ts';
 import { type Contender, median, runPairs } from '../../bench/support/pairs.ts';
@@ -110,4 +122,49 @@ test('bench: the far store serves ranges, holds back a bad connection, and count
   (await ask(path)).destroy();
   const totals = JSON.parse(String(await buffer(await ask(TOTALS_PATH)))) as FarTotals;
   t.like(totals, { sentBytes: whole.length + rest.length, badCount: 1, atOnceCount: 1 });
+});
+
+test('bench: all.sh runs every benchmark, and no other', async (t) => {
+  const lines = (await readFile('bench/all.sh', 'utf8')).matchAll(/^ {2}['"]([a-z-]+)/gm);
+  const files = new Set([...lines].map(([, name]) => `${name}.ts`));
+  const present = (await readdir('bench')).filter((name) => name.endsWith('.ts'));
+  t.deepEqual([...files, 'run.ts'].sort(), present.sort());
+});
+
+// The conditions are those of the process, so one test sets them all.
+test('bench: stores and peers have the same TLS, and a load has to compare the checksum', async (t) => {
+  await t.throwsAsync(setConditions(['--tls', '--pairs']), { message: /--pairs.*on or off/ });
+  const shape = { count: 3, sizeBytes: 300_000, responseMs: 0, listMs: 0, bytesPerSecond: 1e9 };
+  await using off = await setConditions(['--pairs', '1', '--checksum=off', '--tls', 'off']);
+  t.deepEqual(
+    [off.rest, conditionLines()],
+    [
+      ['--pairs', '1'],
+      ['TLS: off.', 'Checksum: off.'],
+    ],
+  );
+  await using without = await startFarStore({ ...shape, bucket: 'without' });
+
+  await using _on = await setConditions([]);
+  await using store = await startFarStore({ ...shape, bucket: 'with' });
+  const mounts = [mountOf('with', store.endpoint), mountOf('without', without.endpoint)];
+  await using cluster = await startCluster({ peers: 1, mounts });
+  const peer = cluster.peers[0]!;
+  t.is((await loadOn(peer, { path: 's3://with' })).counters.checkedFiles, 3);
+  await t.throwsAsync(loadOn(peer, { path: 's3://without' }), {
+    message: /no checksum of 3 files/,
+  });
+  await t.throwsAsync(ask(`${peer.restUrl}/v1/self`));
+  for (const url of [store.endpoint, restUrlOf(peer)]) {
+    const ca = conditions().certificates?.authority.cert;
+    const address = { host: '127.0.0.1', port: Number(new URL(url).port) };
+    const socket = connect({ ...address, ca, ecdhCurve: HANDSHAKE.group });
+    await once(socket, 'secureConnect');
+    t.deepEqual(
+      [socket.getProtocol(), socket.getCipher().name],
+      [HANDSHAKE.protocol, HANDSHAKE.cipher],
+    );
+    socket.destroy();
+    await t.throwsAsync(once(connect({ ...address, ca, ecdhCurve: 'P-384' }), 'secureConnect'));
+  }
 });
