@@ -8,17 +8,21 @@ import { parseArgs, promisify } from 'node:util';
 import { freePort } from '../tests/support/free-port.ts';
 import { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { peerEnv } from './support/conditions.ts';
 import { WORKERS_AS_PEER } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
-import { besideWork, loadOn, OTHER_BUCKET, OTHER_WORK } from './support/other-work.ts';
+import { besideWork, OTHER_BUCKET, OTHER_WORK } from './support/other-work.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
+import { loadOn, s3UrlOf } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, secondsOfNamed } from './support/usage.ts';
-import { runWrkOnObjects } from './support/wrk.ts';
+import { runWrkOnObjects, WRK_EXCEPTION } from './support/wrk.ts';
 
 export const question =
   'How fast are objects read beside nginx, by their size and number, and beside other work?';
+
+export const exceptions = { tls: WRK_EXCEPTION };
 
 const OPTIONS = {
   sets: { type: 'string', default: '4x4000,16x4000,16x60000,128x8000,1024x1000' },
@@ -124,7 +128,10 @@ async function measureSet(
       ...{ restPort: await freePort(), dataPort: await freePort(), s3Port: await freePort() },
       mounts: [origin.mount, `file://${other},writes=through`],
       args: ['--cache-dir', `${join(dataDir, 'cache')}=${capacityBytes}`, '--log-level', 'warn'],
-      env: profile === undefined ? {} : { BENCH_PROFILE_FOLDER: resolve(profile) },
+      env: {
+        ...peerEnv(),
+        ...(profile !== undefined && { BENCH_PROFILE_FOLDER: resolve(profile) }),
+      },
     });
     await peer.start();
     await peer.waitReady();
@@ -175,7 +182,7 @@ async function measureRows(
     const servingOf = () => (peer ? secondsOfNamed(peer.pid, SERVING_THREAD) : cpuOf());
     const [before, servingBefore] = [await cpuOf(peer), await servingOf()];
     const reading = runWrkOnObjects({
-      endpoint: peer?.s3Url ?? origin.endpoint,
+      endpoint: peer ? s3UrlOf(peer) : origin.endpoint,
       firstTarget: `/${ORIGIN_BUCKET}/${origin.keyOf(0)}`,
       count: origin.count,
       connectionCount: Number(options.connections),

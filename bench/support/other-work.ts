@@ -56,8 +56,6 @@ export async function besideWork<T>(
   return running;
 }
 
-export { loadOn };
-
 async function fill(folder: string, count: number): Promise<void> {
   await mkdir(folder, { recursive: true });
   for (let file = 0; file < count; file++) await writeFile(join(folder, `${file}`), randomUUID());
