@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import test from 'ava';
 import { HotFigures } from '../../../src/read/server/hot-memory.ts';
-import { READS_PER_ADMISSION } from '../../../src/read/server/io/threads/sending/hot-blocks.ts';
+import { READS_PER_ADMISSION } from '../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { ask } from './known-objects-reads.ts';
 import { KnownObjectsWorld, versionBytes } from './known-objects-world.ts';
 

@@ -14,7 +14,7 @@ import {
   type SegmentServerOptions,
 } from '../../../../src/read/server/io/segment-server.ts';
 import { HotFigures, hotMemory } from '../../../../src/read/server/hot-memory.ts';
-import { READS_PER_ADMISSION } from '../../../../src/read/server/io/threads/sending/hot-blocks.ts';
+import { READS_PER_ADMISSION } from '../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import {
   formatSegmentRequest,
   type SegmentRequest,

@@ -3,18 +3,17 @@
  * when it was read, so that to send it again takes neither a read nor a checksum. The blocks are in a
  * {@link MemoryFile} where the kernel can send them, and in buffers elsewhere.
  *
- * A block can come in from its second read on: a data set that is read through once leaves
- * nothing behind. What goes is chosen by the clock algorithm (Corbató, 1968), and a block that was not
- * read for a while goes, too.
+ * `hot-admission.ts` chooses what comes in. What goes is chosen by the clock algorithm (Corbató, 1968),
+ * and a block that was not read for a while goes, too.
  *
  * Invariant: bytes are found only under the generation of their region, and with the checksum that
  * they are asked for with. So this memory need not be told when a segment leaves its place.
  */
-import { hashOfText } from '../../../../../base/collections/change-marks.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
 import type { ServedRange } from '../../../../read-plan.ts';
 import { kernel } from '../../kernel.ts';
+import { HotAdmission } from './hot-admission.ts';
 import { FileBytes, MemoryFile, SLOT_BYTES, SlotBytes } from './memory-file.ts';
 
 /** How often {@link HotBlocks.age} is to be called. */
@@ -27,12 +26,8 @@ const WASTE_MAX_BYTES = 4096;
 const CHUNK_COST_BYTES = 1024;
 /** Chunks that are looked at to make room for one: more would let a reader wait. */
 const SCAN_MAX_COUNT = 64;
-/**
- * One of so many repeated reads brings its blocks into the memory. That costs as much as several hits
- * save, so it pays only for blocks that are read often, and those come in soon. Epochs over a large data
- * set pay an eighth of it, and have as many hits with any blocks in a full memory.
- */
-export const READS_PER_ADMISSION = 8;
+/** For a smaller segment, `sendfile` saves hardly more than its extra system call costs. */
+const LENT_MIN_BYTES = 64 * 1024;
 /** Calls of {@link HotBlocks.age} that a chunk lives through without being asked for. */
 const IDLE_MAX_AGES = 5;
 
@@ -77,7 +72,7 @@ export class HotBlocks {
   readonly #keepsAny: boolean;
   readonly #files = new Map<string, HotFile>();
   readonly #chunks: Chunk[] = [];
-  readonly #seen: SeenOnce;
+  readonly #admission: HotAdmission;
   /** Read by other threads. */
   readonly figures: HotFigures;
   /** Opened for the first chunk. False: there is none. */
@@ -85,7 +80,6 @@ export class HotBlocks {
   #hand = 0;
   #usedBytes = 0;
   #age = 0;
-  #repeatedCount = 0;
 
   /** @param place of this thread among those that share the memory; absent: it is alone */
   constructor(
@@ -97,7 +91,7 @@ export class HotBlocks {
     const { maxBytes } = memory;
     this.#maxBytes = place ? () => maxBytes / place.threadCount() : () => maxBytes;
     this.#keepsAny = maxBytes > 0;
-    this.#seen = new SeenOnce(memory.maxBytes / CHECKSUM_BLOCK_BYTES);
+    this.#admission = new HotAdmission(memory.maxBytes / CHECKSUM_BLOCK_BYTES);
     this.figures = new HotFigures(memory, place?.number);
     if (!memory.mayLend) this.#memoryFile = false;
   }
@@ -144,11 +138,16 @@ export class HotBlocks {
   /**
    * Blocks that were read and checked, which the reader goes on using: they are copied, if at all.
    * @param start of the blocks, relative to the segment.
+   * @param wasCached the page cache gave them at once
    */
-  offer(range: ServedRange, start: number, blocks: Buffer): void {
+  offer(range: ServedRange, start: number, blocks: Buffer, wasCached = false): void {
     if (!this.#keepsAny || this.isPaused) return;
-    if (!this.#seen.isAgain(range.path, range.offset + start, range.generation)) return;
-    if (++this.#repeatedCount % READS_PER_ADMISSION !== 0) return;
+    const savesCopies = this.#memoryFile !== false && range.segmentBytes >= LENT_MIN_BYTES;
+    const isWorthIt =
+      wasCached && !savesCopies
+        ? this.#admission.isFrequent(range, start, blocks.length)
+        : this.#admission.isRepeated(range, start);
+    if (!isWorthIt) return;
     for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {
       this.#take(range, start + at, blocks.subarray(at, at + CHECKSUM_BLOCK_BYTES));
     }
@@ -290,57 +289,4 @@ export class HotBlocks {
 
 function nextBlock(at: number): number {
   return at - (at % CHECKSUM_BLOCK_BYTES) + CHECKSUM_BLOCK_BYTES;
-}
-
-/** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
-const SEEN_PER_ROOM = 4;
-const SEEN_MAX_COUNT = 2 ** 22;
-/**
- * Marks in a set, half a cache line. With a single one, two blocks that are read in turns would push
- * each other out for ever, and neither would come into memory.
- */
-const SET_SIZE = 8;
-
-/**
- * Which blocks were read a short while ago: a table of marks in small sets. The hash of a block chooses
- * the set, and a new mark pushes the oldest one out of it. Two blocks may pass for one another about
- * once in four billion times, and then one of them is kept in memory a read too early.
- */
-class SeenOnce {
-  readonly #count: number;
-  readonly #hashes = new Map<string, number>();
-  #marks: Uint32Array | undefined;
-
-  /** @param roomCount blocks that there is room for. */
-  constructor(roomCount: number) {
-    const wanted = Math.min(SEEN_MAX_COUNT, SEEN_PER_ROOM * roomCount);
-    this.#count = 2 ** Math.ceil(Math.log2(Math.max(SET_SIZE, wanted)));
-  }
-
-  /** Whether the block that begins there was asked about a while ago. It is remembered. */
-  isAgain(path: string, position: number, generation: number): boolean {
-    const marks = (this.#marks ??= new Uint32Array(this.#count));
-    const where = Math.imul(position, 0x9e3779b1) ^ Math.imul(generation, 0x85ebca6b);
-    const hash = mixed(this.#hashOf(path) ^ where);
-    const first = hash & (this.#count - SET_SIZE);
-    const mark = (mixed(hash ^ 0x5bd1e995) | 1) >>> 0;
-    for (let at = first; at < first + SET_SIZE; at++) if (marks[at] === mark) return true;
-    // A loop, because `copyWithin` costs more than all the rest.
-    for (let at = first + SET_SIZE - 1; at > first; at--) marks[at] = marks[at - 1] ?? 0;
-    marks[first] = mark;
-    return false;
-  }
-
-  #hashOf(path: string): number {
-    let hash = this.#hashes.get(path);
-    if (hash === undefined) this.#hashes.set(path, (hash = hashOfText(path)));
-    return hash;
-  }
-}
-
-/** MurmurHash3's finalizer. */
-function mixed(hash: number): number {
-  let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
-  return bits ^ (bits >>> 16);
 }

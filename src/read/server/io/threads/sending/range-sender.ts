@@ -68,14 +68,14 @@ export class RangeSender extends Sender {
     const isRead = this.parts.files.read(path, blocks, offset + start, ahead, this.#isCopy);
     if (typeof isRead !== 'boolean') {
       return isRead.then((isWhole) => {
-        this.#check(blocks, start, isWhole);
+        this.#check(blocks, start, isWhole, false);
       });
     }
-    this.#check(blocks, start, isRead);
+    this.#check(blocks, start, isRead, true);
     return undefined;
   }
 
-  #check(blocks: Buffer, start: number, isWhole: boolean): void {
+  #check(blocks: Buffer, start: number, isWhole: boolean, wasCached: boolean): void {
     if (this.isStopped) return;
     const { from, blocks: checksums } = this.#range;
     const first = start / CHECKSUM_BLOCK_BYTES - Math.floor(from / CHECKSUM_BLOCK_BYTES);
@@ -83,7 +83,7 @@ export class RangeSender extends Sender {
       this.finish({ kind: 'damaged' });
       return;
     }
-    if (!this.#isCopy) this.parts.hot.offer(this.#range, start, blocks);
+    if (!this.#isCopy) this.parts.hot.offer(this.#range, start, blocks, wasCached);
     const isAll = this.#position === start && this.#end >= start + blocks.length;
     const bytes = isAll ? blocks : blocks.subarray(this.#position - start, this.#end - start);
     this.#position += bytes.length;

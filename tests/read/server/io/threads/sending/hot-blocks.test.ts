@@ -5,10 +5,10 @@ import { HotFigures, hotMemory } from '../../../../../../src/read/server/hot-mem
 import {
   HOT_CHUNK_BYTES,
   HotBlocks,
-  READS_PER_ADMISSION,
   type HotPiece,
 } from '../../../../../../src/read/server/io/threads/sending/hot-blocks.ts';
 import { kernel } from '../../../../../../src/read/server/io/kernel.ts';
+import { READS_PER_ADMISSION } from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { FileBytes } from '../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import type { ServedRange } from '../../../../../../src/read/read-plan.ts';
 import { BLOCK } from '../../../../../load/fill/io/segment-file.ts';

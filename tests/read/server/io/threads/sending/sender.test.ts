@@ -16,8 +16,8 @@ import { type Kernel, kernel } from '../../../../../../src/read/server/io/kernel
 import {
   HOT_CHUNK_BYTES,
   HotBlocks,
-  READS_PER_ADMISSION,
 } from '../../../../../../src/read/server/io/threads/sending/hot-blocks.ts';
+import { READS_PER_ADMISSION } from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { FileBytes } from '../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import { RangeSender } from '../../../../../../src/read/server/io/threads/sending/range-sender.ts';
 import { SendBuffers } from '../../../../../../src/read/server/io/threads/sending/send-buffers.ts';
