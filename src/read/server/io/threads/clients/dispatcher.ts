@@ -12,6 +12,7 @@ import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-prio
 import type {
   FileRead,
   InnerRequest,
+  Planned,
   ProducedBody,
   ReadPlan,
   RequestHead,
@@ -87,7 +88,7 @@ export class Dispatcher {
       },
       onRequest: (request) => {
         // A body has to be taken before its first bytes arrive.
-        if (request.body) this.#take(request);
+        if (request.body) this.#respond(request, this.#plan(request));
         else if (this.#taken.push(request) === 1) setImmediate(this.#takeAll);
       },
     });
@@ -223,22 +224,26 @@ export class Dispatcher {
     return this.#taken.length + forwardedCount + this.#plans.count + this.#posted.count;
   }
 
-  /** Together, so that a client that sleeps between responses is woken once for several. */
+  /**
+   * Together, so that a client that sleeps between responses is woken once for several. All are planned
+   * first, because sending pushes the engine out of the processor's caches.
+   */
   readonly #takeAll = (): void => {
-    const taken = this.#taken;
+    const taken = this.#taken.filter(({ response }) => !(response.isOver ?? response.closed));
     this.#taken = [];
-    for (const request of taken) {
-      const { isOver, closed } = request.response;
-      if (!(isOver ?? closed)) this.#take(request);
-    }
+    const plans = taken.map((request) => this.#plan(request));
+    taken.forEach((request, index) => this.#respond(request, plans[index]));
     this.#endIfDone();
   };
 
-  #take(request: ClientRequest): void {
+  #plan({ head, body, response, client }: ClientRequest): Planned | undefined {
     this.#watch();
-    const { head, body, response, client, rules } = request;
     sayIfCutOff(response, watchCutOff(this.#engine.cutOffPhase));
-    const planned = body && client ? undefined : this.#engine.plan(head, client);
+    return body && client ? undefined : this.#engine.plan(head, client);
+  }
+
+  #respond(request: ClientRequest, planned: Planned | undefined): void {
+    const { head, body, response, client, rules } = request;
     if (planned) {
       this.#warmUp?.abort();
       if (body) throwAway(body);
