@@ -8,7 +8,10 @@ import {
   type HotPiece,
 } from '../../../../../../src/read/server/io/threads/sending/hot-blocks.ts';
 import { kernel } from '../../../../../../src/read/server/io/kernel.ts';
-import { READS_PER_ADMISSION } from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
+import {
+  FREQUENT_COUNT,
+  READS_PER_ADMISSION,
+} from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { FileBytes } from '../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import type { ServedRange } from '../../../../../../src/read/read-plan.ts';
 import { BLOCK } from '../../../../../load/fill/io/segment-file.ts';
@@ -240,3 +243,35 @@ test('hot blocks: a thread gives up memory when further threads start', (t) => {
   hot.trim();
   t.is(new HotFigures(memory).usedBytes, CHUNK_COST);
 });
+
+for (const [name, length, mayLend] of [
+  ['small objects', BLOCK / 4, true],
+  ['objects that are copied for TLS', 2 * BLOCK, false],
+] as const) {
+  const blocks = Buffer.alloc(length, 7);
+  const checksums = new Uint32Array(2).fill(crc32c(blocks.subarray(0, BLOCK)));
+  const objectOf = (number: number): ServedRange => {
+    const place = { path: '/region', generation: 1, offset: number * length, crc32c: 1 };
+    return { ...place, segmentBytes: length, from: 0, length, blocks: checksums };
+  };
+
+  test(`hot blocks: epochs over ${name} stay in the page cache, and a frequent one comes in`, (t) => {
+    const hot = new HotBlocks(hotMemory(2 ** 30, mayLend));
+    const count = 2 ** 29 / length;
+    for (let read = 0; read < 2 * FREQUENT_COUNT * count; read++)
+      hot.offer(objectOf(read % count), 0, blocks, true);
+    t.is(hot.figures.usedBytes, 0);
+    for (let read = 0; read < 2 * FREQUENT_COUNT * 100; read++)
+      hot.offer(objectOf(read % 100 === 0 ? count : read), 0, blocks, true);
+    const piece = hot.find(objectOf(count), 0, length);
+    t.true(piece && bytesOf(piece).equals(blocks));
+    t.true(hot.figures.usedBytes < 2 * length);
+  });
+
+  test(`hot blocks: ${name} come in sooner if they had to wait for the disk`, (t) => {
+    const hot = new HotBlocks(hotMemory(2 ** 30, mayLend));
+    for (let read = 0; read <= READS_PER_ADMISSION; read++)
+      hot.offer(objectOf(0), 0, blocks, false);
+    t.truthy(hot.find(objectOf(0), 0, length));
+  });
+}

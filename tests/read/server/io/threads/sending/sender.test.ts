@@ -17,7 +17,10 @@ import {
   HOT_CHUNK_BYTES,
   HotBlocks,
 } from '../../../../../../src/read/server/io/threads/sending/hot-blocks.ts';
-import { READS_PER_ADMISSION } from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
+import {
+  FREQUENT_COUNT,
+  READS_PER_ADMISSION,
+} from '../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { FileBytes } from '../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import { RangeSender } from '../../../../../../src/read/server/io/threads/sending/range-sender.ts';
 import { SendBuffers } from '../../../../../../src/read/server/io/threads/sending/send-buffers.ts';
@@ -173,7 +176,7 @@ test('sender: a damaged block is never sent, however often it is requested', asy
   const { start, fill, figures } = await stageOf(t, MIB);
   const { bytes, range } = await fill(2 * BLOCK);
   await writeFile(range.path, bytes.fill(0, BLOCK + 5, BLOCK + 50));
-  for (let count = 0; count < 3 * READS_PER_ADMISSION; count++) {
+  for (let count = 0; count < 2 * FREQUENT_COUNT; count++) {
     const { sender, ended } = start(NOWHERE, range);
     t.like(await ended, { kind: 'damaged' });
     t.false(sender.hasBegun);
