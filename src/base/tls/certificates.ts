@@ -4,7 +4,12 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { type ConnectionOptions, createSecureContext, type SecureContext } from 'node:tls';
+import {
+  type ConnectionOptions,
+  createSecureContext,
+  type DetailedPeerCertificate,
+  type SecureContext,
+} from 'node:tls';
 import { isIP } from 'node:net';
 import { RingloadError, toRingloadError } from '../errors.ts';
 import { textOf } from '../text/saved-text.ts';
@@ -97,6 +102,13 @@ function isVouchedFor(
 
 function isFrom(certificate: X509Certificate, issuer: X509Certificate): boolean {
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}
+
+/** When the first certificate of a chain expires. A root is its own issuer. */
+export function endOfChain(certificate: DetailedPeerCertificate): number {
+  const chain = new Set<DetailedPeerCertificate | undefined>([certificate]);
+  for (const each of chain) chain.add(each?.issuerCertificate);
+  return Math.min(...[...chain].flatMap((each) => (each ? Date.parse(each.valid_to) : [])));
 }
 
 function unfit(files: TlsFiles, setting: Setting, what: string, cause?: unknown): RingloadError {

@@ -9,8 +9,15 @@ import type { ErrorCode } from '../errors.ts';
 import { KEEP_ALIVE_S, sendLastResponse, SILENT_MAX_MS } from '../http/closing.ts';
 import type { TlsPort } from '../tls-files.ts';
 import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
+import { SessionTickets } from './session-tickets.ts';
 
 type Callers = 'clients' | 'peers' | 'clients and peers';
+
+interface TlsServer {
+  readonly server: Server;
+  readonly certificates: Certificates;
+  readonly tickets: SessionTickets;
+}
 
 const HANDSHAKE_RECORD = 0x16;
 const HANDSHAKE_MAX_MS = 10_000;
@@ -46,7 +53,7 @@ export class ConnectionForms {
   readonly #callers: Callers;
   readonly #use: (socket: Socket, isRefused: boolean) => void;
   /** One for the connections that are used, one for those above the limit. */
-  readonly #servers = new Map<boolean, { readonly server: Server; certificates: Certificates }>();
+  readonly #servers = new Map<boolean, TlsServer>();
 
   /**
    * @param port undefined: there is no TLS, and each connection is used at once.
@@ -109,18 +116,14 @@ export class ConnectionForms {
   #serverOf({ files, isRequired }: TlsPort, isRefused: boolean): Server {
     const certificates = certificatesOf(files);
     const known = this.#servers.get(isRefused);
-    if (known) {
-      if (known.certificates !== certificates) {
-        known.server.setSecureContext(contextOf(certificates));
-        known.certificates = certificates;
-      }
-      return known.server;
-    }
+    if (known?.certificates === certificates && !known.tickets.haveEnded) return known.server;
+    const requestCert = this.#callers !== 'clients' && files.caFile !== '';
+    const tickets = new SessionTickets(certificates, requestCert);
     const server = createServer({
       ...contextOf(certificates),
+      ...tickets.options,
       handshakeTimeout: HANDSHAKE_MAX_MS,
       ALPNProtocols: ['http/1.1'],
-      requestCert: this.#callers !== 'clients' && files.caFile !== '',
       rejectUnauthorized: this.#callers === 'peers' && isRequired,
     });
     server.on('tlsClientError', (_error, socket) => {
@@ -130,9 +133,10 @@ export class ConnectionForms {
       // Why: after an alert, Node leaves the connection open, though nothing can be sent any more.
       socket.on('error', () => socket.destroy());
       socket.allowHalfOpen = true;
-      this.#use(socket, isRefused);
+      if (tickets.admit(socket)) this.#use(socket, isRefused);
+      else socket.destroy();
     });
-    this.#servers.set(isRefused, { server, certificates });
+    this.#servers.set(isRefused, { server, certificates, tickets });
     return server;
   }
 }

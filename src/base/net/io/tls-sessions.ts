@@ -20,7 +20,7 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { BoundedMap } from '../../collections/bounded-map.ts';
-import { certificatesOf, peerOptions } from '../../tls/certificates.ts';
+import { certificatesOf, endOfChain, peerOptions } from '../../tls/certificates.ts';
 import { type Endpoint, nameOf } from '../endpoint.ts';
 import { trustIn } from './authorities.ts';
 
@@ -79,11 +79,4 @@ function settingsOf(tls: Endpoint['tls']): { options: SecureOptions; ownUntilMs:
   const name = isIP(serverName) === 0 ? { servername: serverName } : { host: serverName };
   const options = { ...name, ALPNProtocols: ['http/1.1'], ...trustIn(authorityFiles) };
   return { options, ownUntilMs: Infinity };
-}
-
-/** When the first certificate of a chain expires. A root is its own issuer. */
-function endOfChain(certificate: DetailedPeerCertificate): number {
-  const chain = new Set<DetailedPeerCertificate | undefined>([certificate]);
-  for (const each of chain) chain.add(each?.issuerCertificate);
-  return Math.min(...[...chain].flatMap((each) => (each ? Date.parse(each.valid_to) : [])));
 }
