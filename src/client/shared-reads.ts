@@ -30,8 +30,9 @@ export class SharedReads {
   readonly #minCount: number;
   readonly #buffers = new SpareBuffers();
   readonly #groups = new Map<Peer, Group>();
+  #sentCount = 0;
 
-  /** @param minCount fewer reads for an owner are given back */
+  /** @param minCount fewer reads for an owner are given back, unless other reads are under way */
   constructor(peers: Peers, minCount: number) {
     this.#peers = peers;
     this.#minCount = minCount;
@@ -72,10 +73,12 @@ export class SharedReads {
   }
 
   async #send(peer: Peer, { reads, text, wantedBytes }: Group): Promise<void> {
-    const first = reads[this.#minCount - 1];
+    const first = reads[this.#sentCount > 0 ? 0 : this.#minCount - 1];
     const body = first && this.#buffers.take(reads.length + wantedBytes);
+    this.#sentCount++;
     const bodyBytes =
       first && body ? await this.#peers.readRanges(peer, first, `[${text}]`, body) : 0;
+    this.#sentCount--;
     const lengths = reads.map(({ length }, index) => (body?.[index] === 1 ? length : 0));
     const isWhole = lengths.reduce((sum, length) => sum + length + 1, 0) === bodyBytes;
     let at = reads.length;
