@@ -9,6 +9,9 @@ import { followAccess } from './access.ts';
 import { Followers } from './appends/followers.ts';
 import { Changes } from './nodes/changes.ts';
 import { Channel, type FuseRequest } from './kernel/channel.ts';
+import { Lister } from './kernel/lister.ts';
+import { NameOffers } from './nodes/name-offers.ts';
+import { NamesAhead } from './reading/names-ahead.ts';
 import { Grants } from './grants/grants.ts';
 import { Lending } from './grants/lending.ts';
 import { Renewal } from './hold.ts';
@@ -83,7 +86,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       .then(() => Promise.all([threads.stop(), pool?.close()]))
       .then(async (haveEnded) => {
         await channel.settle();
-        if (!haveEnded.includes(false)) process.exit(0);
+        if (!haveEnded.includes(false) && !lister.isBusy) process.exit(0);
         exitAtOnce(0);
       });
   const coreCount = usableCpuCount();
@@ -153,12 +156,17 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const changes = new Changes({ ...shared, tree, local, grants, followers });
   const onReplaced = (path: string): void => changes.report(path);
   const versions = new OpenVersions({ ...shared, peers: local, tree, onReplaced });
+  const { device } =
+    listFuseMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
+  const lister = new Lister({ mountpoint: settings.mountpoint, device, logger });
+  const offers = new NameOffers({ ...shared, lister, names: tree.names });
   const reader = new Reader({
     ...shared,
+    names: new NamesAhead({ table, names: tree.names, offers }),
     peers: versions,
     local,
     lending,
-    // A lone READ asks for its range, which the owner also fetches if it lacks it.
+    // A lone reader asks for its range, which the owner also fetches if it lacks it.
     sharing: { reads: new SharedReads(peers, 2), choice: peers.choice, tree },
     ...(spareCount > 0 && { grants }),
   });
@@ -215,8 +223,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       import('./writing/uploads.ts'),
       import('./writing/operations.ts'),
     ]);
-    const { device } =
-      listFuseMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
     const maxCount = Math.max(1, coreCount - 1);
     const spoolThreads = new SpoolThreads({ maxCount, ca: access.ca, logger });
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
@@ -234,7 +240,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     new Promise((go) => setTimeout(go, RULES_WAIT_MS)),
   ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
-  channel.serve(followers.over(writing?.operations ?? readingOperations(parts)));
+  const operations = followers.over(writing?.operations ?? readingOperations(parts));
+  channel.serve(
+    offers.over(operations, { followers, ...(writing && { overlay: writing.overlay }) }),
+  );
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) return;

@@ -58,6 +58,8 @@ export interface Overlay {
   namesIn(directory: Node, page: Page): readonly Node[];
   /** What the kernel gets with the name of a node. */
   attributesOf(node: Node): Attributes;
+  /** Whether this mount writes a file of that name, or has written one. */
+  hasOwn(node: Node): boolean;
 }
 
 /** A name of the store, one that only this mount has, or neither. */
@@ -166,7 +168,11 @@ export function readingOperations(parts: ReadingParts): Operations {
   };
 }
 
-function shown({ overlay, followers }: ReadingParts, { node }: Pick<Entry, 'node'>): Attributes {
+/** What the kernel gets with a name. */
+export function shown(
+  { overlay, followers }: Pick<ReadingParts, 'overlay' | 'followers'>,
+  { node }: Pick<Entry, 'node'>,
+): Attributes {
   return followers.shown(node, overlay?.attributesOf(node) ?? node);
 }
 

@@ -127,6 +127,8 @@ export class Counters {
   listedPages = 0;
   /** Pages that span directories, which were fetched for lookups and walks. */
   namePages = 0;
+  /** Names that the kernel has got before any program asked for them. */
+  aheadNames = 0;
   reads = 0;
   readBytes = 0;
   /** Those of them whose requests the copying threads have taken by themselves. */

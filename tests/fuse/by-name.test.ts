@@ -21,7 +21,8 @@ withFuse('names come in pages and reads share requests, without the store', asyn
     await store.put(`${at % 400}/${at}`, Buffer.from(`file ${at}`));
   await using cluster = await Cluster.start({ peers: 2, mounts: [store.mount], env: REMOTE });
   await load(cluster, store.root);
-  await using folder = await Folder.mount(cluster.peers[0]!.restUrl, store.root, [], {
+  const flags = ['--read-ahead', '0'];
+  await using folder = await Folder.mount(cluster.peers[0]!.restUrl, store.root, flags, {
     env: withCores(2),
   });
   const epoch = (from: number, to: number) =>

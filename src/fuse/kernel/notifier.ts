@@ -12,23 +12,29 @@ import { type PoolThread, WorkerPool, type WorkerPoolOptions } from '../../base/
 import { cloneDevice } from './system.ts';
 
 /**
- * Writes groups of messages, and tells for each whether the kernel has taken it. A message about a node
- * that the kernel has dropped fails. The pipes and anonymous inodes are those of the event loops, and the
- * watchdog's. Its first message is empty, and says that it has started.
+ * The first lines of a thread that may wait in the kernel. It keeps `fd` of its `workerData`, and the pipes and
+ * anonymous inodes, which are those of the event loops and the watchdog's. `hasOwnTable` is false if that is refused.
  */
-const SOURCE = `
-const { parentPort, workerData: { fd, koffi } } = require('node:worker_threads');
-const { readdirSync, readlinkSync, writevSync } = require('node:fs');
-const libc = require(koffi).load(null);
+export const OWN_DESCRIPTORS = `
+const { parentPort, workerData } = require('node:worker_threads');
+const { readdirSync, readlinkSync } = require('node:fs');
+const libc = require(workerData.koffi).load(null);
+const close = libc.func('int close(int)');
 const [CLONE_FILES, TABLE] = [0x400, '/proc/thread-self/fd/'];
-if (libc.func('int unshare(int)')(CLONE_FILES) === 0) {
-  const close = libc.func('int close(int)');
-  for (const other of readdirSync(TABLE).map(Number)) {
-    try {
-      if (other > 2 && other !== fd && !/^(pipe|anon_inode):/.test(readlinkSync(TABLE + other))) close(other);
-    } catch {}
-  }
-}
+const hasOwnTable = libc.func('int unshare(int)')(CLONE_FILES) === 0;
+for (const other of hasOwnTable ? readdirSync(TABLE).map(Number) : []) {
+  try {
+    if (other > 2 && other !== workerData.fd && !/^(pipe|anon_inode):/.test(readlinkSync(TABLE + other))) close(other);
+  } catch {}
+}`;
+
+/**
+ * Writes groups of messages, and tells for each whether the kernel has taken it. A message about a node
+ * that the kernel has dropped fails. Its first message is empty, and says that it has started.
+ */
+const SOURCE = `${OWN_DESCRIPTORS}
+const { writevSync } = require('node:fs');
+const { fd } = workerData;
 Error.stackTraceLimit = 0;
 parentPort.postMessage([]);
 parentPort.on('message', ({ heads, bodies }) => {

@@ -52,6 +52,8 @@ interface Entries {
 }
 
 export class LoadedNames {
+  /** Loaded files that a peer had to be asked for. */
+  askedCount = 0;
   readonly index: NameIndex;
   readonly #tree: Entries;
   readonly #options: LoadedNamesOptions;
@@ -71,7 +73,14 @@ export class LoadedNames {
   }
 
   lookedUp(entry: Entry, stamp: AskedAt): void {
-    if (this.listed(entry, stamp) && !this.index.isFull) this.#pager.missed(entry.node.path);
+    if (!this.listed(entry, stamp)) return;
+    this.askedCount++;
+    if (!this.index.isFull) this.#pager.missed(entry.node.path);
+  }
+
+  /** Whether its name leads to the node, and no peer has to be asked for that. */
+  has(node: Node): boolean {
+    return this.find(node.parentId, nameOf(node))?.node.id === node.id;
   }
 
   /** @returns whether it is a file whose name lasts */

@@ -116,7 +116,7 @@ export class NodeTable {
     return this.#file.fd;
   }
 
-  /** Whether a listing may have given it to the kernel. Pages of loaded names do not get there. */
+  /** Whether a listing may have given it to the kernel. For pages of loaded names see `names-ahead.ts`. */
   mayBeListed({ id, parentId }: Node): boolean {
     return id < this.#ownFromId || this.listedIds.has(parentId);
   }

@@ -11,7 +11,7 @@ import type { FuseRequest } from '../kernel/channel.ts';
 import { isSmallFile, type Node, type NodeTable, isShortRead } from '../nodes/node-table.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
 import { LargeFiles } from './read-ahead.ts';
-import { SmallFiles } from './small-files.ts';
+import { SmallFiles, type SmallFilesOptions } from './small-files.ts';
 import type { Counters } from '../settings.ts';
 import type { PeerChoice } from '../../client/peer-choice.ts';
 import type { SharedReads, ShortRead } from '../../client/shared-reads.ts';
@@ -21,6 +21,7 @@ import type { Tree } from '../nodes/tree.ts';
 export interface ReaderOptions extends BlocksOptions {
   readonly local: Pick<LocalPeers, 'respond' | 'isNear' | 'readAhead'>;
   readonly lending: Pick<Lending, 'noteRead'>;
+  readonly names: SmallFilesOptions['names'];
   /** Absent: each READ has its own request. */
   readonly sharing?: {
     readonly reads: SharedReads;
@@ -57,11 +58,11 @@ export class Reader {
 
   /** A reading thread has served so many bytes of a READ. False: this thread would have read them ahead. */
   noteServed(node: Node, wanted: WantedBytes, length: number): boolean {
-    if (this.#options.settings.readAheadBytes === 0) return true;
     this.#large.countRead();
     if (isSmallFile(node))
       return wanted.offset > 0 || !this.#small.follow(node, this.#mayStore(wanted));
-    this.#large.readAhead(node, wanted.offset, length, this.#mayStore(wanted));
+    if (this.#options.settings.readAheadBytes > 0)
+      this.#large.readAhead(node, wanted.offset, length, this.#mayStore(wanted));
     return true;
   }
 
@@ -75,12 +76,12 @@ export class Reader {
     }
     const { counters, settings, local } = this.#options;
     counters.readBytes += end - offset;
-    if (settings.readAheadBytes > 0) {
-      this.#large.countRead();
-      const files = isSmallFile(node) ? this.#small : this.#large;
-      files.readAhead(node, offset, end - offset, this.#mayStore(wanted));
-      if (files === this.#large)
-        this.#options.lending.noteRead(node, { from: offset, to: end, flags: wanted.flags });
+    this.#large.countRead();
+    if (isSmallFile(node))
+      this.#small.readAhead(node, offset, end - offset, this.#mayStore(wanted));
+    else if (settings.readAheadBytes > 0) {
+      this.#large.readAhead(node, offset, end - offset, this.#mayStore(wanted));
+      this.#options.lending.noteRead(node, { from: offset, to: end, flags: wanted.flags });
     }
     const isHeld =
       this.#blocks.has(node, blockIndexOf(offset)) || this.#blocks.has(node, blockIndexOf(end - 1));
@@ -92,7 +93,8 @@ export class Reader {
   }
 
   #mayStore({ flags }: WantedBytes): boolean {
-    return (flags & constants.O_DIRECT) === 0 && this.#options.settings.isKilledAtOnce !== true;
+    const { readAheadBytes, isKilledAtOnce } = this.#options.settings;
+    return (flags & constants.O_DIRECT) === 0 && readAheadBytes > 0 && isKilledAtOnce !== true;
   }
 
   /** False: it has not responded. */

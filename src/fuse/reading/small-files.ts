@@ -1,10 +1,15 @@
-/** Reads ahead among small files, by the last two rules of `read-ahead.ts`. */
+/** Reads ahead among small files, by the last two rules of `read-ahead.ts`, and tells `names-ahead.ts` of misses. */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { isSmallFile, type Node, type NodeTable } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
-import { type Block, BLOCK_BYTES, type Blocks } from './blocks.ts';
+import { type Block, BLOCK_BYTES, type Blocks, type BlocksOptions } from './blocks.ts';
 import { TrainingEpoch } from './epoch.ts';
+import type { NamesAhead } from './names-ahead.ts';
 import type { ReadAheadOptions } from './read-ahead.ts';
+
+export interface SmallFilesOptions extends ReadAheadOptions, Pick<BlocksOptions, 'settings'> {
+  readonly names: Pick<NamesAhead, 'missed' | 'mayFill'>;
+}
 
 /** A reader of small files in the order of their listing. */
 interface Walk {
@@ -28,12 +33,16 @@ export class SmallFiles {
   readonly #blocks: Blocks;
   readonly #local: ReadAheadOptions['local'];
   readonly #table: NodeTable;
+  readonly #names: SmallFilesOptions['names'];
   readonly #counters: Counters;
+  readonly #readsAhead: boolean;
   /** By the file that each is expected to read next. */
   readonly #walks = new BoundedMap<number, Walk>(256);
   #epoch: TrainingEpoch;
 
-  constructor(blocks: Blocks, { local, table, counters }: ReadAheadOptions) {
+  constructor(blocks: Blocks, { settings, local, table, names, counters }: SmallFilesOptions) {
+    this.#readsAhead = settings.readAheadBytes > 0;
+    this.#names = names;
     this.#blocks = blocks;
     this.#local = local;
     this.#table = table;
@@ -49,22 +58,28 @@ export class SmallFiles {
     // The kernel asks for the rest next.
     const isPart = !isHeld && length < node.sizeBytes;
     if (isPart && blocks.roomBytes > 0 && !this.#local.isNear(node, 0)) blocks.fetchRun(node, 0, 1);
-    const walk = this.follow(node, mayStore && !isHeld);
+    const walk = this.follow(node, mayStore, isHeld);
     if (walk) this.#planWalk(walk);
   }
 
-  /** The kernel gets the file. @param isMiss of the page cache, and unforeseen @returns the walk that it is part of */
-  follow(node: Node, isMiss: boolean): Walk | undefined {
+  /** The kernel gets the file. @param isHeld it was fetched ahead @returns the walk that it is part of */
+  follow(node: Node, mayStore: boolean, isHeld = false): Walk | undefined {
     const walk = this.#walks.get(node.id) ?? { count: 0, last: node, aheadCount: 0 };
     this.#walks.delete(node.id);
-    const next = this.#sibling(node);
+    const next = this.#readsAhead && this.#sibling(node);
     if (next) this.#walks.set(next.id, walk);
     if (--walk.aheadCount <= 0) Object.assign(walk, { last: node, aheadCount: 0 });
     const isWalk = ++walk.count >= WALK.minCount;
-    const isDrawn = !isWalk && isMiss;
-    this.#epoch = this.#epoch.afterRead(node, isDrawn);
-    if (isDrawn && this.#table.mayBeListed(node)) this.#planEpoch(this.#epoch);
+    const isDrawn = !isWalk && !isHeld;
+    const epoch = (this.#epoch = this.#epoch.afterRead(node, isDrawn && mayStore));
+    if (isDrawn) this.#names.missed(node, epoch);
+    if (isDrawn && mayStore && this.#mayFill(node, epoch)) this.#planEpoch(epoch);
     return isWalk ? walk : undefined;
+  }
+
+  /** The kernel takes pages only for nodes that it has. */
+  #mayFill(node: Node, epoch: TrainingEpoch): boolean {
+    return this.#table.mayBeListed(node) || this.#names.mayFill(node, epoch);
   }
 
   #planWalk(walk: Walk): void {
@@ -122,8 +137,7 @@ export class SmallFiles {
         epoch.isSwept = !next;
         if (!next) break;
         epoch.last = next;
-        if (!isSmallFile(next) || next.replicaCount === 0 || !this.#table.mayBeListed(next))
-          continue;
+        if (!isSmallFile(next) || next.replicaCount === 0 || !this.#mayFill(next, epoch)) continue;
         if (this.#blocks.has(next, 0) || !epoch.takeAhead(next)) continue;
         nodes.push(next);
         bytes += next.sizeBytes;

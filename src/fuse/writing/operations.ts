@@ -9,7 +9,7 @@ import {
   type Operations,
   Refusal,
 } from '../kernel/channel.ts';
-import { readingOperations } from '../operations.ts';
+import { type Overlay, readingOperations } from '../operations.ts';
 import {
   attributesResponse,
   OP,
@@ -34,6 +34,7 @@ import { Logs, type LogsParts } from './logs.ts';
 
 export interface Writing {
   readonly operations: Operations;
+  readonly overlay: Overlay;
   /** The paths of closed output that the store lacks. */
   unstored(): string[];
   /** The last paths whose changes were dropped. */
@@ -234,6 +235,7 @@ export function startWriting(
   }
   return {
     operations,
+    overlay: folder,
     unstored: () => [...new Set([...drafts.unstored(), ...orphans.unstored()])],
     dropped: () => drafts.dropped(),
     unclosed: () => drafts.unclosed(),

@@ -104,6 +104,10 @@ export class WrittenFolder implements Overlay {
     return node.isDirectory ? this.#times.known(node) : this.#parts.logs.attributesOf(node);
   }
 
+  hasOwn({ path }: Node): boolean {
+    return this.#drafts.at(path) !== undefined || this.#drafts.hasStored(path);
+  }
+
   namesIn(directory: Node, { entries, stamp }: Page): Node[] {
     const { table } = this.#parts;
     for (const { node } of entries) this.#giveWay(node, stamp.atMs);

@@ -1,0 +1,116 @@
+/**
+ * Gives the kernel loaded names that no program has asked for. The listing thread reads their directory at offsets
+ * that no listing has, and the response to its READDIRPLUS is the offered names. The kernel keeps them as it would
+ * after lookups. It does not take them for the listing of the directory, which would have to begin at 0.
+ *
+ * Every request of that thread gets its response at once, from the index of names. So an offer waits for no peer,
+ * costs no request to a store, and has only names that a lookup would find at that moment.
+ */
+import { ERRNO, type FuseRequest, type Operation, type Operations } from '../kernel/channel.ts';
+import type { ListedRange, Lister } from '../kernel/lister.ts';
+import {
+  attributesResponse,
+  DirectoryResponse,
+  entryResponse,
+  OP,
+  readName,
+  readU64,
+  ROOT_ID,
+} from '../kernel/protocol.ts';
+import { type ReadingParts, shown } from '../operations.ts';
+import type { Counters, FuseSettings } from '../settings.ts';
+import type { LoadedNames } from './loaded-names.ts';
+import { nameOf, type Node, type NodeTable } from './node-table.ts';
+
+export interface NameOffersOptions {
+  readonly settings: FuseSettings;
+  readonly table: NodeTable;
+  readonly names: LoadedNames;
+  readonly lister: Lister;
+  readonly counters: Counters;
+}
+
+type Showing = Pick<ReadingParts, 'overlay' | 'followers'>;
+
+/** The offset of the first node of an offer. Those of a listing are below 2^32. */
+const FIRST_OFFSET = 2 ** 40;
+
+export class NameOffers {
+  readonly #options: NameOffersOptions;
+  /** The nodes of a directory lie side by side. */
+  #offered: readonly Node[] = [];
+  #taken: Node[] = [];
+
+  constructor(options: NameOffersOptions) {
+    this.#options = options;
+  }
+
+  /** False: no offer can be made now. */
+  prepare(): boolean {
+    return this.#options.lister.prepare();
+  }
+
+  /** Only after {@link prepare}. @param nodes each after its directory @returns those that the kernel has got */
+  async offer(nodes: readonly Node[]): Promise<Node[]> {
+    const directories = new Map<number, Node[]>();
+    for (const node of nodes)
+      if (!directories.get(node.parentId)?.push(node)) directories.set(node.parentId, [node]);
+    let offset = FIRST_OFFSET;
+    const ranges = [...directories].map(([id, { length }]): ListedRange => [
+      this.#pathOf(id),
+      offset,
+      (offset += length),
+    ]);
+    const taken: Node[] = (this.#taken = []);
+    this.#offered = [...directories.values()].flat();
+    await this.#options.lister.list(ranges);
+    this.#options.counters.aheadNames += taken.length;
+    return taken;
+  }
+
+  /** Takes over the requests of the listing thread. */
+  over(operations: Operations, showing: Showing): Operations {
+    const { settings, table, names, lister } = this.#options;
+    const ofLister =
+      (opcode: number, operation: Operation): Operation =>
+      (request, body) =>
+        (request.pid === lister.threadId ? operation : operations[opcode])?.(request, body);
+    return {
+      ...operations,
+      [OP.LOOKUP]: ofLister(OP.LOOKUP, (request, body) => {
+        const known = names.find(request.nodeId, readName(body));
+        // After any other error, older kernels drop the name.
+        if (known?.node.isDirectory !== true) request.fail(ERRNO.ENOMEM);
+        else request.respond(entryResponse(shown(showing, known), settings, Infinity));
+      }),
+      [OP.GETATTR]: ofLister(OP.GETATTR, (request) => {
+        const node = table.get(request.nodeId);
+        request.respond(attributesResponse(shown(showing, { node }), settings));
+      }),
+      // By its offset, because the request may be that of an earlier daemon's thread.
+      [OP.READDIRPLUS]: (request, body) =>
+        readU64(body, 8) >= FIRST_OFFSET
+          ? this.#respond(request, body, showing)
+          : operations[OP.READDIRPLUS]?.(request, body),
+    };
+  }
+
+  #respond(request: FuseRequest, body: Buffer, showing: Showing): void {
+    const { settings, names } = this.#options;
+    const response = new DirectoryResponse(body.readUInt32LE(16), settings);
+    for (let offset = readU64(body, 8); ; offset++) {
+      const node = this.#offered[offset - FIRST_OFFSET];
+      if (node?.parentId !== request.nodeId) break;
+      if (!names.has(node) || showing.overlay?.hasOwn(node) === true) continue;
+      if (!response.add(nameOf(node), shown(showing, { node }), offset + 1, Infinity)) break;
+      this.#taken.push(node);
+    }
+    request.respond(response.bytes);
+  }
+
+  #pathOf(id: number): string {
+    if (id === ROOT_ID) return '.';
+    const node = this.#options.table.get(id);
+    return `${this.#pathOf(node.parentId)}/${nameOf(node)}`;
+  }
+}

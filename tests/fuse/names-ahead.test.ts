@@ -1,0 +1,113 @@
+/** The kernel gets the names of loaded files, and their pages, ahead of a program that has listed nothing. */
+import { inCampaignWith } from '../support/campaign.ts';
+import { Cluster } from '../support/cluster.ts';
+import { withCores } from '../support/cores.ts';
+import { requires } from '../support/requires.ts';
+import { startS3 } from '../support/stores/s3.ts';
+import { Folder, load, NO_FUSE } from './folder.ts';
+
+const [withFuse, further] = [requires(NO_FUSE), inCampaignWith(NO_FUSE)];
+const COUNT = 3000;
+/** Directories that no program enters. */
+const UNREAD_COUNT = 20;
+
+async function loadedStore() {
+  const store = await startS3('d/');
+  for (let at = 0; at < COUNT; at++) await store.put(`${at % 3}/${at}`, Buffer.from(`file ${at}`));
+  for (let at = 0; at < UNREAD_COUNT; at++)
+    await store.put(`1/${100 + 10 * at}u/a/b`, Buffer.from('unread'));
+  const cluster = await Cluster.start({
+    peers: 1,
+    mounts: [`${store.mount},writes=through`],
+    env: { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
+  });
+  await load(cluster, store.root);
+  return {
+    store,
+    cluster,
+    peer: cluster.peers[0]!.restUrl,
+    async [Symbol.asyncDispose]() {
+      await cluster[Symbol.asyncDispose]();
+      await store[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** Reads files in a drawn order, but never file 0. It slows down until `until` holds, so that threads can start. */
+function epoch(from: number, to: number, until = 'false'): string {
+  return `
+    const status = () => JSON.parse(fs.readFileSync(M + '/~ringload-status', 'utf8'));
+    for (let next = ${from}, hasBegun = false; next < ${to}; next++) {
+      const at = (next * 1187) % ${COUNT};
+      const text = fs.readFileSync(M + '/' + (at % 3) + '/' + at, 'utf8');
+      if (text !== 'file ' + at) console.log(at, text);
+      if (next < 256 || next % 16 > 0) continue;
+      const { counters, daemonPid, kernel } = status();
+      hasBegun ||= ${until};
+      await new Promise((go) => setTimeout(go, hasBegun ? 1 : (next - 256) / 8));
+    }`;
+}
+
+for (const [test, title, flags, coreCount] of [
+  [withFuse, 'that reads', [], 2],
+  [withFuse, 'that writes', ['--write'], 3],
+  [further, 'without read-ahead', ['--read-ahead', '0'], 8],
+] as const) {
+  test(`a mount ${title} gives names ahead, without the store, and they follow changes`, async (t) => {
+    await using loaded = await loadedStore();
+    const { store, cluster, peer } = loaded;
+    await store.put('2/unloaded', Buffer.from('new'));
+    const env = withCores(coreCount);
+    await using folder = await Folder.mount(peer, store.root, [...flags, '--refresh', '1h'], {
+      env,
+    });
+    t.is(await folder.js(epoch(1, 250)), '');
+    t.is((await folder.status()).counters.aheadNames, 0);
+
+    // A file that is being written keeps its name against the loaded version.
+    const open = `const fd = fs.openSync(M + '/0/0', 'w'); fs.writeSync(fd, 'draft');`;
+    const check = `if (fs.readFileSync(M + '/0/0', 'utf8') !== 'draft') console.log('not the draft');`;
+    const isWriter = flags[0] === '--write';
+    const requestCount = store.requestCount!;
+    const readsAhead = flags[0] !== '--read-ahead';
+    const until = readsAhead
+      ? 'counters.reads < next - 100'
+      : `counters.aheadNames > ${0.9 * COUNT}`;
+    const rest = epoch(250, COUNT, until);
+    t.is(await folder.js(isWriter ? `${open}${rest}${check}` : rest), '');
+    const { aheadNames, reads, fetchedBytes, failedRequests } = (await folder.status()).counters;
+    t.log({ aheadNames, reads, fetchedBytes, storeRequests: store.requestCount! - requestCount });
+    t.true(aheadNames > 0.9 * COUNT);
+    t.is(reads < COUNT - 100, readsAhead);
+    t.true(fetchedBytes <= COUNT * 'file 1000'.length, 'no file is fetched twice');
+    // This store refuses the upload of the draft.
+    t.is(failedRequests, Number(isWriter), folder.log());
+    t.true(store.requestCount! - requestCount <= (isWriter ? UNREAD_COUNT / 2 : 0));
+    if (!isWriter) {
+      const { requests } = (await folder.status()).counters;
+      await folder.sh(`for at in $(seq 100 10 290); do test -f "$M/1/\${at}u/a/b"; done`);
+      const lookupCount = (await folder.status()).counters.requests - requests;
+      t.true(lookupCount < 2 * UNREAD_COUNT, `${lookupCount} requests for names that were given`);
+    }
+
+    // The offered names are not the listing.
+    t.is(await folder.sh('ls "$M/2" | wc -l; cat "$M/2/unloaded"'), `${COUNT / 3 + 1}\nnew`);
+    await store.put('1/200u/a/b', Buffer.from('another version'));
+    await store.delete('1/210u/a/b');
+    await load(cluster, store.root);
+    await folder.until(
+      'test "$(cat "$M/1/200u/a/b")" = "another version" && ! test -e "$M/1/210u"',
+    );
+    await folder.sh('umount "$M" || fusermount3 -u "$M"');
+  });
+}
+
+further('a daemon that is killed while it gives names leaves the mount working', async (t) => {
+  await using loaded = await loadedStore();
+  await using folder = await Folder.mount(loaded.peer, loaded.store.root);
+  const kill = `counters.aheadNames > 0 && (!kernel.resends || process.kill(daemonPid, 'SIGKILL'))`;
+  t.is(await folder.js(epoch(1, COUNT, kill)), '');
+  const { restarts, kernel } = await folder.status();
+  t.is(restarts, Number(kernel.resends));
+  await folder.sh('umount "$M" || fusermount3 -u "$M"');
+});
