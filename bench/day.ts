@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { ask } from './support/ask.ts';
 import { IMAGES_ROOT as path, startImages } from './support/many-images.ts';
-import { freeOn, loadOn, restUrlOf, startCluster } from './support/peers.ts';
+import { freeOn, restUrlOf, runJob, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, peakBytes, untilAtRest } from './support/usage.ts';
 import {
@@ -172,7 +172,11 @@ async function* costsOf({
     isLoaded = true;
     return { step, seconds, cpu, rest: [peak / 1e6, ...faults] };
   };
-  const load = (snapshot = false) => loadOn(first, { path, replicas, snapshot });
+  // A file that an owner copies from another peer is not compared again, so only some of a day's files are.
+  const load = async (snapshot = false): Promise<void> => {
+    const { counters } = await runJob(first, { path, replicas, snapshot });
+    console.error(`${counters.checkedFiles} files were compared with the store's checksum`);
+  };
   const restart = async (peer: Peer): Promise<void> => {
     await peer.stop(DEADLINE_MS);
     await peer.start();

@@ -7,7 +7,7 @@ import { metricOf } from '../tests/fault/expect.ts';
 import { numberOf } from './support/flags.ts';
 import { startOrigin, type Origin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
-import { loadOn, startCluster } from './support/peers.ts';
+import { runJob, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
 
@@ -131,7 +131,7 @@ async function runRound(origin: Origin, { peers, seconds, isMesh }: Setting): Pr
 
 async function load(cluster: Cluster, origin: Origin): Promise<Figure[]> {
   const startMs = performance.now();
-  const { amplification } = await loadOn(cluster.peers[0]!, {
+  const { amplification, counters } = await runJob(cluster.peers[0]!, {
     path: origin.path,
     replicas: Math.min(2, cluster.peers.length),
   });
@@ -144,6 +144,7 @@ async function load(cluster: Cluster, origin: Origin): Promise<Figure[]> {
   return [
     [`load of ${origin.count} objects, s`, seconds, 1],
     ['read amplification', amplification ?? Number.NaN, 3],
+    ["files compared with the store's checksum", counters.checkedFiles, 0],
     ['term after the load', term, 0],
   ];
 }

@@ -5,7 +5,7 @@ import { LOADED_MAX_COUNT } from '../../src/cluster/state/apply/apply-loaded.ts'
 import type { Peer } from '../../tests/support/peer-process.ts';
 import { ask } from './ask.ts';
 import { startBucket } from './bucket.ts';
-import { loadOn, restUrlOf } from './peers.ts';
+import { restUrlOf, runJob } from './peers.ts';
 
 export const OTHERS = 's3://others';
 
@@ -58,7 +58,7 @@ export async function loadOthers(
   options: object,
 ): Promise<void> {
   await fewAtOnce(count, AT_ONCE.loads, (at) =>
-    loadOn(peer, { path: `${OTHERS}/${name}/${at}`, replicas: 2, ...options }),
+    runJob(peer, { path: `${OTHERS}/${name}/${at}`, replicas: 2, ...options }),
   );
 }
 
