@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import type { TlsOptions, TLSSocket } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { type Endpoint, peerEndpoint } from '../../../../src/base/net/endpoint.ts';
@@ -89,6 +89,26 @@ for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     });
   }
 }
+
+test('tls sessions: a proxy with TLS is checked each time, before it hears of the store', async (t) => {
+  const [files, others] = [await newFiles(t), await newFiles(t)];
+  const { port } = await listen(t, files.authority.issue(NAMES), tell);
+  const { tunnel, ...store } = await tunnelTo(t, storeAt(port, [files.caFile]));
+  let heardCount = 0;
+  const front = await listen(t, files.authority.issue(NAMES), (socket) => {
+    const behind = connect(tunnel!.proxy.port, '127.0.0.1').on('error', () => socket.destroy());
+    socket.once('data', () => heardCount++).once('close', () => behind.destroy());
+    socket.pipe(behind).pipe(socket);
+  });
+  const proxy = { ...tunnel!.proxy, port: front.port, isTls: true };
+  const through = { ...store, tunnel: { ...tunnel!, proxy } };
+  t.deepEqual(await visits(through, through), ['full', 'resumed']);
+  front.server.setSecureContext(others.authority.issue(NAMES));
+  t.is(await visit(through), UNTRUSTED);
+  front.server.setSecureContext(files.authority.issue({ names: ['other.test'] }));
+  t.is(await visit(through), 'ERR_TLS_CERT_ALTNAME_INVALID');
+  t.is(heardCount, 2);
+});
 
 test('tls sessions: a server with a new certificate is checked again', async (t) => {
   const [files, others] = [await newFiles(t), await newFiles(t)];
