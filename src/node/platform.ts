@@ -248,6 +248,8 @@ export interface DataMovers {
   readonly client: PeerSegments;
   /** A job was submitted: gets ready for its first fill, while the leader lists. */
   readonly expectLoad: () => void;
+  /** Opens the connections with which the fetches below this path will begin. */
+  readonly expectFetches: (path: string) => void;
   /** Reads a range that goes past the caches. */
   readonly openStoreRange: OpenStoreRange;
   /** @param isOwn whether the order's endpoint is that of this peer */

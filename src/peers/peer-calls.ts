@@ -45,6 +45,7 @@ import type { KeptNote } from '../write/objects/kept-writes.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
 import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
 import type { ExtraRequest, RoomLimit } from '../load/job/room/rooms.ts';
+import type { ExpectedJob } from '../load/job/leader/early-pages.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { PlannedResponses, PlannedOutcome } from '../load/job/plan/planned-owners.ts';
 import type { Comparison, RangeReply } from '../load/job/comparison.ts';
@@ -76,6 +77,8 @@ export const PEER_CALLS = {
   // Loads
   jobStatus: call<JobRef, JobStatus | undefined>('job.status', 3000),
   jobList: call<{ states?: readonly JobState[] }, readonly JobStatus[]>('job.list', 3000),
+  /** Tells the leader of a submit that is being checked. */
+  jobExpected: message<ExpectedJob>('job.expected'),
   taskBatch: call<task.TaskBatch, task.BatchAck>('task.batch', 10_000),
   taskResults: call<task.ResultFrame>('task.results', 10_000),
   taskInventory: call<task.InventoryRequest, task.InventoryReply>('task.inventory', WHOLE_CACHE_MS),

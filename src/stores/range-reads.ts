@@ -83,6 +83,7 @@ export interface ObjectFacts {
 
 /** The requests of a batch at one endpoint. */
 export interface DirectHop {
+  readonly endpoint: DirectEndpoint;
   /** The next request for the range. Undefined: the range needs `moveRange`. */
   requestOf(range: RangeRequest): DirectRequest | undefined;
 }

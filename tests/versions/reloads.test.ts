@@ -10,8 +10,8 @@ test.serial(
     const story = await Story.open(t);
     const { fleet, leader } = story;
     const { aroundPage } = story;
-    story.aroundPage = (root, list) =>
-      story.state.jobs.size > 0 ? new Promise(() => undefined) : aroundPage(root, list);
+    story.aroundPage = (root, list, isEarly) =>
+      isEarly || story.state.jobs.size > 0 ? new Promise(() => undefined) : aroundPage(root, list);
     const jobId = await story.submit();
     await fleet.settle(
       'a stop',
@@ -102,10 +102,10 @@ for (const late of ['lower', 'higher']) {
       const roots = [ROOT, `${ROOT}/sub`];
       const stale = late === 'lower' ? 0 : 1;
       const gates: (() => void)[] = [];
-      story.aroundPage = async (root, list) => {
+      story.aroundPage = async (root, list, isEarly) => {
         const at = roots.indexOf(root);
         const page = await list();
-        if (story.state.jobs.size <= at || gates[at]) return page;
+        if ((!isEarly && story.state.jobs.size <= at) || gates[at]) return page;
         await new Promise<void>((open) => (gates[at] = open));
         return at === stale ? page : list();
       };
@@ -136,8 +136,8 @@ test.serial(
       let refuse = (_error: Error): void => undefined;
       let leftCount = pageCount;
       const jobCount = story.state.jobs.size;
-      story.aroundPage = async (_root, list) => {
-        if (story.state.jobs.size === jobCount) return list();
+      story.aroundPage = async (_root, list, isEarly) => {
+        if (!isEarly && story.state.jobs.size === jobCount) return list();
         if (leftCount-- === 0) return new Promise((_, reject) => (refuse = reject));
         return { ...(await list()), done: false, cursor: PATHS[9]! };
       };

@@ -57,6 +57,8 @@ export interface JobServiceOptions
   readonly times: Pick<RunTimes, 'timed' | 'elapsedOf'>;
   /** Called when a load is submitted: this peer gets ready for it while the load is checked. */
   readonly expectLoad: () => void;
+  /** Called when the files of a directory are about to be fetched. */
+  readonly expectFetches: (path: string) => void;
   /** @throws cache_full when the load is soon found too large for the caches */
   readonly refuseOversized: (spec: JobSpec) => Promise<void>;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
@@ -141,18 +143,28 @@ export class JobService {
     onFile: () => void,
   ): Promise<SubmitResult> {
     this.#options.expectLoad();
-    const checked = await this.#preflight.check(spec, onFile);
+    const jobId = this.#options.newJobId();
+    const checked = await this.#preflight.check(spec, {
+      onListing: () => {
+        const to = this.#options.leader();
+        if (to !== undefined) this.#options.calls.jobExpected.send(to, { id: jobId, spec });
+      },
+      onFound: (kind) => {
+        if (kind === 'file') onFile();
+        else if (!spec.metadataOnly) this.#options.expectFetches(spec.path);
+      },
+    });
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
-    const { proposer, clock, activeMaxCount, newJobId } = this.#options;
+    const { proposer, clock, activeMaxCount } = this.#options;
     const { keepMs, joinsOnly, omitsKeptCount, ifMissing: _, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
     await this.#options.untilNumbered(submitted);
     const command = {
       kind: 'job.submit',
-      jobId: newJobId(),
+      jobId,
       spec: submitted,
       activeMaxCount,
       ...(joinsOnly && { joinsOnly }),

@@ -65,7 +65,7 @@ export class HostData implements DataPaths {
       ...peers,
       socketMaxCount: Math.ceil(descriptors.readers / 4),
     });
-    const { plane, expectLoad } = openDataPlane(this.#options, {
+    const { plane, expectLoad, expectFetches } = openDataPlane(this.#options, {
       ...parts,
       storeThreads,
       peers,
@@ -83,6 +83,7 @@ export class HostData implements DataPaths {
       plane,
       client,
       expectLoad,
+      expectFetches,
       openStoreRange: (range, signal) => openThreadRange(storeThreads, range, signal),
       hashSegment: (order, isOwn) =>
         hashInThread({ thread: storeThreads, cache, token, isDirect }, order, isOwn),

@@ -40,7 +40,7 @@ const OPEN_FILE_MAX_COUNT = 128;
 export function openDataPlane(
   options: HostOptions,
   parts: PlaneParts,
-): Pick<DataMovers, 'plane' | 'expectLoad'> {
+): Pick<DataMovers, 'plane' | 'expectLoad' | 'expectFetches'> {
   const { settings, descriptors, closer, logger, metrics } = options;
   const { cache, stores, storeThreads, peers, direct, bandwidth, control } = parts;
   const placer = orNowhere(cache.reservations);
@@ -68,6 +68,7 @@ export function openDataPlane(
       expectLoad: () => {
         storeThreads.prepare();
       },
+      expectFetches: () => undefined,
     };
   }
   const { directIo } = lanes;
@@ -118,5 +119,6 @@ export function openDataPlane(
       cache.reservations.expectSegments();
       if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThreads.prepare();
     },
+    expectFetches: (path) => void plane.connectAhead(path),
   };
 }

@@ -129,6 +129,8 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   });
   link.attach(executor, coordinator);
   calls.deletedSearch.handle((id) => coordinator.driverOf(id)?.deletedRoom.next() ?? false);
+  calls.jobExpected.handle((job) => coordinator.expect(job));
+  state.onCommand((command) => coordinator.noteCommand(command));
   const pinTimes = new PinTimes(clock);
   state.onCommand((command) => {
     // What the log has after the announcement of this start is no replay.

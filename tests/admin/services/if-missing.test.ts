@@ -244,8 +244,8 @@ async function startAndWait({ story, fleet, start }: Opened, spec: Partial<JobSp
 /** Changes the store once, just before or after the first listing of a job. */
 function changeAt({ story }: Opened, moment: 'before' | 'after', change: () => void): void {
   const known = new Set(story.state.jobs.keys());
-  story.aroundPage = async (_root, list) => {
-    if ([...story.state.jobs.keys()].every((id) => known.has(id))) return list();
+  story.aroundPage = async (_root, list, isEarly) => {
+    if (!isEarly && [...story.state.jobs.keys()].every((id) => known.has(id))) return list();
     story.aroundPage = (_same, next) => next();
     if (moment === 'before') change();
     const page = await list();
@@ -351,8 +351,8 @@ test('if missing: a plain load that joins a start gets the versions of the store
     await evict([PATHS[0]!]);
     let release = (): void => undefined;
     const joined = new Promise<void>((resolve) => (release = resolve));
-    story.aroundPage = async (_root, list) => {
-      if (story.state.jobs.size > 1) await joined;
+    story.aroundPage = async (_root, list, isEarly) => {
+      if (isEarly || story.state.jobs.size > 1) await joined;
       return list();
     };
     const first = await start({});

@@ -34,13 +34,15 @@ export interface Applied {
 
 /** When a run of a job began and ended. */
 interface RunTimes {
-  /** The job of a schedule takes the listing of its check. */
+  /** The job of a schedule takes the listing of its check. Another job may list from its submit on. */
   readonly listsFromMs: number;
   readonly run: number;
   readonly fromMs: number;
   untilMs: number;
 }
 
+/** An older submit is not the one of a job that begins. */
+const SUBMIT_MAX_MS = 20_000;
 /** A verdict may be on its way for so long. */
 const WIPE_GRACE_MS = 500;
 /** Copies that were dropped so short before a verdict may have been there when it was asked for. */
@@ -235,8 +237,11 @@ export class History {
     this.runs.set(job.id, runs);
     let last = runs.at(-1);
     if (last?.run !== job.run) {
-      const { time, ufs } = this.#world;
-      const checkedMs = job.scheduleId && !last && ufs.listedMs.get(job.spec.path);
+      const { time, ufs, submits } = this.#world;
+      const submit = [...submits].find(
+        ({ path, atMs }) => path === job.spec.path && time.nowMs - atMs <= SUBMIT_MAX_MS,
+      );
+      const checkedMs = !last && (job.scheduleId ? ufs.listedMs.get(job.spec.path) : submit?.atMs);
       last = {
         run: job.run,
         fromMs: time.nowMs,

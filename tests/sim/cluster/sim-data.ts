@@ -54,6 +54,7 @@ export function simData(options: SimDataOptions): DataPaths {
         plane: planeOf(streams),
         client,
         expectLoad: () => undefined,
+        expectFetches: () => undefined,
         openStoreRange: rangesOf(stores),
         hashSegment: () => Promise.reject(new Error('no object here has a hash')),
         hashThreadCount: 1,

@@ -43,7 +43,19 @@ export async function startProcess(options: ProcessOptions): Promise<Services> {
   const metrics = new SimMetrics();
   const peer = await openPeer(platformOf(options, metrics), options.config);
   peer.life.announce(undefined);
+  noteSubmits(peer.services.jobs, options.world);
   return servicesOf(peer, metrics);
+}
+
+function noteSubmits(jobs: Peer['services']['jobs'], { submits, time }: ProcessOptions['world']) {
+  const submit = jobs.submit.bind(jobs);
+  jobs.submit = async (spec, ...rest) => {
+    const noted = { path: spec.path, atMs: time.nowMs };
+    submits.add(noted);
+    const submitted = await submit(spec, ...rest);
+    submits.delete(noted);
+    return submitted;
+  };
 }
 
 function servicesOf(peer: Peer, { counts }: SimMetrics) {

@@ -38,6 +38,8 @@ export class World {
   ufs!: SimUfs;
   history!: History;
   rules!: RuleWatch;
+  /** The submits that have not succeeded yet, oldest first. */
+  readonly submits = new Set<{ readonly path: string; readonly atMs: number }>();
   /** Of the run: where its objects lie. */
   roots: readonly string[] = [];
   /** For latencies and sector losses of all disks. */

@@ -24,6 +24,7 @@ export const JOB_SERVICE_STAND_INS = {
   ...PREFLIGHT_STAND_INS,
   cache: { check: () => Readable.from([]) },
   expectLoad: ignore,
+  expectFetches: ignore,
   lockFiles: NO_LOCK_FILES,
   risks: { count: () => Promise.reject(new Error('the test has no snapshot')) },
   onJob: ignore,

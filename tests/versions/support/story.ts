@@ -24,7 +24,15 @@ export class Story {
   leader!: FleetPeer;
   second!: FleetPeer;
   third!: FleetPeer;
-  aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
+  /** @param _isEarly it is the first page of a job whose submit is being checked */
+  aroundPage = (
+    _root: string,
+    list: () => Promise<ListPage>,
+    _isEarly = false,
+  ): Promise<ListPage> => list();
+  /** For the listing with which a submit is checked. */
+  aroundCheck = (list: () => Promise<ListPage>): Promise<ListPage> => list();
+  onRequest = (_name: 'list' | 'stat' | 'readRange', _asked: unknown): void => undefined;
   /** Brings paths into the order in which the store lists them. Absent: it lists by their bytes. */
   arrange?: (paths: readonly string[]) => readonly string[];
   checksumOf = (_path: string): ObjectChecksum | undefined => undefined;
@@ -51,8 +59,8 @@ export class Story {
       };
       store.list = (request, signal) =>
         request.limit > 1
-          ? story.aroundPage(request.root, () => list(request, signal))
-          : list(request, signal);
+          ? story.aroundPage(request.root, () => list(request, signal), isEarly(request))
+          : story.aroundCheck(() => list(request, signal));
       store.checksum = async ({ path }) => story.checksumOf(path);
       // The probe of an idle store, once a minute, is not counted.
       store.probe = async (signal) => {
@@ -61,6 +69,7 @@ export class Story {
       for (const name of ['list', 'stat', 'readRange'] as const) {
         const ask = store[name].bind(store) as (...given: unknown[]) => never;
         store[name] = (...given: unknown[]) => {
+          story.onRequest(name, given[0]);
           story.requestCount += 1;
           story.readCount += Number(name === 'readRange');
           return ask(...given);
@@ -129,6 +138,10 @@ export class Story {
     await this.fleet.until('its check', () => this.state.loadMarks.length === 0);
     await this.fleet.pass(3000);
   }
+}
+
+function isEarly({ expects, listing }: ListRequest): boolean {
+  return expects === 'many' && listing === undefined;
 }
 
 function pageInOwnOrder(

@@ -70,6 +70,17 @@ export class ConnectionPool {
     return connection;
   }
 
+  /** Opens connections until so many are idle, as far as there is room. They can be taken at once. */
+  openIdle(name: string, endpoint: Endpoint, count: number): void {
+    const { maxCount } = this.#options;
+    const missingCount = Math.min(count - this.idleCount(name), maxCount - this.#openCount);
+    for (let left = missingCount; left > 0; left--) {
+      const connection = this.open(name, endpoint);
+      connection.markAsOpenedAhead();
+      this.giveBack(connection);
+    }
+  }
+
   /** Takes back a connection whose response was read to the end, or that is closed. */
   giveBack(connection: HttpConnection): void {
     const idle = this.#idle.get(connection.endpoint) ?? [];

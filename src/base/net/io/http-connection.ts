@@ -116,6 +116,7 @@ export class HttpConnection {
   #unsent: string | undefined;
   #onOpened: ((failure?: ConnectionError) => void) | undefined;
   #requestCount = 0;
+  #isOpenedAhead = false;
   #isConnected = false;
   #isPaused = false;
   /** Of the last target. The scratch buffer never gathers, since it may be shared. */
@@ -168,11 +169,16 @@ export class HttpConnection {
   }
 
   /**
-   * It was used before, and no byte of this response has arrived. If it fails now, the server may have
-   * closed it as idle when the request was sent: a new connection decides.
+   * It was used before or opened ahead, and no byte of this response has arrived. If it fails now, the server
+   * may have closed it as idle when the request was sent: a new connection decides.
    */
   get mayBeStale(): boolean {
-    return this.#requestCount > 1 && this.#usedBytes === ROOM_BYTES;
+    return (this.#requestCount > 1 || this.#isOpenedAhead) && this.#usedBytes === ROOM_BYTES;
+  }
+
+  /** No request waits for this new connection. */
+  markAsOpenedAhead(): void {
+    this.#isOpenedAhead = true;
   }
 
   /** For a new connection that gets its first request later. */

@@ -59,7 +59,12 @@ export class CheckedListing {
   }
 }
 
-function isOvertaken(job: JobRecord, before: ClusterState, state: ClusterState): boolean {
+/** Whether anything else at the paths of the job has got a number since `before`, or may get one. */
+export function isOvertaken(
+  job: Pick<JobRecord, 'id' | 'spec'>,
+  before: ClusterState,
+  state: ClusterState,
+): boolean {
   const reach = reachOf(job.spec);
   const isNear = (path: string): boolean => touches(reach, path);
   const hasRun = (other: JobRecord): boolean =>

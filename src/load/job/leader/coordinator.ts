@@ -32,6 +32,8 @@ import { commonRootOf } from '../listing/roots.ts';
 import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
 import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 import type { CheckedListing } from './checked-listing.ts';
+import { EarlyPages, type ExpectedJob } from './early-pages.ts';
+import { pageLimitOf } from './pass/pass-listing.ts';
 import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
@@ -67,6 +69,7 @@ export class Coordinator {
   /** Jobs whose driver will be restarted, and how many of their drivers broke. */
   readonly #restarts = new Map<JobId, Timer>();
   readonly #breakCounts = new Map<JobId, number>();
+  readonly #earlyPages: EarlyPages;
   #driverCount = 0;
   #isYielding = false;
   #state: ClusterState | undefined;
@@ -75,6 +78,8 @@ export class Coordinator {
 
   constructor(options: CoordinatorOptions) {
     this.#options = options;
+    const { stores, clock, limits } = options;
+    this.#earlyPages = new EarlyPages({ stores, clock, limit: pageLimitOf(limits) });
   }
 
   get isLeading(): boolean {
@@ -103,6 +108,18 @@ export class Coordinator {
     for (const timer of this.#restarts.values()) timer.cancel();
     this.#restarts.clear();
     this.#breakCounts.clear();
+    this.#earlyPages.dropIf(() => true);
+  }
+
+  /** A peer checks the submit of this job. If there is a place for it, its listing begins. */
+  expect(job: ExpectedJob): void {
+    const hasPlace = this.#drivers.size + this.#earlyPages.count < this.#options.runningMaxCount;
+    if (this.#state && hasPlace) this.#earlyPages.request(job, this.#state);
+  }
+
+  /** To be called after each command that was not refused. */
+  noteCommand(command: Command): void {
+    if (this.#state) this.#earlyPages.follow(command, this.#state);
   }
 
   setPlacement(placement: Placement): void {
@@ -136,6 +153,7 @@ export class Coordinator {
     const { running, places } = this.queueOf(state);
     for (const jobId of places.keys()) if (this.#hasPlace(jobId)) this.#takePlaceFrom(jobId);
     for (const job of running) if (!this.#hasPlace(job.id)) this.#drive(job, state);
+    this.#earlyPages.dropIf(({ id }) => state.jobs.has(id) && !this.#drivers.has(id));
   }
 
   /** A peer that does not lead tells what it would do as the leader. */
@@ -228,6 +246,7 @@ export class Coordinator {
         spareCached: spec.sparesCached ? spareCached?.bind(undefined, job.id) : undefined,
         isFirstLoad: isFirstLoad(state, spec),
         checked: () => checked && this.#state && checked.pagesFor(job, this.#state),
+        earlyPage: () => this.#state && this.#earlyPages.take(job, this.#state),
         failures: this.#options.failuresOf(job.id),
         afterChange: state.changes.last,
         takeNumber: () => this.#takeNumber(job, term),

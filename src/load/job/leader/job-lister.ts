@@ -50,6 +50,26 @@ export interface CachedObjects {
   list(request: ListRequest): Promise<ListPage>;
 }
 
+/** The first request of a listing, which was sent before its pass began. */
+export interface EarlyPage {
+  readonly page: Promise<ListPage>;
+  readonly limit: number;
+  readonly cancel: () => void;
+}
+
+/** How a load asks for a page below one of its roots. */
+export function listRequestOf(
+  { linksWithin, paths, index }: JobSpec,
+  page: PageRequest & Pick<ListRequest, 'root' | 'listing'>,
+): ListRequest {
+  return {
+    ...page,
+    namesUnlisted: true,
+    ...(linksWithin && { linksWithin }),
+    ...(!paths && !index && { expects: 'many' }),
+  };
+}
+
 export class JobLister {
   /** The commits that were listed at a hub, by the path of the repository. */
   readonly commits = new BoundedMap<string, string>(COMMIT_MAX_COUNT);
@@ -67,6 +87,7 @@ export class JobLister {
   /** See {@link ListRequest.listing}. Each pass has its own. */
   #listing = {};
   #kept: KeptPages['pages'] = [];
+  #early: EarlyPage | undefined;
 
   /** @throws path_not_mounted when the job has one path and it lies outside all mounts. */
   constructor(options: JobListerOptions) {
@@ -127,6 +148,11 @@ export class JobLister {
   beginWith({ pages, commits }: KeptPages): void {
     this.#kept = pages;
     for (const [root, commit] of commits) this.commits.set(root, commit);
+  }
+
+  /** The next request for a page takes this response, if it asks for the same. */
+  beginWithResponse(early: EarlyPage | undefined): void {
+    this.#early = early;
   }
 
   /**
@@ -216,20 +242,29 @@ export class JobLister {
       this.#insist(async () => {
         const begins = after === undefined && pausePoint('job.list.begin');
         if (begins) await begins;
-        const { linksWithin, paths, index } = this.#options.spec;
-        const asked = { root, ...page, namesUnlisted: true, listing: this.#listing };
-        const request: ListRequest = {
-          ...asked,
-          ...(linksWithin && { linksWithin }),
-          ...(!paths && !index && { expects: 'many' }),
-        };
+        const request = listRequestOf(this.#options.spec, {
+          root,
+          ...page,
+          listing: this.#listing,
+        });
         if (this.#storeFailure) return this.#listCached(request);
-        const listed = await this.#options.stores.storeOf(root).list(request, signal);
+        const listed = await this.#listStore(request, signal);
         failpoint('job.list.received');
         if (listed.repository) this.commits.set(listed.repository.root, listed.repository.commit);
         return listed;
       }, signal),
     );
+  }
+
+  #listStore(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    const early = this.#early;
+    this.#early = undefined;
+    if (early?.limit === request.limit && request.after === undefined && !signal.aborted) {
+      signal.addEventListener('abort', early.cancel);
+      return early.page;
+    }
+    early?.cancel();
+    return this.#options.stores.storeOf(request.root).list(request, signal);
   }
 
   async #listCached(request: ListRequest): Promise<ListPage> {

@@ -31,6 +31,14 @@ export interface PreflightOptions {
   readonly segmentMaxBytes: number;
 }
 
+/** Only a load of one path without a marker has them. */
+export interface PreflightEvents {
+  /** Nothing but the store can refuse the load, and it is about to be asked. */
+  readonly onListing: () => void;
+  /** The store has shown that the path is a single file, or has files below it. */
+  readonly onFound: (kind: 'file' | 'directory') => void;
+}
+
 export function liveInsideError(root: string, store: string): RingloadError {
   const message = `the snapshot directory ${root} cannot contain the live store ${store}: its readers would get one version, and writers need the store as it is. Publish a directory beside the store, or write to a prefix outside ${root}`;
   return new RingloadError('conflict', message);
@@ -45,10 +53,9 @@ export class JobPreflight {
 
   /**
    * Refuses requests that can never succeed while the user still waits for the response.
-   * @param onFile is called if the store shows that the path is a single file
    * @returns the spec with the version of its index file.
    */
-  async check(spec: JobSpec, onFile?: () => void): Promise<JobSpec> {
+  async check(spec: JobSpec, events?: PreflightEvents): Promise<JobSpec> {
     const { stores, segmentMaxBytes, clock, limits } = this.#options;
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
@@ -82,6 +89,7 @@ export class JobPreflight {
     // A load that waits for its marker may begin before the first file is there.
     // The store may have deleted all files of an import.
     if (spec.paths ?? spec.when ?? spec.from) return spec;
+    events?.onListing();
     try {
       const page = await withTimeout(clock, PREFLIGHT_TIMEOUT_MS, (signal) =>
         store.list(
@@ -95,7 +103,8 @@ export class JobPreflight {
           signal,
         ),
       );
-      if (page.objects[0]?.path === spec.path) onFile?.();
+      const [first] = page.objects;
+      if (first) events?.onFound(first.path === spec.path ? 'file' : 'directory');
       const isMount = stores.mounts.includes(spec.path);
       if (page.objects.length > 0 || page.unlisted || !page.done || isMount) return spec;
     } catch (thrown) {

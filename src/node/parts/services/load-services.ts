@@ -102,6 +102,7 @@ export function openLoadServices(context: Context): LoadServices {
     risks: repair.risks,
     times: jobs.times,
     expectLoad: local.movers.expectLoad,
+    expectFetches: local.movers.expectFetches,
     untilNumbered,
     newJobId,
     activeMaxCount: load.maxActiveJobs,

@@ -161,7 +161,7 @@ export class LaneReads {
         if (!sent) latest.set(range, { request, redirectCount: 0, sign });
         return directOf(way, client.headFor(request, sign, way), range, this.#sumFor(range));
       };
-      return { requestOf };
+      return { endpoint: way.endpoint, requestOf };
     };
     const hops = new Map<string, Promise<DirectHop>>();
     return {

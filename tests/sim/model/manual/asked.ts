@@ -8,6 +8,7 @@ import { isWithin, rootsOf, SEGMENT_BYTES, type Load, type Person } from './step
 interface Wish {
   readonly load: Load;
   readonly by: Person;
+  readonly atMs: number;
 }
 
 /** By the name in a request, the name in a job. A job has exactly the value of its request. */
@@ -46,9 +47,22 @@ export class Asked {
   /** Those that a load may inherit its copies and its marker from. */
   readonly #all: Wish[] = [];
 
+  readonly #nowMs: () => number;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** A load may list the store as soon as it is asked for. */
+  sinceMsOf({ id, spec }: Job): number {
+    const known = [this.#underWay ?? [], this.#served.get(id) ?? []].flat();
+    const own = known.filter(({ load }) => isSamePaths(rootsOf(load), rootsOfSpec(spec)));
+    return Math.min(this.#nowMs(), ...own.map(({ atMs }) => atMs));
+  }
+
   /** Sends the request for a load or a schedule. */
   async during<Result>(load: Load, by: Person, ask: () => Promise<Result>): Promise<Result> {
-    const wish = (this.#underWay = { load, by });
+    const wish = (this.#underWay = { load, by, atMs: this.#nowMs() });
     this.#all.push(wish);
     try {
       const result = await ask();

@@ -139,7 +139,7 @@ export class Model {
   readonly bucket: Bucket;
   readonly rules: Rules;
   readonly hosts: Hosts;
-  readonly asked = new Asked();
+  readonly asked: Asked;
   /** They are called whenever jobs or snapshots change. */
   readonly watchers = new Set<() => void>();
   /** The list of jobs, oldest first. */
@@ -184,6 +184,7 @@ export class Model {
   constructor(nowMs: () => number, isVersioned: boolean, loadOptions: Model['loadOptions']) {
     this.loadOptions = loadOptions;
     this.nowMs = nowMs;
+    this.asked = new Asked(nowMs);
     this.bucket = new Bucket(isVersioned);
     this.rules = new Rules(nowMs);
     this.hosts = new Hosts(nowMs);
@@ -441,8 +442,11 @@ export class Model {
       : outcomes;
   }
 
-  #begin({ id, spec, scheduleId }: Job): void {
-    const sinceMs = this.nowMs() - (scheduleId ? SCHEDULE_LEAD_MS : 0);
+  #begin(job: Job): void {
+    const { id, spec, scheduleId } = job;
+    const isFirstRun = !this.#lastPasses.has(id);
+    const askedMs = isFirstRun ? this.asked.sinceMsOf(job) : this.nowMs();
+    const sinceMs = scheduleId ? this.nowMs() - SCHEDULE_LEAD_MS : askedMs;
     const pass = {
       spec,
       roots: rootsOfSpec(spec),

@@ -96,8 +96,23 @@ export class LaneDataPlane implements DataPlane {
     for (const [store, fetches] of byStore) void this.#fetch(store, fetches, onFilled);
   }
 
+  /**
+   * Makes the TLS handshakes for the first fetches below the path. Without TLS there is little to gain, and
+   * a simple server may serve nobody else while a connection is silent. Never rejects.
+   */
+  async connectAhead(path: string): Promise<void> {
+    const reads = await this.#readsOf(this.#storeOf({ path }), path);
+    if (reads?.endpoint.tls) this.#options.threads.connectAhead(reads.endpoint);
+  }
+
+  /** A failure of the store is met again, retried and reported by each fetch. */
+  #readsOf(store: UnderStore | undefined, path: string): Promise<DirectReads | undefined> {
+    const prepare = async () => await store?.directReads?.(path);
+    return prepare().catch(() => undefined);
+  }
+
   /** Undefined for a path without a mount: its fetch meets that error again, and reports it. */
-  #storeOf({ path }: RangeRequest): UnderStore | undefined {
+  #storeOf({ path }: Pick<RangeRequest, 'path'>): UnderStore | undefined {
     try {
       return this.#options.stores.storeOf(path);
     } catch {
@@ -110,9 +125,7 @@ export class LaneDataPlane implements DataPlane {
     fetches: readonly Fetch<Command>[],
     onFilled: OnFilled<Command>,
   ): Promise<void> {
-    // A failure of the store is met again, retried and reported by each fetch.
-    const prepare = async () => await store?.directReads?.(fetches[0]?.range.path ?? '');
-    const reads = await prepare().catch(() => undefined);
+    const reads = await this.#readsOf(store, fetches[0]?.range.path ?? '');
     if (reads) this.#send(fetches, reads, { reads, onFilled, hops: new Map() });
     else for (const { command } of fetches) this.#goOn(command, onFilled);
   }

@@ -2,7 +2,11 @@
 import type { Share } from '../../../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../../../base/checksums/crc-combine.ts';
 import type { ObjectSum } from '../../../../stores/object-sums.ts';
-import type { ResponseWatch, DirectRequest } from '../../../../stores/range-reads.ts';
+import type {
+  ResponseWatch,
+  DirectEndpoint,
+  DirectRequest,
+} from '../../../../stores/range-reads.ts';
 import type { ResponseHead } from '../../../../base/net/http-head.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Sample } from '../../control/request-meter.ts';
@@ -64,6 +68,8 @@ export type LaneRequest =
       readonly limit: number;
       readonly isCap: boolean;
     }
+  /** Orders for the endpoint are about to come, and may begin on so many connections. */
+  | { readonly kind: 'connect'; readonly endpoint: DirectEndpoint; readonly count: number }
   | { readonly kind: 'cancel'; readonly id: number }
   /** A reader waits for the order now. */
   | { readonly kind: 'hurry'; readonly id: number }

@@ -44,6 +44,9 @@ const SMOOTHING = 0.3;
 /** Lanes of readers, unless their endpoint refuses requests: a reader does not wait for a trial. */
 const READERS_MIN_COUNT = 16;
 
+/** Connections that are opened ahead. The load may have nothing to fetch. */
+const AHEAD_MAX_COUNT = 16;
+
 /** How an order ends in a thread. */
 type Outcome = Exclude<FromLanes, LaneUpdate> | { readonly kind: 'lost'; readonly id: number };
 
@@ -141,6 +144,10 @@ class LaneThread implements PoolThread {
     this.#post({ kind: 'orders', orders, limit });
   }
 
+  connect(endpoint: DirectEndpoint, count: number): void {
+    this.#post({ kind: 'connect', endpoint, count });
+  }
+
   /** When a thread has ended, all its writes have ended, too. */
   ended(): void {
     this.#listeners.onEnded();
@@ -200,6 +207,16 @@ export class LaneThreads {
   /** Starts the first thread for loads, so that their first order does not wait some 70 ms for it. */
   expectLoad(): void {
     this.#lanePools.loads.prepare();
+  }
+
+  /** Opens as many connections as the first orders of a load may use, unless loads run already. */
+  connectAhead(endpoint: DirectEndpoint): void {
+    const { threads } = this.#lanePools.loads;
+    if (threads.some(({ taskCount }) => taskCount > 0)) return;
+    const { value } = this.#options.control.limitOf(nameOf(endpoint), 'store');
+    const count = Math.floor(Math.min(value, AHEAD_MAX_COUNT));
+    const first = threads.slice(0, count);
+    for (const thread of first) thread.connect(endpoint, Math.floor(count / first.length));
   }
 
   /** Deals the orders to the threads: each gets its part as one message. @param batch for one endpoint */

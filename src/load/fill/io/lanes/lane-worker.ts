@@ -85,6 +85,7 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
     if (request.kind === 'orders') run(request.orders, request.limit);
     else if (request.kind === 'limit')
       sets.get(request.name)?.setLimit(request.limit, request.isCap);
+    else if (request.kind === 'connect') connect(request.endpoint, request.count);
     else if (request.kind === 'cancel') cancelled.push(request.id);
     else if (request.kind === 'hurry') hurry(request.id);
     else for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);
@@ -149,6 +150,10 @@ function run(orders: readonly LaneOrder[], limit: number): void {
     if (isPrefetch && reportsBegin !== true && 'path' in target) unhurried.add(id);
     set.run(order, (report) => gather(report, set));
   }
+}
+
+function connect(endpoint: DirectEndpoint, count: number): void {
+  pool.openIdle(nameOf(endpoint), endpoint, Math.min(count, options.laneMaxCount));
 }
 
 function hurry(id: number): void {

@@ -22,7 +22,7 @@ import type { TaskSignals } from '../../task-signals.ts';
 import type { Attempts } from '../attempts.ts';
 import type { SpareCached } from '../cached-versions.ts';
 import type { Caches } from '../deleted-files.ts';
-import type { CachedObjects, JobLister } from '../job-lister.ts';
+import type { CachedObjects, EarlyPage, JobLister } from '../job-lister.ts';
 import type { JobRun } from '../run/job-run.ts';
 import type { RunStart } from '../run/run-contract.ts';
 import type { RunEffect, RunEvent } from '../run/run-events.ts';
@@ -68,6 +68,8 @@ export interface DriverOptions {
   readonly isFirstLoad?: boolean;
   /** What the first pass need not list, once it has its number. */
   readonly checked?: () => KeptPages | undefined;
+  /** The same for its first request. */
+  readonly earlyPage?: () => EarlyPage | undefined;
   /** Where files that the store has deleted are removed. */
   readonly caches: Caches;
   /** Undefined: the load may replace and remove cached files. */

@@ -59,6 +59,7 @@ export class PassPages {
     const number = numbers.current?.own ?? 0;
     this.#growing = options.start.spec.ignoreNew && { names: new ListedNames(), number };
     const checked = options.checked?.();
+    lister.beginWithResponse(options.earlyPage?.());
     await untilMarker(this.#listing(), () => (this.awaitsMarker = true));
     if (checked && !this.awaitsMarker) lister.beginWith(checked);
     this.awaitsMarker = false;

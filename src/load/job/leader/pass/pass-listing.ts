@@ -16,6 +16,11 @@ import { entryOf } from '../../listing/left-out.ts';
 
 const LIST_PAGE_MAX_COUNT = 1000;
 
+/** Most files in a page of a pass. */
+export function pageLimitOf({ windowFiles }: Pick<RunStart['limits'], 'windowFiles'>): number {
+  return Math.min(LIST_PAGE_MAX_COUNT, Math.max(1, Math.floor(windowFiles / 4)));
+}
+
 export interface PassListingOptions extends Pick<RunStart, 'spec' | 'limits' | 'accepts'> {
   /** The files that are settled already, when the pass continues from a checkpoint. */
   readonly window: FileWindow;
@@ -62,9 +67,9 @@ export class PassListing {
   #listMore(): void {
     if (this.isAsking || this.isDone) return;
     // Each page costs a request, so a page is requested only when there is room for many files.
-    const { windowFiles } = this.#options.limits;
-    const limit = Math.min(LIST_PAGE_MAX_COUNT, Math.max(1, Math.floor(windowFiles / 4)));
-    if (this.#options.window.length + limit > this.#widened(windowFiles)) return;
+    const { limits, window } = this.#options;
+    const limit = pageLimitOf(limits);
+    if (window.length + limit > this.#widened(limits.windowFiles)) return;
     this.isAsking = true;
     this.#options.emit({ kind: 'list', after: this.#listed, limit });
   }

@@ -1,5 +1,6 @@
 /** Batches of objects from a store that errs: real lanes, a real cache, real requests. */
 import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../../src/base/errors.ts';
 import { jobId } from '../../../../../src/base/ids.ts';
@@ -14,6 +15,7 @@ import { StreamDataPlane } from '../../../../../src/load/fill/io/stream-data-pla
 import type { LoadOutcome, LoadRequest } from '../../../../../src/load/fill/load-request.ts';
 import { SegmentLoader } from '../../../../../src/load/fill/segment-loader.ts';
 import type { UfsObject, UnderStore } from '../../../../../src/stores/under-store.ts';
+import { listen, NAMES as NAMES_OF_STORE, newFiles } from '../../../../base/net/io/tls-support.ts';
 import { loadBytes, openSmallCache, temporaryFolder } from '../../../../cache/support/fixtures.ts';
 import { S3Fixture } from '../../../../support/s3-fixture.ts';
 import { openMount } from '../../../../support/stores/open-mount.ts';
@@ -137,8 +139,33 @@ async function startLoader(
       else t.is(bytes, undefined, key.path);
     }
   };
-  return { threads, loader, reads, sent, metered, stop, ends, ended, load, checkStored };
+  return { threads, plane, loader, reads, sent, metered, stop, ends, ended, load, checkStored };
 }
+
+test('lane plane: it connects ahead only with TLS, and not while the store asks to wait', async (t) => {
+  const files = await newFiles(t);
+  const { port } = await listen(t, files.authority.issue(NAMES_OF_STORE), (socket) =>
+    socket.on('data', () =>
+      socket.write('HTTP/1.1 503 Slow Down\r\nretry-after: 600\r\ncontent-length: 0\r\n\r\n'),
+    ),
+  );
+  const connectsAhead = async (scheme: string, isRefused = false): Promise<boolean> => {
+    const mount = `s3://b,endpoint=${scheme}://127.0.0.1:${port},region=us-east-1,credentials=anonymous`;
+    await using underStore = await openMount(mount, { SSL_CERT_FILE: files.caFile });
+    const source = { underStore, objects: [], contents: [] };
+    const { threads, plane } = await startLoader(t, source, KIB * KIB);
+    const range = { path: 's3://b/a', version: '"v"', sizeBytes: 1, offset: 0, length: 1 };
+    const read = () => Readable.from(underStore.readRange(range, new AbortController().signal));
+    if (isRefused) await t.throwsAsync(read().toArray(), { code: 'ufs_throttled' });
+    let hasConnected = false;
+    threads.connectAhead = () => (hasConnected = true);
+    await plane.connectAhead('s3://b/data');
+    return hasConnected;
+  };
+  t.true(await connectsAhead('https'));
+  t.false(await connectsAhead('http'));
+  t.false(await connectsAhead('https', true));
+});
 
 test('lane plane: each object is one request, and none the second time', async (t) => {
   const { sent, metered, ends, ended, load, checkStored, gets } = await start(t);

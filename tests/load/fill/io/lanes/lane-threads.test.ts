@@ -23,6 +23,9 @@ interface LaneStage {
   readonly heads: readonly string[];
   /** Who was not answered yet. */
   readonly held: Socket[];
+  /** All that the server has accepted. */
+  readonly sockets: readonly Socket[];
+  connectAhead(): void;
   run(
     head: string,
     options?: { readonly signal?: AbortSignal; readonly urgency?: Urgency },
@@ -43,7 +46,9 @@ async function stageOf(
   await writeFile(path, '');
   const heads: string[] = [];
   const held: Socket[] = [];
+  const sockets: Socket[] = [];
   const server = createServer((socket) => {
+    sockets.push(socket);
     socket.on('data', (bytes) => {
       heads.push(bytes.toString());
       if (answers(bytes.toString())) respond(socket);
@@ -76,6 +81,11 @@ async function stageOf(
   return {
     heads,
     held,
+    sockets,
+    connectAhead: () => {
+      threads.expectLoad();
+      threads.connectAhead({ address: '127.0.0.1', port });
+    },
     run: async (head, { signal = new AbortController().signal, urgency } = {}) => {
       const request = { endpoint: { address: '127.0.0.1', port }, head };
       const report = await threads.run({ request, watch, target, start: 0 }, signal, { urgency });
@@ -110,6 +120,24 @@ test('lane threads: the only running thread of a large pool has all its connecti
   await waitFor(() => stage.held.length === 16, { what: 'all requests at once' });
   stage.held.forEach(respond);
   t.deepEqual(new Set(await Promise.all(ends)), new Set(['moved']));
+});
+
+test('lane threads: the first orders of a load take the connections that were opened ahead', async (t) => {
+  const stage = await stageOf(t, { laneMaxCount: 4, answers: () => false });
+  const { sockets, heads, held } = stage;
+  stage.connectAhead();
+  stage.connectAhead();
+  await waitFor(() => sockets.length === 4, { what: 'the connections' });
+  t.deepEqual(heads, []);
+  const ends = [1, 2, 3, 4].map(() => stage.run('GET', { urgency: new Urgency(false) }));
+  await waitFor(() => held.length === 4, { what: 'the requests' });
+  t.is(sockets.length, 4);
+  // A server may close one as idle while its request is on the way. That is no failure of the order.
+  held.shift()!.destroy();
+  await waitFor(() => held.length === 4, { what: 'the request on a new connection' });
+  held.forEach(respond);
+  t.deepEqual(await Promise.all(ends), Array(4).fill('moved'));
+  t.is(sockets.length, 5);
 });
 
 test('lane threads: an order that was given up before it was given asks nothing', async (t) => {
