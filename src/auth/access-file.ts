@@ -30,6 +30,7 @@ import { pasteFaultOf } from '../base/text/pasted-yaml.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
 import { canonicalRoot, isAtOrBelow } from '../stores/path.ts';
 import { LIMIT_NAMES, parseLimit, type PrincipalLimits } from '../base/model/principal-limits.ts';
+import { formatExactSize } from '../base/units.ts';
 import { AccessList, type AccessEntry } from './access-list.ts';
 import { limitTexts } from './file-limits.ts';
 import { type Role, ROLES } from '../read/rights/principal.ts';
@@ -78,7 +79,7 @@ function withPrincipals(opened: AccessDocument, file: string): AccessDocument {
 /** As {@link parseAccessFile}, but a file without principals is valid. */
 function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
   if (bytes.length > ACCESS_FILE_MAX_BYTES) {
-    throw invalid(`${file} has more than ${String(ACCESS_FILE_MAX_BYTES)} bytes`, { file });
+    throw invalid(`${file} has more than ${formatExactSize(ACCESS_FILE_MAX_BYTES)}`, { file });
   }
   const lines = new LineCounter();
   const reader = new Reader(file, lines);

@@ -80,7 +80,8 @@ export const PEER_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--timeout <duration>',
-    description: 'give up when no peer responds for this long (default 15s, with --wait 5m)',
+    description:
+      'give up when no peer responds for this long (default 15s, and 5m while waiting for a job)',
   },
   {
     flags: '--token-file <file>',

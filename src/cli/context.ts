@@ -87,6 +87,11 @@ export class CliContext {
     return given === undefined ? '' : ` --peer ${given}`;
   }
 
+  /** Whether a report has its internals: with `--details`, and in a log or a pipe, where nobody can ask again. */
+  get hasDetails(): boolean {
+    return this.#input.flag('details') || !this.terminal.isStdoutScreen;
+  }
+
   outageMaxMs(): number {
     return timeoutMsOf(this.#input) ?? OUTAGE_MAX_DEFAULT_MS;
   }

@@ -9,12 +9,13 @@ export const HERE = 'here';
 
 /** What a peer cannot tell is left out: it may be older, or without a leader. */
 export async function workOf(client: RingloadClient, { stale }: ClusterView): Promise<Facts> {
-  const [waits, loads, jobs] = await Promise.all([
+  const [waits, loads, jobs, schedules] = await Promise.all([
     client.readers.view().catch(() => undefined),
     stale ? [] : client.loadsOf().catch(() => []),
     stale ? [] : client.jobs({ state: 'RUNNING,VERIFYING' }).catch(() => []),
+    stale ? [] : client.schedules.list().catch(() => []),
   ]);
-  return { readers: waits?.readers, loads, jobs };
+  return { readers: waits?.readers, loads, jobs, schedules };
 }
 
 export async function urgentFindings(client: RingloadClient): Promise<Finding[]> {
@@ -24,9 +25,18 @@ export async function urgentFindings(client: RingloadClient): Promise<Finding[]>
 
 /** So that a command at the end of the text reaches the same cluster. */
 export function withPeer(text: string, peerFlag: string): string {
-  return /(?:→|[Rr]un:|good:) ringload (?:load|cache|snapshot|cluster) /.test(text)
+  return /(?:→|[Rr]un:|good:) ringload (?:load|cache|snapshot|cluster|job) /.test(text)
     ? text + peerFlag
     : text;
+}
+
+/** `1 problem and 2 notes` */
+export function findingCountsText(findings: readonly Finding[]): string {
+  const countOf = (wanted: Finding['level']): number =>
+    findings.filter(({ level }) => level === wanted).length;
+  const counts = Object.entries({ problem: countOf('wrong'), note: countOf('note') });
+  const texts = counts.flatMap(([noun, count]) => (count > 0 ? plural(count, noun) : []));
+  return texts.join(' and ') || 'no problem';
 }
 
 export function findingLines(findings: readonly Finding[], peerFlag = ''): string[] {

@@ -16,6 +16,9 @@ import { openStandardOutput, Terminal, type TerminalOptions } from './terminal.t
 const USAGE_EXIT_CODE = 2;
 const PEER_ADVICE = ': check --peer or RINGLOAD_PEER';
 const NO_PEER_ADVICE = `${PEER_ADVICE}, start a peer with 'ringload serve', or use 'ringload run', which needs no cluster`;
+const STORE_AWAY = /: the store cannot be reached \(\w+\)$/;
+const STORE_ADVICE =
+  "; only loaded files can be read meanwhile, and 'ringload doctor' checks the store";
 
 /** As {@link runCli}, with the streams, the environment and the exit code of this process. */
 export async function runInProcess(tree: CommandSpec, words: readonly string[]): Promise<void> {
@@ -215,7 +218,8 @@ function textError(error: RingloadError, noPeerAdvice: string): string {
     error.code === 'internal' && requestId !== undefined ? ` (request ${String(requestId)})` : '';
   const lines = error.message.split('\n').map(printable);
   const isAlone = error.code === 'peer_unreachable' && /^no peer answers .*\)$/.test(error.message);
-  return `ringload: ${lines.join('\n')}${request}${isAlone ? noPeerAdvice : ''}`;
+  const advice = isAlone ? noPeerAdvice : STORE_AWAY.test(error.message) ? STORE_ADVICE : '';
+  return `ringload: ${lines.join('\n')}${request}${advice}`;
 }
 
 /**

@@ -36,6 +36,12 @@ const cluster: CommandSpec = {
       name: 'status',
       summary: 'show the cluster as the answering peer sees it',
       examples: [{ line: 'cluster status --peer 10.0.0.7:19999', does: 'ask that peer first' }],
+      options: [
+        {
+          flags: '--details',
+          description: 'on a terminal, also print the votes, the term and the ring version',
+        },
+      ],
       run: async (context) =>
         (await import('./commands/cluster/cluster.ts')).runClusterStatus(context),
     },

@@ -68,7 +68,7 @@ export async function waitForJob(
     const leftMs = startedMs + (options.waitMaxMs ?? Number.POSITIVE_INFINITY) - nowMs;
     if (leftMs <= 0) {
       const wait = status && markerText(status);
-      const message = `the job has not ended within --max-wait${wait ? `, because it is ${wait}` : ''}`;
+      const message = `the load has not ended within --max-wait${wait ? `, because it is ${wait}` : ''}`;
       throw new RingloadError('deadline_exceeded', message);
     }
     // The peer responds as soon as the job has ended. A peer that responded early does not wait.

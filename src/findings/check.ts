@@ -4,7 +4,7 @@ import { toRingloadError } from '../base/errors.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
 import type { CheckResult } from '../contract/values.ts';
 
-export const AFTER_FAILURE = 'fix that, and load it again';
+export const AFTER_FAILURE = 'when the cause is fixed, load it again';
 export const MORE_ROOM = 'add disks or peers, or free or unpin other data';
 export const MORE_CAPACITY = 'add disks or peers, or choose fewer files with --include';
 export const CLUSTER = 'cluster';

@@ -31,6 +31,7 @@ const CONFIG = 'config';
 const GUESTS = 'guests';
 const SNAPSHOT = 'snapshot';
 const ZONES = 'zones';
+const STORE_REMEDY = "loaded files stay readable; 'ringload doctor' says how to fix it";
 const NAMED_MAX_COUNT = 8;
 /** Five peers in three zones differ by this factor, and cannot do better. */
 const UNEVEN_FACTOR = 2;
@@ -62,7 +63,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
       ...note(
         'loads',
         text,
-        `${AFTER_FAILURE}; to give it up, run: ringload cache free ${shellWord(path)}`,
+        `${AFTER_FAILURE}; to give it up and end this note, run: ringload cache free ${shellWord(path)}`,
       ),
       path,
     })),
@@ -87,10 +88,13 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
   const names = lost.length > 0 ? ` (not ${lost.map(({ address }) => address).join(', ')})` : '';
   const results = [ok(CLUSTER, `peer ${leader.address} leads, ${counts}${names}; ${spare}`)];
   if (voters.length >= 3) return results;
-  const text = `${voters.length === 1 ? 'only one peer votes' : 'only two peers vote'}, so no load goes on while a voter is down`;
+  const text =
+    voters.length === 1
+      ? `only one peer votes, so loads stop if ${leader.address} fails`
+      : 'only two peers vote, so loads stop if either fails';
   const remedy =
     members.length < 3
-      ? "start more peers, with this peer's address in --join"
+      ? `run three peers: start the others with --join ${leader.address}`
       : 'keep three peers running, with raft.maxVoters at 3 or more';
   return [hint(CLUSTER, text, remedy), ...results];
 }
@@ -210,7 +214,9 @@ export function checkReports(view: ClusterView): readonly CheckResult[] {
   return [
     ...troubles
       .filter(({ text }) => !ailments.some((it) => it.text === text))
-      .map(({ id, text }) => at(id, wrong('ready', text))),
+      .map(({ id, text }) =>
+        at(id, wrong('ready', text, text.startsWith('the store ') ? STORE_REMEDY : undefined)),
+      ),
     ...fullDisks
       .filter(({ id, path }) => !ailments.some((it) => it.id === id && it.subject === path))
       .map((disk) =>

@@ -41,10 +41,10 @@ export function failedLoadsOf(state: ClusterState): { path: string; text: string
   const jobs = [...state.jobs.values()].filter(({ spec }) => !spec.from);
   return openFailuresAmong(state, jobs).flatMap((job) => {
     const { path, snapshot, index } = job.spec;
-    const kind = snapshot ? 'a snapshot of' : index !== undefined && 'the index file';
-    if (!kind || job.scheduleId) return [];
+    if ((!snapshot && index === undefined) || job.scheduleId) return [];
+    const name = snapshot ? path : `the index file ${path}`;
     const cause = causeOfFailure(job);
-    const text = `the last load of ${kind} ${path} has failed${cause ? `: ${cause.message}` : ''}`;
+    const text = `the last load of ${name} has failed${cause ? `: ${cause.message}` : ''}`;
     return { path, text };
   });
 }

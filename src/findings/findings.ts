@@ -7,11 +7,18 @@
 import { groupBy } from '../base/collections/group-by.ts';
 import { sentenceEndOf } from '../base/waits/cause.ts';
 import { isWaiting, type ReaderRow } from '../base/waits/reader-rows.ts';
-import type { CheckLevel, CheckResult, ClusterChecks, ClusterView } from '../contract/values.ts';
+import type {
+  CheckLevel,
+  CheckResult,
+  ClusterChecks,
+  ClusterView,
+  ScheduleStatus,
+} from '../contract/values.ts';
 import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { PathLoad } from '../load/job/report/path-load.ts';
 import { CLUSTER, hint, note } from './check.ts';
 import { checkCluster, checkReports } from './cluster-checks.ts';
+import { checkSchedules } from './schedule-checks.ts';
 
 export interface Finding extends CheckResult {
   /** Addresses of the peers that have this result; `cluster`, or `here` for the machine of the command. */
@@ -26,6 +33,7 @@ export interface Facts {
   readonly loads?: readonly PathLoad[] | undefined;
   /** Those that run. */
   readonly jobs?: readonly JobFacts[] | undefined;
+  readonly schedules?: readonly ScheduleStatus[] | undefined;
 }
 
 type JobFacts = Pick<JobStatus, 'spec' | 'counters' | 'warning' | 'missedPeers' | 'awaitedMarker'>;
@@ -40,6 +48,7 @@ export function findingsOf({
   readers = [],
   loads = [],
   jobs = [],
+  schedules = [],
 }: Facts): Finding[] {
   const all = [
     ...readerChecks(readers),
@@ -50,6 +59,8 @@ export function findingsOf({
     // A probe may be older than the view.
     ...probed.filter(({ subject }) => !view || subject !== CLUSTER),
     ...jobs.flatMap(jobChecks),
+    // The probes of `doctor` have these too.
+    ...(view ? checkSchedules(schedules) : []),
   ];
   const named = new Set(all.map(({ subject, path }) => subject === 'loads' && path));
   for (const { paths, lack } of loads)

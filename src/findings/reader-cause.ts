@@ -46,8 +46,9 @@ export async function judge(
   if (typeof activity === 'string')
     return { cause: 'unknown', sentence: `${name} does not respond.` };
   const [cause, text, advice] = await reasonOf({ ...station, activity }, around);
+  const who = around.isPast && station.kind === 'fuse' ? `the program at ${name}` : name;
   const remedy = around.isPast ? afterRun(advice) : advice;
-  return { cause, sentence: `${name} ${text}${sentenceEndOf(remedy)}`, ...(remedy && { remedy }) };
+  return { cause, sentence: `${who} ${text}${sentenceEndOf(remedy)}`, ...(remedy && { remedy }) };
 }
 
 /** The cluster of a run ends with it. */
@@ -76,7 +77,9 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
       `${waits}, or more: its daemon is short of CPU, and does not see requests that wait for it`,
     ];
   const program = kind === 'fuse' ? 'the program itself' : 'the program, or its link to this peer,';
-  if (!isWaiting) return ['program', `${waits}: ${program} sets the pace`];
+  const pace =
+    around.isPast && kind === 'fuse' ? 'data was not its limit' : `${program} sets the pace`;
+  if (!isWaiting) return ['program', `${waits}: ${pace}`];
   const [read] = entriesOf(activity, 'read');
   // A peer cannot tell whether a program waits for an upload, so its readers come first.
   const leastMs = kind === 'fuse' ? writeMsOf(activity) : WAITING_MIN_SHARE * activity.spanMs;

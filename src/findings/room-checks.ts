@@ -10,7 +10,7 @@ import { isAtOrBelow } from '../stores/path.ts';
 
 type Room = Pick<Usage, 'room' | 'unread'>;
 
-export const UNREAD_TITLE = `the largest snapshots that nobody has read in the last ${String(UNREAD_DAYS)} days`;
+export const UNREAD_TITLE = `the largest snapshots that nobody has read in the last ${String(UNREAD_DAYS)} days, or since they were made`;
 
 export function removalOf({ path }: UnreadSnapshots): string {
   return `ringload snapshot remove ${shellWord(path)} --all`;
@@ -20,8 +20,10 @@ export function removalOf({ path }: UnreadSnapshots): string {
 function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
   const [first] = unread;
   if (first) {
-    const unreadFor = first.lastReadAtMs ? `in the last ${String(UNREAD_DAYS)} days` : 'so far';
-    return `if nobody needs the snapshots of ${first.path} (${formatSize(first.bytes)}, not read ${unreadFor}), run: ${removalOf(first)}`;
+    const unreadFor = first.lastReadAtMs
+      ? `in the last ${String(UNREAD_DAYS)} days`
+      : 'since they were made';
+    return `if nobody needs the snapshots of ${first.path} (${formatSize(first.bytes)} with all copies, not read ${unreadFor}), run: ${removalOf(first)}`;
   }
   return room && room.snapshotBytes > 0
     ? `find a path that nobody needs with 'ringload cache usage', and remove it with 'ringload snapshot remove PATH --all' (and 'ringload cache unpin PATH', if it is pinned)`
@@ -62,6 +64,6 @@ export function checkRoom(usage: Room, hasLacked: boolean): CheckResult[] {
   const remedy = snapshotRemedyOf(usage);
   if (!room || (room.fullestPercent < 100 * TIGHT_SHARE && !(hasLacked && remedy))) return [];
   const sizes = `${formatSize(room.protectedBytes)} of ${formatSize(room.capacityBytes)}`;
-  const text = `snapshots and pins protect ${sizes} from eviction, and ${String(room.fullestPercent)}% of the fullest cache`;
+  const text = `snapshots and pins protect ${sizes} from eviction, and fill ${String(room.fullestPercent)}% of the fullest peer`;
   return [note('room', hasLacked ? `a load has lacked room: ${text}` : text, remedy ?? MORE_ROOM)];
 }

@@ -19,7 +19,10 @@ export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly C
 function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): CheckResult[] {
   const delay = `a run takes long${when === undefined ? '' : `, or waits for its marker ${when}`}`;
   const [reason, remedy] = failure
-    ? [`its last run has failed: ${failure.message}`, 'fix that, and the next run catches up']
+    ? [
+        `its last run has failed: ${failure.message}`,
+        'when the cause is fixed, the next run catches up',
+      ]
     : [delay, `'ringload job status ${shellWord(path)}' shows what the run does`];
   if (behind) return [wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy)];
   return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
@@ -28,7 +31,7 @@ function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): C
 /** For a schedule that a rollback has paused. */
 export function resumeAdviceOf({ command }: ScheduleStatus): string {
   const step = command === undefined ? 'repeat the command that has set it' : `run: ${command}`;
-  return `when the store is fixed, ${step}`;
+  return `when the store has good files again, ${step}`;
 }
 
 function checkReach(schedule: ScheduleStatus): CheckResult[] {

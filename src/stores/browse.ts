@@ -170,7 +170,7 @@ export async function* sortedObjects(
     for (const [path, packed] of unsorted.sorted()) {
       const order = last === undefined ? 1 : comparePaths(path, last);
       if (order < 0) {
-        const message = 'the under store does not list in the order of keys: try again';
+        const message = 'the store does not list in the order of keys: try again';
         throw new RingloadError('ufs_bad_response', message);
       }
       const [sizeBytes, version, mtimeMs, rest] = packed as PackedObject;

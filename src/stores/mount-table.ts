@@ -55,8 +55,8 @@ export class MountTable implements UnderStores {
     parsePath(path);
     const found = this.#longestFirst.find((mounted) => isAtOrBelow(mounted.path, path));
     if (found) return found.store;
-    const known = this.mounts.length === 0 ? 'none is configured' : this.mounts.join(', ');
-    const message = `${path} lies outside every store: ${known}; ${mountAdvice(path)}`;
+    const known = this.mounts.join(', ') || 'none yet';
+    const message = `${path} lies outside every store: the cluster has ${known}; ${mountAdvice(path)}`;
     throw new RingloadError('path_not_mounted', message, { details: { path } });
   }
 

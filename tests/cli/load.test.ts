@@ -195,7 +195,7 @@ test.serial('load: an index file in the under store is named, a local one is rea
   t.is(refused.exitCode, 2);
   t.is(
     refused.stderr,
-    `ringload: the list ${list} is too long: at most 1000 paths with 65536 bytes in total can be sent; put the list into the store and use it there, such as --index-file s3://bucket/list\n`,
+    `ringload: the list ${list} is too long: at most 1000 paths with 64KiB in total can be sent; put the list into the store and use it there, such as --index-file s3://bucket/list\n`,
   );
 });
 

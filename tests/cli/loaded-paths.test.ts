@@ -256,8 +256,8 @@ test('loaded paths: load --if-missing waits, and prints nothing but the id of th
   await waitFor(() => world.jobs.length === 2, { what: 'its job' });
   const joined = await run('--max-wait', '1ms');
   t.like(joined, { exitCode: 6, stdout: '' });
-  t.regex(joined.stderr, /the job continues; see it with '[^']+'\n$/);
+  t.regex(joined.stderr, /The load continues; see it with '[^']+'\n$/);
   world.update(world.jobs[0]!.id, { state: 'FAILED' });
   t.like(await failing, { exitCode: 1, stdout: '' });
-  t.regex((await run('--max-wait', '1ms')).stderr, /the job continues.*stop it with/);
+  t.regex((await run('--max-wait', '1ms')).stderr, /The load continues.*stop it with/);
 });

@@ -56,7 +56,7 @@ test.serial(
     await untilPolled(peer, cli);
     world.update(JOB, DONE);
     const { stdout, exitCode } = await cli.result;
-    t.true(stdout.startsWith(`Load 's3://b/p' is successfully submitted. JobId: ${JOB}\npath  `));
+    t.true(stdout.startsWith(`Load 's3://b/p' is successfully submitted. JobId: ${JOB}\nstate `));
     t.is(exitCode, 0);
   },
 );
@@ -171,7 +171,7 @@ test.serial('load: ^C leaves the job running, says how to stop it, exit 130', as
   t.is(stdout, '');
   t.true(
     stderr.endsWith(
-      `ringload: interrupted: the job continues; see it with 'ringload job status ${JOB} --peer ${peer.address}', stop it with 'ringload job stop ${JOB} --peer ${peer.address}'\n`,
+      `ringload: interrupted. The load continues; see it with 'ringload job status ${JOB} --peer ${peer.address}', stop it with 'ringload job stop ${JOB} --peer ${peer.address}'\n`,
     ),
     stderr,
   );
@@ -185,7 +185,7 @@ test.serial('load: --max-wait ends the wait with exit 6, the job goes on', async
   const words = ['load', 's3://b/p', '--max-wait', '300ms', '--peer', peer.address];
   const { stderr, exitCode } = await runCli(words);
   t.is(exitCode, 6);
-  t.regex(stderr, /has not ended within --max-wait: the job continues/);
+  t.regex(stderr, /has not ended within --max-wait\. The load continues/);
   t.deepEqual(world.stopped, []);
 });
 
@@ -258,7 +258,7 @@ test.serial(
     await peer.die();
     const { stderr, exitCode } = await cli.result;
     t.is(exitCode, 75);
-    t.regex(stderr, /no peer answers \(.*connection refused\): the job continues/);
+    t.regex(stderr, /no peer answers \(.*connection refused\)\. The load continues/);
   },
 );
 
@@ -299,7 +299,7 @@ test.serial('load: lost credentials end the wait at once, exit 5', async (t) => 
   peer.fault = (_request, response) => problem(response, 401, 'unauthenticated');
   const { exitCode, stderr } = await cli.result;
   t.is(exitCode, 5);
-  t.regex(stderr, /told unauthenticated: the job continues/);
+  t.regex(stderr, /told unauthenticated\. The load continues/);
 });
 
 test.serial('load: a stale STOPPED of a lagging peer does not end a resumed wait', async (t) => {

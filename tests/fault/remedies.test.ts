@@ -301,7 +301,7 @@ inCampaign('remedies: a snapshot whose load has failed', async (t) => {
   const { path, keys } = await fresh();
   stage.script({ key: keys[0]!, action: { kind: 'status', status: 403, code: 'AccessDenied' } });
   t.not((await cli(stage, 'load', path, '--snapshot')).exitCode, 0);
-  const finding = /^the last load of a snapshot .* has failed: .*403/;
+  const finding = /^the last load of \S+ .*has failed: .*403/;
   for (const words of [DOCTOR, STATUS, TOP]) await find(words, finding);
   stage.calm();
   await cli(stage, 'load', path, '--snapshot');

@@ -41,7 +41,7 @@ test('mounts: a path outside is refused with its name and the mounts', (t) => {
   }
   t.throws(() => table.storeOf('http://host/'), { code: 'path_not_mounted' });
   t.throws(() => table.storeOf('ftp://host/'), { message: /unknown scheme/ });
-  t.throws(() => new MountTable([]).storeOf('s3://b'), { message: /none is configured/ });
+  t.throws(() => new MountTable([]).storeOf('s3://b'), { message: /the cluster has none yet/ });
 });
 
 test('mounts: the same prefix twice is refused', (t) => {

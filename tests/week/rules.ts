@@ -6,7 +6,7 @@ import type { Typed } from './desk.ts';
 const FIRST_LINE_COUNT = 5;
 const SENTENCE_MAX_COUNT = 3;
 /** Ids, addresses, times and paths may have any digits. */
-const NAME = /\S*[-/:]\S*/g;
+const NAME = /request \w+|\S*[-/:]\S*/g;
 
 /** Each rule returns the lines that break it. */
 const RULES: Readonly<Record<string, (typed: Typed) => readonly string[]>> = {
@@ -50,5 +50,5 @@ function exists({ subcommands, options }: CommandSpec, words: readonly string[])
   }
   if (typeof options === 'function') return true;
   const known = options?.flatMap(({ flags }) => flags.split(/,? /)) ?? [];
-  return words.every((word) => !word.startsWith('--') || known.includes(word));
+  return words.every((word) => !/^--\w/.test(word) || known.includes(word));
 }

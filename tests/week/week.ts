@@ -73,7 +73,7 @@ async function rollBack(desk: Desk): Promise<void> {
   desk.tell('A ROLLBACK. The next upload deletes the marker, and replaces 10 files.');
   desk.objects.delete('train/_SUCCESS');
   desk.upload('train', 10, 256 * KIB);
-  await desk.until(`ringload job status ${TRAIN}`, /waiting for/);
+  await desk.until(`ringload job status ${TRAIN}`, /waits for/);
   await desk.type('ringload job list');
   desk.tell('It writes the marker, and the schedule publishes the new version.');
   desk.objects.put('train/_SUCCESS', 0);
@@ -119,7 +119,7 @@ async function loseHost(desk: Desk): Promise<void> {
   await desk.batch(JOB);
   await desk.type(`ringload cache check ${TRAIN}`);
   desk.tell('Some time passes, and the host does not come back.');
-  await desk.until('ringload cluster status', /1 down/);
+  await desk.until('ringload cluster status', /is down/);
   await desk.type('ringload doctor', 1);
   await desk.type(`ringload cluster remove ${lost.advertisedAddress} --force`);
   await desk.until('ringload cluster status', /^repair +complete$/m);
@@ -133,7 +133,7 @@ async function loseStore(desk: Desk): Promise<void> {
   await desk.batch(JOB);
   await desk.type('ringload cat s3://data/val/part-000', 69);
   await desk.type('ringload load s3://data/val --snapshot --replicas 2', 69);
-  await desk.until('ringload job list', /the last run of/);
+  await desk.until('ringload job list', /in its last run/);
   await desk.type('ringload job list');
   await desk.type('ringload cluster status');
   await desk.type('ringload doctor', 1);

@@ -264,6 +264,6 @@ export function checkLimits(
     );
   }
   const cores = `${String(availableParallelism())} CPUs`;
-  const text = `${files} open files, ${formatSize(memoryBytes)} of memory, ${cores}`;
+  const text = `a limit of ${files} open files, ${formatSize(memoryBytes)} of memory, ${cores}`;
   return [...results, ok(LIMITS, text)];
 }

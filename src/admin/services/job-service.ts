@@ -388,6 +388,7 @@ export class JobService {
       storeWaitMs: driver?.storeWaitMs,
       refusal: driver?.refusal,
       bottlenecks: driver?.bottlenecks,
+      setback: driver?.setback,
       awaitsMarker: driver?.awaitsMarker,
       stalledMs: driver?.standstill.ms,
       guests: driver?.guests,

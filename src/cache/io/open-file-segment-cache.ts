@@ -29,6 +29,7 @@ import { ChangeSignal } from '../regions/place-finder.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
 import type { FreeShare } from './regions/disk-room.ts';
 import { FilePool } from '../../base/limits/file-pool.ts';
+import { formatSize } from '../../base/units.ts';
 import { FileSegmentCache } from './file-segment-cache.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
@@ -236,8 +237,8 @@ function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number)
     const count = Math.floor(capacityBytes / regionSizeBytes);
     if (!(count >= REGION_COUNT_MIN)) {
       throw invalid(
-        `the cache directory ${path} has a capacity of ${capacityBytes} bytes: at least ` +
-          `${REGION_COUNT_MIN} cache files of ${regionSizeBytes} bytes are needed`,
+        `the cache directory ${path} has a capacity of ${formatSize(capacityBytes)}: at least ` +
+          `${REGION_COUNT_MIN} cache files of ${formatSize(regionSizeBytes)} are needed`,
       );
     }
   }

@@ -8,6 +8,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText, RingloadError } from '../../base/errors.ts';
+import { formatSize } from '../../base/units.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
 import { Processes, requireAlive, type Started, textOf } from '../processes.ts';
@@ -89,7 +90,7 @@ async function play(scene: Scene, ports: readonly number[]): Promise<void> {
   const numbers = left.map(({ number }) => number).join(' and ');
   for (const file of files) {
     for (const peer of left) await readBack(processes, file, peer);
-    await say(`✔ ${file.key} (${file.sizeBytes} bytes) through peers ${numbers}`);
+    await say(`✔ ${file.key} (${formatSize(file.sizeBytes)}) through peers ${numbers}`);
   }
 
   await say('', '4. The same files as a FUSE mount', '');

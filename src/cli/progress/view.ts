@@ -50,6 +50,11 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
   const perSecond = countsBytes ? rates.bytesPerSecond : rates.filesPerSecond;
   const peerCount = status.peers.filter(({ absence }) => absence === undefined).length;
   const atLeast = status.listingDone ? '' : '≥';
+  const isCopying =
+    status.state === 'RUNNING' &&
+    status.listingDone &&
+    done >= total &&
+    doneFiles < counters.listedFiles;
   const hasCounts = status.listingDone || counters.listedFiles > 0;
   return {
     state: status.state,
@@ -73,7 +78,8 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
       guestWaitText(status) ||
       missedText(status.missedPeers) ||
       startText(status) ||
-      stallText(status),
+      stallText(status) ||
+      (isCopying ? 'finishing the last files' : ''),
   };
 }
 
@@ -89,12 +95,13 @@ export function averageRates(status: JobStatus): ProgressRates {
 }
 
 /**
- * What the job has brought to peers that lacked it, counted once for all copies. The counter `loadedBytes` leaves out
- * a segment whose first owner had it already, even if the job has copied it to the others.
+ * The new bytes, and the copies that the job has made of bytes that some peer had already. The counter `loadedBytes`
+ * leaves out the latter.
  */
 export function movedBytesOf({ counters, spec, peers }: JobStatus): number {
   const copyCount = Math.max(spec.replicaCount, spec.on ? peers.length : 0);
-  return Math.max(counters.loadedBytes, counters.replicaBytes / copyCount);
+  const { loadedBytes, replicaBytes } = counters;
+  return loadedBytes + Math.max(0, replicaBytes - copyCount * loadedBytes);
 }
 
 /**

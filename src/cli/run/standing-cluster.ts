@@ -1,11 +1,11 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
-import { invalidArgument } from '../../base/errors.ts';
+import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import type { WaitContext } from '../commands/loads/job-end.ts';
+import { type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
 import { untilPresent } from '../commands/loads/load-missing.ts';
 import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
 import { printWarnings } from '../text/warn.ts';
@@ -77,7 +77,10 @@ export class StandingCluster implements Peers {
     const ids: (string | undefined)[] = [];
     for (const wanted of this.#cluster.paths) {
       const { path } = wanted;
-      const name = await this.#choose(wanted);
+      const name = await this.#choose(wanted).catch((thrown: unknown) => {
+        if (!(thrown instanceof WaitEnded)) throw thrown;
+        throw new RingloadError(thrown.code, `the command was not started: ${thrown.message}`);
+      });
       const written = folders.find((it) => it.isWritten && isAtOrBelow(path, it.path));
       if (name !== undefined && written) {
         throw invalidArgument(

@@ -20,7 +20,7 @@ export function failureOf(status: JobStatus): JobFailure | undefined {
   const [first] = failure.code === 'partially_failed' ? failedFiles : [];
   const { code, message } = first ?? failure;
   const reason = withoutRemedy(message, status);
-  const remedy = status.remedy ?? (STORE_FAULTS.includes(code) ? STORE_REMEDY : undefined);
+  const remedy = status.remedy ?? remedyOf(code, first && status.id);
   if (!first) return { code, reason, remedy };
   return {
     code: failedFiles.every((file) => file.code === code) ? code : failure.code,
@@ -30,8 +30,26 @@ export function failureOf(status: JobStatus): JobFailure | undefined {
   };
 }
 
-const STORE_FAULTS: readonly ErrorCode[] = ['ufs_unavailable', 'ufs_credentials', 'ufs_forbidden'];
-const STORE_REMEDY = "check the store with 'ringload doctor', and load again when it works";
+/** @param retriedId of a job of which only some files have failed */
+function remedyOf(code: ErrorCode, retriedId: string | undefined): string | undefined {
+  const first = STORE_REMEDIES[code];
+  if (retriedId === undefined) return first && `${first}, then load it again`;
+  return `${first ?? 'fix the cause'}, then run: ringload job retry ${retriedId} --wait`;
+}
+
+const STORE_REMEDIES: Readonly<Partial<Record<ErrorCode, string>>> = {
+  ufs_unavailable: "check the store with 'ringload doctor'",
+  ufs_credentials: "check the peers' keys for the store with 'ringload doctor'",
+  ufs_forbidden: "give the peers' keys access to these files in the store",
+};
+
+/**
+ * Whether the load was too large to begin. Its one failed file only marks where that has shown, for programs that
+ * look for the cause among the files.
+ */
+export function wasRefused({ failure, counters }: JobStatus): boolean {
+  return failure?.code === 'cache_full' && counters.listedBytes === 0;
+}
 
 /** The message of a failure or of a failed file, without the remedy that the peer has appended. */
 export function withoutRemedy(message: string, { remedy }: Pick<JobStatus, 'remedy'>): string {

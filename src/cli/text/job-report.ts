@@ -1,6 +1,8 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
 import { groupBy } from '../../base/collections/group-by.ts';
 import { selectionText } from '../../base/model/copies.ts';
+import { withoutRequestId } from '../../findings/findings.ts';
+import { markerWarning } from '../../load/job/report/warnings.ts';
 import { bottleneckText, bottleneckWord } from './bottleneck-text.ts';
 import {
   type Certificate,
@@ -22,17 +24,12 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import {
-  averageRates,
-  guestWaitText,
-  inflightCountOf,
-  markerText,
-  stallText,
-} from '../progress/view.ts';
-import { failureOf, warningsOf, withoutRemedy } from './job-outcome.ts';
+import { averageRates, guestWaitText, inflightCountOf, stallText } from '../progress/view.ts';
+import { failureOf, warningsOf, wasRefused, withoutRemedy } from './job-outcome.ts';
 
 const FAILED_FILES_SHOWN_MAX = 20;
 const ALIKE_SHOWN_MAX = 3;
+const REST_MARK = '  … and';
 /** A store that has sent less beyond the size of the files has only repeated a request or two. */
 const REPEATED_MIN_FACTOR = 1.01;
 
@@ -54,12 +51,12 @@ function outcomeFields(status: JobStatus): (Field | false)[] {
   const { extent, reason = '', remedy } = failureOf(status) ?? {};
   const warning = warningsOf(status).join('; ');
   return [
-    pathField(status.spec),
     ['state', stateText(status)],
     extent !== undefined && ['reason', printable(reason)],
     remedy !== undefined && ['to do', printable(remedy)],
     warning !== '' && ['warning', printable(warning)],
     status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
+    pathField(status.spec),
     snapshotField(status),
   ];
 }
@@ -67,10 +64,11 @@ function outcomeFields(status: JobStatus): (Field | false)[] {
 /** Empty while there is nothing to count. */
 function workFields(status: JobStatus): (Field | false)[] {
   const { counters, spec } = status;
-  if (status.awaitedMarker !== undefined && counters.listedFiles === 0) return [];
+  if (wasRefused(status) || (status.awaitedMarker !== undefined && counters.listedFiles === 0))
+    return [];
   const { bytesPerSecond: speed } = averageRates(status);
   const limit = bottleneckText(status) ?? (status.state === 'RUNNING' ? 'not known' : undefined);
-  const stored = `${formatSize(counters.replicaBytes)} by this job, for ${copiesText(status)}`;
+  const stored = `${formatSize(counters.replicaBytes)} more, to have ${copiesText(status)}`;
   return [
     ['files', filesText(status)],
     removedField(counters),
@@ -159,9 +157,10 @@ export function loadedText({ path, paths, index }: JobStatus['spec']): string {
 }
 
 function stateText(status: JobStatus): string {
-  const { state, pass, queuePlace, fit } = status;
+  const { state, pass, queuePlace, fit, spec, awaitedMarker } = status;
   if (queuePlace !== undefined) return `${state}, position ${queuePlace} in the queue`;
-  if (markerText(status) !== '') return `${state}, ${markerText(status)} in the store`;
+  if (awaitedMarker !== undefined)
+    return `${state}: ${printable(markerWarning(spec.path, awaitedMarker))}`;
   const failure = failureOf(status);
   const why = failure ? ` (${failure.code}: ${printable(failure.extent ?? failure.reason)})` : '';
   const part = fit && fit.bytes < fit.totalBytes ? ' for a part' : '';
@@ -256,6 +255,8 @@ export function repeatedText({ counters }: JobStatus): string | undefined {
 /** Older peers do not send `missedCheckFiles`. */
 function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): Field | false {
   const { checkedFiles = 0, uncheckedFiles = 0, missedCheckFiles = 0 } = counters;
+  if (checkedFiles + missedCheckFiles === 0 && !hasLostPeer)
+    return uncheckedFiles > 0 && ['checksums', 'not compared: the store has none for these files'];
   const have = (count: number): string => plural(count, 'file has', 'files have');
   const lost = hasLostPeer ? ', or a result that was lost with a peer' : '';
   const parts = [
@@ -341,13 +342,15 @@ export function failedFileLines(status: JobStatus): string[] {
   // A load that is too large names the file at which that has shown, for programs that look among the files.
   if (files.length === 0 || (failure?.code === 'cache_full' && files.length === 1)) return [];
   const total = Math.max(counters.failedFiles, files.length);
+  const lines = failureLines(files, total);
+  const isComplete = !lines.at(-1)?.startsWith(REST_MARK);
   return [
     '',
     `failed files (${formatCount(total)}):`,
-    ...failureLines(files, total),
-    ...(failedFilesSavedTo === undefined
+    ...lines,
+    ...(failedFilesSavedTo === undefined || isComplete
       ? []
-      : [`the leader has the complete list in ${printable(failedFilesSavedTo)}`]),
+      : [`the complete list is on the leader's host, in ${printable(failedFilesSavedTo)}`]),
   ];
 }
 
@@ -357,14 +360,15 @@ export function failureLines(
   totalCount: number,
   maxCount = FAILED_FILES_SHOWN_MAX,
 ): string[] {
-  const alike = [...groupBy(files, ({ code, message }) => [`${code}: ${message}`])];
-  const lines = alike.flatMap(([reason, group]) => {
-    const named = group.slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX);
-    return named.map(
-      ({ path }, at) => `  ${printable(path)}  ${at === 0 ? printable(reason) : 'the same'}`,
-    );
-  });
+  const reasonOf = ({ path, code, message }: (typeof files)[number]): string =>
+    `${code}: ${message.replace(` ${path}: `, ' it: ')}`;
+  const alike = groupBy(files, (file) => [withoutRequestId(reasonOf(file))]);
+  const lines = [...alike.values()].flatMap((group) =>
+    group
+      .slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX)
+      .map((file, at) => printable(`  ${file.path}  ${at === 0 ? reasonOf(file) : 'the same'}`)),
+  );
   const shown = lines.slice(0, maxCount);
   const rest = Math.max(totalCount, files.length) - shown.length;
-  return rest > 0 ? [...shown, `  … and ${formatCount(rest)} more`] : shown;
+  return rest > 0 ? [...shown, `${REST_MARK} ${formatCount(rest)} more`] : shown;
 }

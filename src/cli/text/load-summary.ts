@@ -48,7 +48,7 @@ export async function loadSummaryLines(
         'left out',
         `${plural(counters.filteredFiles, 'file')}, by ${status.fit ? '--fit and ' : ''}filters`,
       ],
-    isReadable && ['read it', printable(await readCommand(status, client, peerFlag))],
+    isReadable && ['try it', printable(await readCommand(status, client, peerFlag))],
     ['details', `ringload job status ${id}${peerFlag}`],
   ];
   return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
@@ -63,7 +63,7 @@ export function failureSummaryLines(status: JobStatus, peerFlag: string): string
   const name = printable(loadedText(spec));
   const result = spec.snapshot
     ? `No snapshot of ${name} was made`
-    : `The load of ${name} has failed`;
+    : `The load of ${name} has not succeeded`;
   const fields: (Field | false)[] = [
     ['reason', `${printable(reason)} (${code})`],
     remedy !== undefined && ['to do', printable(withPeer(remedy, peerFlag))],
@@ -71,7 +71,8 @@ export function failureSummaryLines(status: JobStatus, peerFlag: string): string
     ['details', `ringload job status ${id}${peerFlag}`],
   ];
   const lines = fieldLines(fields).map((line) => `  ${line}`);
-  return [extent === undefined ? result : `${result}: ${extent}`, ...lines];
+  const others = !spec.snapshot && status.listingDone ? ', and the others are cached' : '';
+  return [extent === undefined ? result : `${result}: ${extent}${others}`, ...lines];
 }
 
 function headline(status: JobStatus, files: number): string {
@@ -92,9 +93,7 @@ function tookText(status: JobStatus): string {
   const rate = bytesPerSecond === undefined ? '' : ` at ${formatRate(bytesPerSecond)}`;
   const took = `${formatDuration(status.elapsedMs)}${rate}`;
   if (skippedFiles === 0)
-    return skippedBytes > 0
-      ? `${took}; ${formatSize(skippedBytes)} was on some peer already`
-      : took;
+    return skippedBytes > 0 ? `${took}; ${formatSize(skippedBytes)} was cached already` : took;
   const cached =
     loadedFiles === 0 ? 'everything was' : plural(skippedFiles, 'file was', 'files were');
   return `${took}; ${cached} cached already`;
@@ -105,9 +104,11 @@ async function readCommand(
   client: RingloadClient,
   peerFlag: string,
 ): Promise<string> {
+  const { path, index, snapshot } = status.spec;
+  if (snapshot && !isOfHub(path))
+    return `ringload run --cluster${peerFlag} --load ${shellWord(path)} --mount data -- ls data`;
   // Why ignored: the load has succeeded, and Ringload's own command needs no address.
   const usual = await usualReadCommand(status, client).catch(() => undefined);
-  const { path, index } = status.spec;
   return usual ?? `ringload get -r ${index ? 'PATH' : shellWord(path)} DIRECTORY${peerFlag}`;
 }
 

@@ -31,10 +31,10 @@ function fields(plan: LoadPlan): (Field | false)[] {
   const filtered = plan.filtered.filter(({ files }) => files > 0);
   const copies = formatCopies(spec);
   return [
-    pathField(spec),
-    ['fits', fits ? 'yes' : 'no'],
+    ['fits', fits ? 'yes' : 'no, so the load would fail'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     ...caveatFields(plan),
+    pathField(spec),
     plan.changes !== undefined && ['for readers', changesText(plan.changes)],
     ['files', filesText(plan)],
     removedField(counters),
@@ -49,10 +49,13 @@ function fields(plan: LoadPlan): (Field | false)[] {
       `${formatSize(counters.listedBytes)}: ${formatSize(counters.loadedBytes)} to load, ${formatSize(counters.skippedBytes)} cached`,
     ],
     ['room needed', `${formatSize(counters.replicaBytes)} for ${copies}`],
-    ['from store', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
-    ['from peers', formatSize(counters.copiedBytes)],
+    fits && [
+      'from store',
+      `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`,
+    ],
+    fits && ['from peers', formatSize(counters.copiedBytes)],
     plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
-    ['requests', requestsText(plan)],
+    fits && ['requests', requestsText(plan)],
     time !== undefined && ['time', timeText(time)],
   ];
 }
@@ -94,7 +97,7 @@ function peerTable(peers: readonly PlannedPeer[]): string[] {
   return [
     '',
     ...tableLines(
-      ['PEER', '>HAS ALREADY', '>GETS', '>EVICTS', '>USED THEN', '>CAPACITY', '>NO ROOM FOR'],
+      ['PEER', '>HAS ALREADY', '>ADDS', '>EVICTS', '>USED THEN', '>USABLE', '>NO ROOM FOR'],
       peers.map((peer) => [
         printable(peer.address),
         formatSize(peer.skippedBytes),

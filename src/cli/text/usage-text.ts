@@ -4,12 +4,15 @@ import { formatCount, formatPercent, formatSize } from './format.ts';
 
 /** Whole sentences about the room that is left, and about what the caches have saved. */
 export function summaryOf({ room, sparedBytes }: Usage): string[] {
+  const taken = room?.protectedBytes
+    ? ` Snapshots and pins take ${formatSize(room.protectedBytes)}, and fill ${String(room.fullestPercent)}% of the fullest peer.`
+    : '';
   const ofRoom =
     room &&
-    `${formatSize(room.freeBytes)} of ${formatSize(room.capacityBytes)} is free for new data. Snapshots and pins protect ${formatSize(room.protectedBytes)}, and ${String(room.fullestPercent)}% of the fullest cache.`;
+    `${formatSize(room.freeBytes)} of ${formatSize(room.capacityBytes)} is free for new data.${taken}`;
   const ofSaving =
     sparedBytes !== undefined &&
-    `The caches have spared the store ${formatSize(sparedBytes)} of reads since the peers started.`;
+    `The peers that run have spared the store ${formatSize(sparedBytes)} of reads since they started.`;
   return [ofRoom, ofSaving].filter((line) => typeof line === 'string');
 }
 

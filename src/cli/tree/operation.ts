@@ -58,6 +58,7 @@ export const doctor: CommandSpec = {
     { line: 'doctor', does: 'problems come first, each with its fix' },
     { line: 'doctor --peer 10.0.0.7:19999 --json', does: 'for programs' },
   ],
+  options: [{ flags: '--details', description: 'on a terminal, also list the checks that pass' }],
   run: async (context) => (await import('../commands/cluster/doctor.ts')).runDoctor(context),
 };
 

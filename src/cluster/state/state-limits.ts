@@ -8,7 +8,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { shareOf } from '../../base/model/principal-limits.ts';
-import { MIB } from '../../base/units.ts';
+import { formatSize, MIB } from '../../base/units.ts';
 import { apply } from './apply/apply.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
@@ -76,7 +76,7 @@ function checkJobs(
   if (isPrincipal(owner) && activeJobsSize(state, owner) < shareOf(activeJobsMaxBytes)) return;
   // A submit of what is being loaded already makes no new job.
   if (activeJobsSize(apply(state, command).state) <= before) return;
-  const message = `Too many jobs running, please submit later. The jobs that run or wait take ${before} bytes, the limit is ${activeJobsMaxBytes}. A list of paths takes no room when it is an index file.`;
+  const message = `Too many jobs running, please submit later. The jobs that run or wait take ${formatSize(before)}, the limit is ${formatSize(activeJobsMaxBytes)}. A list of paths takes no room when it is an index file.`;
   throw new RingloadError('overloaded', message);
 }
 
@@ -130,7 +130,7 @@ function checkFrees(
   if (!free || free.number === state.lastFree) return;
   const sizeBytes = sizeOf(free);
   if (sizeBytes > freeMaxBytes) {
-    const message = `free ${path}: jobs load ${free.inUse.length} paths below it, and the list of what to keep has ${sizeBytes} bytes, the limit is ${freeMaxBytes}; wait until the jobs have ended, or free the directories below it one by one`;
+    const message = `free ${path}: jobs load ${free.inUse.length} paths below it, and the list of what to keep has ${formatSize(sizeBytes)}, the limit is ${formatSize(freeMaxBytes)}; wait until the jobs have ended, or free the directories below it one by one`;
     throw new RingloadError('conflict', message);
   }
   const open = state.frees.filter(({ waitsFor }) => waitsFor.length > 0);
@@ -139,6 +139,6 @@ function checkFrees(
   const own = open.filter(({ owner }) => owner === free.owner);
   const ownBytes = own.reduce((sum, each) => sum + sizeOf(each), sizeBytes);
   if (isPrincipal(free.owner) && ownBytes <= shareOf(openFreesMaxBytes)) return;
-  const message = `free ${path}: ${open.length} frees wait for members that are unreachable, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
+  const message = `free ${path}: ${open.length} frees wait for members that are unreachable, with this one they take ${formatSize(openBytes)}, the limit is ${formatSize(openFreesMaxBytes)}`;
   throw new RingloadError('conflict', message);
 }

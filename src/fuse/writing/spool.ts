@@ -4,6 +4,7 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { combineCrc32c } from '../../base/checksums/crc-combine.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { formatSize } from '../../base/units.ts';
 import type { PeerRequest } from '../../client/exchange.ts';
 import type { Payload } from '../kernel/payloads.ts';
 import { type OutputQuestion, PART_BYTES, spoolError } from './spool-tasks.ts';
@@ -176,7 +177,7 @@ export class SpoolFile {
     const { maxBytes } = this.#spool;
     while (this.#spool.usedBytes + sizeBytes - this.sizeBytes > maxBytes) {
       if (this.#spool.makeRoom()) continue;
-      const message = `the files that are being written need more than --spool-size (${maxBytes} bytes)`;
+      const message = `the files that are being written need more than --spool-size (${formatSize(maxBytes)})`;
       throw new RingloadError('cache_full', message);
     }
     this.#spool.usedBytes += sizeBytes - this.sizeBytes;

@@ -7,6 +7,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { RaftId } from '../../base/ids.ts';
+import { formatSize } from '../../base/units.ts';
 
 export class PendingCall<Result> {
   readonly promise: Promise<Result>;
@@ -48,7 +49,7 @@ export function notLeader(leaderId: RaftId | undefined): RingloadError {
  * later.
  */
 export function logFull(limitBytes: number): RingloadError {
-  const message = `the leader holds ${limitBytes} bytes of commands that a majority of the voters has not stored yet; try again later`;
+  const message = `the leader holds ${formatSize(limitBytes)} of commands that a majority of the voters has not stored yet; try again later`;
   return new RingloadError('no_leader', message, { details: { limitBytes, logFull: true } });
 }
 

@@ -195,7 +195,7 @@ export class S3UnderStore extends KeyStore {
       return thrown;
     const isMissing = await this.isLeftOutOfListing(path, signal).catch(unlessDeclined);
     if (isMissing !== true) return thrown;
-    return new RingloadError('ufs_not_found', `the under store has no object ${path}`);
+    return new RingloadError('ufs_not_found', `the store has no object ${path}`);
   }
 
   #sentPage(

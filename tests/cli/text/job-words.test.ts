@@ -22,7 +22,7 @@ test('job words: neither a count of no matches nor a default looks like a findin
     counters: { ...counters, uncheckedFiles: 9 },
     spec: { ...RUNNING.spec, skipIfExists: true },
   });
-  t.regex(report, /^checksums +9 files have no checksum in the store$/m);
+  t.regex(report, /^checksums +not compared: the store has none for these files$/m);
   t.notRegex(report, /skip if exists/);
 });
 
@@ -68,7 +68,7 @@ test('job words: bytes that are copied between peers are not called skipped, and
     amplification: 115,
   });
   t.regex(report, /^bytes +60.0 MiB listed: 1 B new, 60.0 MiB on some peer already$/m);
-  t.regex(report, /^throughput +512 KiB\/s$/m);
+  t.regex(report, /^throughput +1.00 MiB\/s$/m);
   t.regex(report, /^from store +115 B$/m);
   const repeated = reportOf({ counters: { ...counters, ufsBytes: 150 } });
   t.regex(repeated, /^from store +150 B, 1.50 times the size of the files$/m);
@@ -91,10 +91,10 @@ test('job words: a load whose files have failed has their cause as its own, and 
   t.deepEqual(
     report.split('\n', 4).map((line) => line.replace(/ {2,}/, ' | ')),
     [
-      'path | s3://b/p',
       'state | FAILED (cache_full: 30 of 100 files failed)',
       'reason | s3://b/p/0: the cache is full',
       `to do | ${remedy}`,
+      'path | s3://b/p',
     ],
   );
   t.regex(report, /p\/0 +cache_full: the cache is full\n(?:.* the same\n){2} +… and 27 more$/);

@@ -57,7 +57,7 @@ test('load on a terminal: ends with what is there, how long it took and how to r
     's3://b/my data is cached: 12 files, 36.0 MiB, 2 copies',
     '  took     3s at 10.0 MiB/s; 2 files were cached already',
     '  removed  1 file that the store has deleted',
-    "  read it  aws s3 ls 's3://b/my data/' --endpoint-url http://a:29998 --no-sign-request",
+    "  try it   aws s3 ls 's3://b/my data/' --endpoint-url http://a:29998 --no-sign-request",
     `  details  ringload job status ${jobNumber(1)}`,
     '',
   ]);
@@ -70,7 +70,7 @@ test('load on a terminal: the way to read fits the store and the peer', async (t
     ['hf://org/model', OPEN, 'export HF_ENDPOINT=http://a:19999/hf'],
     ['s3://b/p', {}, 'ringload get -r s3://b/p DIRECTORY'],
   ] as const) {
-    t.is(/read it +(.*)/.exec(await printed(['load', path], { member }))?.[1], command);
+    t.is(/try it +(.*)/.exec(await printed(['load', path], { member }))?.[1], command);
   }
 });
 
@@ -86,7 +86,7 @@ test('load on a terminal: a warning stays, and nothing is called cached that is 
     end: { counters, warning: 'no file matches' },
   });
   t.regex(text, /^Nothing was loaded from s3:\/\/b\/p\n {2}warning {2}no file matches\n/);
-  t.notRegex(text, /cached|read it/);
+  t.notRegex(text, /cached|try it/);
 });
 
 test('load on a terminal: --details, a stop, a pipe and the commands of Alluxio have the whole report', async (t) => {
@@ -107,7 +107,7 @@ test('load on a terminal: a failure says what has happened, why, and what helps'
   t.deepEqual(text.split('\n'), [
     'No snapshot of s3://b/p was made',
     '  reason   cannot list s3://b/p (ufs_unavailable)',
-    "  to do    check the store with 'ringload doctor', and load again when it works",
+    "  to do    check the store with 'ringload doctor', then load it again",
     `  details  ringload job status ${jobNumber(1)}`,
     '',
   ]);

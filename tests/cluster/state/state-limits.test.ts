@@ -57,7 +57,7 @@ test('state limits: active jobs have a limit in bytes, ended ones do not count',
     if (!refusal) taken.push(`j${n}`);
   }
   t.is(refusal.code, 'overloaded');
-  t.regex(refusal.message, /take \d{5} bytes, the limit is 10000/);
+  t.regex(refusal.message, /take [\d.]+ KiB, the limit is 9\.77 KiB/);
   t.is(w.refusal(submit('j0')), undefined, 'what runs already is answered as before');
   for (const id of taken) w.value(w.finish(id, 1, 1, 'FAILED'));
   t.is(w.refusal(submit('more')), undefined);
@@ -85,10 +85,13 @@ test('state limits: a free has a limit, and so have those that wait', (t) => {
   for (const id of ['a', 'b']) w.value(w.submit(id, 's3://b', { paths: paths(100, id) }));
   const large = w.refusal(w.free('s3://b'));
   t.is(large?.code, 'conflict');
-  t.regex(large?.message ?? '', /jobs load 200 paths below it.* bytes, the limit is 3000/);
+  t.regex(large?.message ?? '', /jobs load 200 paths below it.* KiB, the limit is 2\.93 KiB/);
   t.is(w.refusal(w.free('s3://b/é/a')), undefined);
   t.is(w.refusal(w.free('s3://b/é/b')), undefined);
-  t.regex(w.refusal(w.free('s3://b/é/a'))?.message ?? '', /^free s3:.*: 2 frees wait .* 5000$/);
+  t.regex(
+    w.refusal(w.free('s3://b/é/a'))?.message ?? '',
+    /^free s3:.*: 2 frees wait .* 4\.88 KiB$/,
+  );
   t.is(w.refusal(w.free('s3://b/other')), undefined);
 });
 

@@ -32,7 +32,7 @@ test.serial(
       }) ?? Promise.resolve(),
     );
     t.is((refused as { status?: number }).status, 409);
-    t.regex(refused.message, /in segments of 65536 bytes/);
+    t.regex(refused.message, /in segments of 64KiB/);
     for (const load of loads) {
       const { pass } = await load.succeeds();
       t.is(pass, 1, 'neither undoes what the other counts on');

@@ -49,7 +49,7 @@ step('guests: a load tells how many have its files, and the status names them', 
   t.regex(text, /guests +2 of 2 have all files/);
   for (const guest of [first, second]) await t.notThrowsAsync(probe(guest, files));
   const status = await ringload(member(stage), 'cluster', 'status');
-  t.regex(status.text, /^members +3: [^]*^guests +2$[^]*^GUEST [^]* pool=b$/m);
+  t.regex(status.text, /^GUEST [^]* pool=b$[^]*^members +3: [^]*^guests +2$/m);
   t.regex(status.text, /^GUEST +UPSTREAM .*\n\S+ +127\.0\.0\.1:\d+ /m);
   t.regex(second.logs(), /follows an upstream member.*127\.0\.0\.1:\d+/);
   const doctor = await ringload(first, 'doctor');

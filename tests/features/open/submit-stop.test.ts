@@ -37,14 +37,16 @@ test.serial(
 test.serial('submit: a path without objects fails, also when the store was away', async (t) => {
   const [{ api }] = stage.cluster.peers as [Peer];
   const path = `${stage.addFiles({ count: 1 }).path}/nothing`;
-  const refused = await t.throwsAsync(api.submit({ path }), { message: /nothing exists at or/ });
+  const refused = await t.throwsAsync(api.submit({ path }), {
+    message: /the store has no file at or/,
+  });
   t.log(refused?.message);
   stage.script({ operation: 'list', action: { kind: 'status', status: 503, code: 'SlowDown' } });
   const { jobId } = await api.submit({ path });
   stage.calm();
   const { failure } = await stage.cluster.waitForState(jobId, 'FAILED');
   t.is(failure?.code, 'ufs_not_found');
-  t.is(failure?.message, `nothing exists at or below ${path}`);
+  t.is(failure?.message, `the store has no file at or below ${path}`);
 });
 
 test.serial('stop: a resume fetches nothing that was loaded before it', async (t) => {

@@ -18,10 +18,11 @@ test('a first week: each output keeps the rules, and no warning outlives its cau
   t.regex(outputsOf('job list')[0]!, /WAITING for _SUCCESS/);
   t.notRegex(outputsOf('job status s3://data/train')[0]!, /limited by/);
   t.notRegex(outputsOf('load s3://data/train').at(-1)!, /wait/);
-  t.notRegex(outputsOf('job status s3://data/model')[0]!, /skipped|\d K?i?B\/s/);
+  t.notRegex(outputsOf('job status s3://data/model')[0]!, /skipped|\d (?:Ki)?B\/s/);
   t.notRegex(outputsOf('load s3://data/video').join(), /snapshot remove/);
   t.regex(outputsOf('load s3://data/audio')[0]!, /snapshot remove s3:\/\/data\/images --all/);
   const statuses = outputsOf('cluster status');
+  t.regex(outputsOf('load s3://data/val')[0]!, /^warning: the load tries again/m);
   t.is(statuses.filter((text) => /data\/(?:audio|video)/.test(text)).length, 1);
   t.notRegex(statuses.join(), /data\/labels/);
   t.notRegex(outputsOf('doctor').join(), /lacked room/);

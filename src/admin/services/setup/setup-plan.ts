@@ -5,6 +5,7 @@
  */
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { RULE_FIELDS, type PathRule, type RuleChanges } from '../../../base/model/path-rule.ts';
+import { formatExactSize } from '../../../base/units.ts';
 import { scheduleOf } from '../../../cluster/state/apply/apply-schedule.ts';
 import { apply } from '../../../cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
@@ -241,7 +242,7 @@ class SetupPlan {
     const inside = spec.snapshot && rules.live.inside(spec.path);
     if (inside) throw liveInsideError(spec.path, inside);
     if (spec.segmentSizeBytes > segmentMaxBytes) {
-      const rule = `is more than a cache file holds: at most ${segmentMaxBytes} bytes`;
+      const rule = `is more than a cache file holds: at most ${formatExactSize(segmentMaxBytes)}`;
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);
     }
     const warnings = [

@@ -22,6 +22,7 @@ import {
 } from '../../regions/sidecar-format.ts';
 import { probeDisk, type Disk, type DiskFile } from './disk.ts';
 import type { FilePool } from '../../../base/limits/file-pool.ts';
+import { formatSize } from '../../../base/units.ts';
 import type { SidecarSource } from './sidecar-scan.ts';
 
 const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;
@@ -277,7 +278,7 @@ export class RegionFiles {
     region.isAllocated = true;
     try {
       if ((await this.freeBytes()) < neededBytes) {
-        const message = `${path} needs ${neededBytes} bytes: no space left on device`;
+        const message = `${path} needs ${formatSize(neededBytes)}: no space left on device`;
         throw Object.assign(new Error(message), { code: 'ENOSPC' });
       }
       const errorText = await this.#disk.preallocate(path, region.sizeBytes);

@@ -19,66 +19,100 @@ import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
-import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
+import {
+  quorumOf,
+  spareVoterCount,
+  spareVotersText,
+  standingOf,
+} from '../../../base/model/quorum.ts';
 import { PATH_STATES } from '../../../base/model/path-state.ts';
-import { MORE_ROOM } from '../../../findings/check.ts';
+import { MORE_ROOM, startOrRemove } from '../../../findings/check.ts';
 import { findingsOf, isUrgent, type Facts, type Finding } from '../../../findings/findings.ts';
-import { findingLines, workOf } from '../../findings.ts';
+import { findingCountsText, findingLines, withPeer, workOf } from '../../findings.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
   const view = await client.cluster();
   const work = await workOf(client, view);
   const findings = findingsOf({ view, ...work }).filter(isUrgent);
-  const leader = leaderOf(view);
-  const fields = fieldLines([
-    ['members', membersText(view)],
-    ['votes', votesText(view)],
-    ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
-    view.guests !== undefined && ['guests', formatCount(view.guests.length)],
-    pathsField(view, work),
-    ['repair', repairText(view)],
-  ]);
-  const internals = fieldLines([
-    ['cluster', view.clusterId],
-    view.placement !== undefined && ['placement', placementText(view)],
-    ['ring version', formatCount(view.epoch)],
-    ['term', formatCount(view.term)],
-    [
-      'log',
-      `${formatCount(view.appliedIndex)} applied of ${formatCount(view.commitIndex)} committed`,
-    ],
-  ]);
   const blocks = [
     findingLines(findings, context.peerFlag),
-    fields,
+    fieldLines([
+      absenceField(view, findings, context.peerFlag),
+      reserveField(view),
+      pathsField(view, work),
+      ['repair', repairText(view)],
+    ]),
     peerTable(view),
     guestTable(view),
     repairTable(view),
-    internals,
+    context.hasDetails ? detailLines(view) : [],
   ].flatMap((block) => (block.length > 0 ? ['', ...block] : []));
   await context.print({ ...view, findings }, () => [headline(view, findings), ...blocks]);
   return 0;
 }
 
+function detailLines(view: ClusterView): string[] {
+  const leader = leaderOf(view);
+  const { appliedIndex, commitIndex } = view;
+  return fieldLines([
+    ['members', membersText(view)],
+    ['votes', votesText(view)],
+    ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
+    view.guests !== undefined && ['guests', formatCount(view.guests.length)],
+    ['cluster', view.clusterId],
+    view.placement !== undefined && ['placement', placementText(view)],
+    ['ring version', formatCount(view.epoch)],
+    ['term', formatCount(view.term)],
+    ['log', `${formatCount(appliedIndex)} applied of ${formatCount(commitIndex)} committed`],
+  ]);
+}
+
+function absentOf({ members }: ClusterView): MemberView[] {
+  return members.filter((member) => isDead(member) || member.state === 'suspect');
+}
+
 /** Whether the cluster works, and how much of what follows needs attention. */
 function headline(view: ClusterView, findings: readonly Finding[]): string {
   const { members, stale } = view;
-  const absent = members.filter((member) => isDead(member) || member.state === 'suspect');
-  const upCount = members.length - absent.length;
+  const upCount = members.length - absentOf(view).length;
   const peers = `${formatCount(upCount)} of ${plural(members.length, 'peer')} ${upCount === 1 ? 'is' : 'are'} up`;
   if (stale || !leaderOf(view)) return `No leader responds, so loads have to wait. ${peers}.`;
-  const wrongCount = findings.filter(({ level }) => level === 'wrong').length;
-  const noteCount = findings.length - wrongCount;
-  const counts = [
-    wrongCount > 0 ? plural(wrongCount, 'problem') : [],
-    noteCount > 0 ? plural(noteCount, 'note') : [],
-  ].flat();
-  if (counts.length > 0) return `${peers}, with ${counts.join(' and ')}:`;
-  const [first] = absent;
-  if (!first) return `${peers}, and no problem is known.`;
-  const others = absent.length > 1 ? ` and ${plural(absent.length - 1, 'other')} do` : ' does';
-  return `${peers}: ${printable(first.address)}${others} not respond.`;
+  if (findings.length > 0) return `${peers}, with ${findingCountsText(findings)}:`;
+  return upCount < members.length ? `${peers}.` : `${peers}, and no problem is known.`;
+}
+
+/** For the seconds before the cluster has judged a member, which then has a finding. */
+function absenceField(
+  view: ClusterView,
+  findings: readonly Finding[],
+  peerFlag: string,
+): Field | false {
+  const [first, ...others] = absentOf(view).filter(({ state }) => state === 'up');
+  if (!first || findings.some(({ remedy }) => remedy?.includes(first.address))) return false;
+  const names = `${first.address}${others.length > 0 ? ` and ${plural(others.length, 'other')}` : ''}`;
+  const remedy = withPeer(startOrRemove(first.address, !view.stale), peerFlag);
+  return [
+    'no response',
+    printable(`${names}; files with a copy elsewhere stay readable → ${remedy}`),
+  ];
+}
+
+/** How many more hosts may fail before loads stop. */
+function reserveField(view: ClusterView): Field | false {
+  const { members, stale } = view;
+  if (stale) return false;
+  const voters = members.filter(({ role }) => role !== 'learner');
+  const live = voters.filter(({ reachable }) => reachable !== false);
+  const spareCount = spareVoterCount(voters.length, live.length);
+  if (spareCount > 0)
+    return [
+      'reserve',
+      `loads go on if ${plural(spareCount, 'more peer')} fail${spareCount === 1 ? 's' : ''}`,
+    ];
+  const who = live.length === 1 ? printable(live[0]?.address ?? '') : 'another peer';
+  const advice = members.length < 3 ? '; with three peers, any one may fail' : '';
+  return ['reserve', `none: loads stop if ${who} fails${advice}`];
 }
 
 export async function runClusterPeers(context: CliContext): Promise<number> {
@@ -128,7 +162,9 @@ export async function runClusterRemove(context: CliContext, input: CommandInput)
     ...(warning && { warning }),
   };
   await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
-    force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
+    force
+      ? `removed ${text}; the other peers restore its copies where they can`
+      : `draining ${text}: it leaves after its data has moved`,
     ...(warning ? [`warning: ${warning}`] : []),
     ...lostLines(lost),
   ]);
@@ -248,7 +284,12 @@ function pathsField(
   });
   if (unlistedSnapshots)
     counts.push(`${formatCount(unlistedSnapshots)} older snapshots without a known fault`);
-  return counts.length > 0 && ['loaded', `paths and snapshots: ${counts.join(', ')}`];
+  return (
+    counts.length > 0 && [
+      'loaded',
+      `${plural(all.length + (unlistedSnapshots ?? 0), 'path or snapshot', 'paths and snapshots')}: ${counts.join(', ')}`,
+    ]
+  );
 }
 
 function leaderOf(view: ClusterView): MemberView | undefined {
@@ -296,7 +337,7 @@ function peerTable(view: ClusterView): string[] {
       printable(member.address),
       member.id,
       standingOf(member),
-      member.role,
+      member.role === 'learner' ? 'no vote' : member.role,
       `${(100 * member.share).toFixed(1)}%`,
       String(member.weight),
       printable(member.zone === '' ? '-' : member.zone),
@@ -371,14 +412,15 @@ export function repairText({ repair, members, losses = [], lossesUncounted }: Cl
     ...(repair.some((it) => it.waitsForRoom) ? [`waiting for room (${MORE_ROOM})`] : []),
     ...(silentCount > 0 ? [`no response from ${plural(silentCount, 'member')}`] : []),
   ];
-  return [progressText(repair) ?? (notes.length > 0 ? 'ended' : 'complete'), ...notes].join(', ');
+  const rest = silentCount > 0 ? 'nothing to move yet' : notes.length > 0 ? 'ended' : 'complete';
+  return [progressText(repair) ?? rest, ...notes].join(', ');
 }
 
 /** Undefined if all are idle. */
 function progressText(repair: readonly RepairView[]): string | undefined {
   const busy = repair.filter(({ idle }) => !idle);
   if (busy.length === 0) return undefined;
-  if (!busy.some(hasFigures)) return 'looking for missing copies';
+  if (!busy.some(hasFigures)) return 'nothing to move so far';
   const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
   const fileCount = sumOf(busy, 'leftFiles');
   const unchecked = fileCount > 0 ? `, ${plural(fileCount, 'file')} still to check` : '';

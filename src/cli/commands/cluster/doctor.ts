@@ -8,12 +8,7 @@ import { gzip } from 'node:zlib';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { formatSize } from '../../../base/units.ts';
-import type {
-  CheckLevel,
-  CheckResult,
-  ClusterChecks,
-  ClusterView,
-} from '../../../contract/values.ts';
+import type { CheckResult, ClusterChecks, ClusterView } from '../../../contract/values.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { CliContext } from '../../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../../text/format.ts';
@@ -22,7 +17,7 @@ import type { CommandInput } from '../../input.ts';
 import { ok } from '../../../findings/check.ts';
 import { checkClock } from '../../../findings/cluster-checks.ts';
 import { findingsOf, probedOf, type Finding } from '../../../findings/findings.ts';
-import { findingLines, HERE, workOf } from '../../findings.ts';
+import { findingCountsText, findingLines, HERE, workOf } from '../../findings.ts';
 
 /** Peers that are tried at the same time. */
 const TURN_COUNT = 16;
@@ -50,13 +45,6 @@ async function gatherChecks(client: RingloadClient): Promise<readonly Finding[]>
   );
   const probed = [...ways, at(HERE, clock), ...probedOf(checks), ...unansweredOf(checks, view)];
   return findingsOf({ ...work, probed });
-}
-
-/** `1 wrong, 2 notes, 14 in order` */
-function summaryOfChecks(checks: readonly Finding[]): string {
-  const countOf = (wanted: CheckLevel): number =>
-    checks.filter(({ level }) => level === wanted).length;
-  return `${countOf('wrong')} wrong, ${plural(countOf('note'), 'note')}, ${countOf('ok')} in order`;
 }
 
 function at(place: string, check: CheckResult): Finding {
@@ -109,8 +97,12 @@ function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): 
 export async function runDoctor(context: CliContext): Promise<number> {
   const client = await context.connect();
   const checks = await gatherChecks(client);
-  await context.print({ checks }, () => findingLines(checks, context.peerFlag));
-  context.terminal.message(`ringload: ${summaryOfChecks(checks)}`);
+  const found = checks.filter(({ level }) => level !== 'ok');
+  const passed = `${plural(checks.length - found.length, 'check has', 'checks have')} passed`;
+  const more = context.hasDetails ? '' : ' (--details lists them)';
+  context.terminal.message(`found ${findingCountsText(found)}; ${passed}${more}`);
+  const shown = context.hasDetails ? checks : found;
+  await context.print({ checks }, () => findingLines(shown, context.peerFlag));
   return checks.some(({ level }) => level === 'wrong') ? 1 : 0;
 }
 

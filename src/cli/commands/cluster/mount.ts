@@ -1,6 +1,7 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { PeerId } from '../../../base/ids.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
@@ -46,11 +47,13 @@ export async function runMountChange(
   const result = `${done} the store ${mount.path}${settings && ` (${settings})`}`;
   const state = isUnusable ? ', but no peer can use it' : view && `: ${storeText(view)}`;
   await context.print(response, () => [printable(result + (state ?? ''))]);
-  const advice = `'ringload doctor${context.peerFlag}' says how to fix it`;
-  printWarnings(
-    context.terminal,
-    failures.map((text) => `${text}; ${advice}`),
-  );
+  const { peerFlag } = context;
+  const advice = `correct a setting with 'ringload mount set ${shellWord(mount.path)} NAME=VALUE${peerFlag}', or see 'ringload doctor${peerFlag}'`;
+  for (const { who, reason } of failures) {
+    const cause =
+      isUnusable && failures.length === 1 ? reason : failureText(mount.path, { who, reason });
+    printWarnings(context.terminal, `${cause}; ${advice}`);
+  }
   tellLate(context, waitingFor, nameOf);
   for (const line of view ? remarksOf(view, nameOf) : []) context.terminal.message(printable(line));
   return 0;
@@ -89,7 +92,7 @@ export async function runMountList(context: CliContext): Promise<number> {
 
 function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[] {
   const troubles = mounts.flatMap((mount) => [
-    ...failuresOf(mount, nameOf),
+    ...failuresOf(mount, nameOf).map((failure) => failureText(mount.path, failure)),
     ...remarksOf(mount, nameOf),
   ]);
   const silent = unanswered.map((id) => `peer ${nameOf(id)} does not answer`);
@@ -120,17 +123,25 @@ function storeText({ peers }: MountView): string {
   return `ok on ${formatCount(usable)} of ${plural(peers.length, 'peer')}`;
 }
 
-/** One line for each reason, however many peers have it. */
-function failuresOf({ path, peers }: MountView, nameOf: NameOf): string[] {
+interface StoreFailure {
+  readonly who: string;
+  readonly reason: string;
+}
+
+/** One for each reason, however many peers have it. */
+function failuresOf({ peers }: MountView, nameOf: NameOf): StoreFailure[] {
   const failing = peers.filter(({ reachable }) => reachable === false);
-  return [...groupBy(failing, ({ reason = '' }) => [withoutRequestId(reason)])].map(([, alike]) => {
-    const names = alike.map(({ id }) => nameOf(id));
-    const who =
-      alike.length > 1 && alike.length === peers.length
-        ? `the ${plural(alike.length, 'peer')}`
-        : `peer ${names[0] ?? ''}${names.length > 1 ? ` and ${plural(names.length - 1, 'other')}` : ''}`;
-    return `${who} cannot use the store ${path}: ${alike[0]?.reason ?? ''}`;
+  const alike = groupBy(failing, ({ reason = '' }) => [withoutRequestId(reason)]);
+  return [...alike.values()].flatMap(([first, ...others]) => {
+    if (!first) return [];
+    const named = `peer ${nameOf(first.id)}${others.length > 0 ? ` and ${plural(others.length, 'other')}` : ''}`;
+    const isAll = others.length > 0 && others.length + 1 === peers.length;
+    return { who: isAll ? 'the peers' : named, reason: first.reason ?? '' };
   });
+}
+
+function failureText(path: string, { who, reason }: StoreFailure): string {
+  return `${who} cannot use the store ${path}: ${reason}`;
 }
 
 function remarksOf({ path, peers }: MountView, nameOf: NameOf): string[] {

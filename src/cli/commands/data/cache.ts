@@ -1,5 +1,6 @@
 /** `cache free|check|pin|unpin|rule|rules`, and the same commands with Alluxio's names. */
 import { invalidArgument } from '../../../base/errors.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type {
   Amount,
@@ -33,7 +34,16 @@ export async function runCacheFree(context: CliContext, input: CommandInput): Pr
   const client = await context.connect();
   const report = await client.freePath(path, { evenPinned: input.flag('evenPinned') });
   const nameOf = await namesOf(client);
-  await context.print(report, () => freeLines(report, nameOf));
+  // Why ignored: the free is done, and these only add to its report.
+  const [job, { snapshots = [] } = {}] = await Promise.all([
+    client.jobOf({ path }).catch(() => undefined),
+    report.inSnapshots && client.snapshots.list(path).catch(() => undefined),
+  ]);
+  const isGivenUp = job?.state === 'FAILED' && report.pinned.segments === 0;
+  await context.print(report, () => [
+    ...(isGivenUp ? [`gave up the failed load of ${printable(path)}`] : []),
+    ...freeLines(report, nameOf, snapshots[0]?.root),
+  ]);
   return report.complete ? 0 : 1;
 }
 
@@ -60,7 +70,8 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
   return response.success ? 0 : 1;
 }
 
-function freeLines(report: FreeReport, nameOf: NameOf): string[] {
+/** @param root a directory whose snapshots have kept files */
+function freeLines(report: FreeReport, nameOf: NameOf, root?: string): string[] {
   const { freed, leased, inSnapshots, pinned, peers, complete } = report;
   const inLoads = {
     segments: leased.segments - (inSnapshots?.segments ?? 0),
@@ -81,12 +92,11 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
   const hasRows = freed.segments > 0 || failed.length > 0;
   return [
     ...fieldLines([
-      ['path', printable(report.path)],
       ['freed', freed.segments > 0 ? `${amountText(freed)}, counting all copies` : nothing],
       inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
       inSnapshots !== undefined && [
         'kept',
-        `${amountText(inSnapshots)}: snapshots need them ('ringload snapshot list' shows them, 'ringload snapshot remove PATH --all' removes them)`,
+        `${amountText(inSnapshots)}: snapshots need them; to remove these, run: ringload snapshot remove ${root === undefined ? 'PATH' : printable(shellWord(root))} --all`,
       ],
       pinned.segments > 0 && [
         'kept',
@@ -98,6 +108,7 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
           ? 'complete: a free does not wait for members that are down'
           : 'incomplete: a member did not respond and may still have the files; free again when it is back or counts as down',
       ],
+      ['path', printable(report.path)],
     ]),
     ...endedTagLines(report.endedTags),
     ...(hasRows
@@ -168,10 +179,10 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
     .map((state) => `${formatCount(states[state])} ${state}`);
   return [
     ...fieldLines([
+      ['cached', cachedText(report)],
       ['path', printable(report.path)],
       ['files', `${formatCount(residentFiles)} of ${formatCount(files)} fully cached`],
       ['bytes', `${formatSize(residentBytes)} of ${formatSize(sizeBytes)}`],
-      ['cached', cachedText(report)],
       ...shownCopies(replicaBytes)
         .slice(1)
         .map(([count, bytes]): Field => [
@@ -200,12 +211,18 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
   ];
 }
 
-function cachedText({ files, sizeBytes, residentFiles, residentBytes }: CheckReport): string {
+function cachedText(report: CheckReport): string {
+  const { files, sizeBytes, residentFiles, residentBytes, replicaBytes, unanswered } = report;
   if (files === 0) return 'there are no files below this path';
   // Of empty files only the records count.
-  return sizeBytes === 0
-    ? formatPercent(residentFiles, files)
-    : formatPercent(residentBytes, sizeBytes);
+  if (sizeBytes === 0) return formatPercent(residentFiles, files);
+  const [, twiceBytes = 0] = replicaBytes;
+  const silent = unanswered.length > 0 ? ` on the peers that respond` : '';
+  const isUneven = twiceBytes > 0 && twiceBytes < residentBytes;
+  const twice = isUneven
+    ? `, but only ${formatPercent(twiceBytes, sizeBytes)} has a second copy${silent}`
+    : '';
+  return formatPercent(residentBytes, sizeBytes) + twice;
 }
 
 export async function runPin(

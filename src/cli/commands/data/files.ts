@@ -135,10 +135,15 @@ export async function runExplain(context: CliContext, input: CommandInput): Prom
   const explanation = explainFile(path, placement, { cluster, jobs, loads, rules });
   const segments = placement?.segments ?? [];
   const nameOf = peerNames(cluster);
+  const { loadedBy, snapshot } = placement?.record ?? {};
+  const isOnlyRead = explanation.cached === 'fully' && (loadedBy ?? snapshot) === undefined;
   const lines = [
     ...fieldLines([
+      [
+        'cached',
+        isOnlyRead ? 'yes, by a read, but it is not loaded' : EXTENT_WORDS[explanation.cached],
+      ],
       ['path', printable(path)],
-      ['cached', EXTENT_WORDS[explanation.cached]],
       [
         'segments',
         `${formatCount(explanation.residentSegmentCount)} of ${formatCount(explanation.segmentCount)} on some peer`,

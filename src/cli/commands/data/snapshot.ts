@@ -46,7 +46,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
             '>FILES',
             '>BYTES',
             ...(hasMakers ? ['PRINCIPAL'] : []),
-            'HOLDERS',
+            'IN USE BY',
             ...(hasTags ? ['TAGS'] : []),
             'PATH',
           ],
@@ -108,9 +108,14 @@ export async function runSnapshotRollback(
   await context.print(snapshot, () => [
     isLive
       ? `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}`
-      : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; jobs that have mounted another one stay on that`,
+      : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; a training job that has mounted another one keeps it until its restart`,
     ...paused.map((it) =>
-      printable(withPeer(`its schedule is paused; ${resumeAdviceOf(it)}`, context.peerFlag)),
+      printable(
+        withPeer(
+          `its schedule is paused, so that it does not publish the same files again; ${resumeAdviceOf(it)}`,
+          context.peerFlag,
+        ),
+      ),
     ),
   ]);
   if (snapshot.warning) context.terminal.error(`ringload: warning: ${printable(snapshot.warning)}`);
@@ -140,7 +145,11 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
       : `removed snapshot ${removed.join(', ')}`,
     ...endedTagLines(endedTags),
     ...(all
-      ? [printable(`files that the store still has stay cached until evicted, or until ${free}`)]
+      ? [
+          printable(
+            `new loads can use that room, unless the path is pinned; ${free} empties it now`,
+          ),
+        ]
       : []),
   ]);
   return 0;

@@ -72,7 +72,8 @@ function usageLines(usage: Usage): string[] {
   const costs = paths.flatMap((row) => lookupCostOf(row) ?? []).map(printable);
   return [
     ...(summary.length > 0 ? [...summary, ''] : []),
-    ...(byPath.length > 0 ? tableLines(pathColumns, byPath) : ['nothing is cached']),
+    ...(paths.some(({ cachedBytes }) => cachedBytes > 0) ? [] : ['nothing is cached']),
+    ...(byPath.length > 0 ? tableLines(pathColumns, byPath) : []),
     ...(hasOwners ? ['', ...tableLines(ownerColumns, byOwner)] : []),
     ...(costs.length > 0 ? ['', ...costs, `to avoid that, ${LOOKUP_REMEDY}`] : []),
     ...unreadLines(usage),

@@ -87,7 +87,7 @@ export async function follow(
     });
   } catch (thrown) {
     const stop = isJoined ? '' : `, stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
-    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}'${stop}`;
+    const hint = `The load continues; see it with 'ringload job status ${jobId}${context.peerFlag}'${stop}`;
     throw new WaitEnded(toRingloadError(thrown), hint);
   } finally {
     reporter.clear();
@@ -97,7 +97,7 @@ export async function follow(
 /** The wait ended before the job. The message tells the user how to see or stop the job. */
 export class WaitEnded extends RingloadError {
   constructor(error: RingloadError, hint: string) {
-    super(error.code, `${error.message}: ${hint}`, { details: error.details, cause: error });
+    super(error.code, `${error.message}. ${hint}`, { details: error.details, cause: error });
   }
 }
 

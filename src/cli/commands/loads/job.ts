@@ -33,6 +33,7 @@ import type { CliContext } from '../../context.ts';
 import { jobReportLines, loadedText } from '../../text/job-report.ts';
 import { averageRates, markerText, percentOf, progressView } from '../../progress/view.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
+import { wasRefused } from '../../text/job-outcome.ts';
 import { waitAndReport } from './job-end.ts';
 import { scheduleLines, schedulesNamed } from './schedule.ts';
 
@@ -59,7 +60,7 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
 export async function runJobStatus(context: CliContext, input: CommandInput): Promise<number> {
   const client = await context.connect();
   const status = await findJob(client, input.argument(0));
-  const hasDetails = input.flag('details') || !context.terminal.isStdoutScreen;
+  const { hasDetails } = context;
   if (input.flag('wait'))
     return waitAndReport(context, client, status.id, { form: hasDetails ? 'details' : 'report' });
   await context.print(status, () => jobReportLines(status, hasDetails));
@@ -161,20 +162,22 @@ const LIST_COLUMNS = [
 
 function listRow(job: JobStatus): string[] {
   const { counters } = job;
+  const known = (text: string): string => (wasRefused(job) ? '-' : text);
   return [
     job.id,
     stateCell(job),
     percentOf(progressView(job, averageRates(job))) || '-',
-    formatCount(counters.listedFiles),
-    formatSize(counters.listedBytes),
-    formatCount(counters.failedFiles),
+    known(formatCount(counters.listedFiles)),
+    known(formatSize(counters.listedBytes)),
+    known(formatCount(counters.failedFiles)),
     formatDuration(job.elapsedMs),
     printable(loadedText(job.spec)),
   ];
 }
 
 function stateCell(job: JobStatus): string {
-  const remark = job.queuePlace ?? markerText(job);
+  const remark =
+    job.queuePlace ?? (job.failure?.code === 'cache_full' ? 'no room' : markerText(job));
   return remark === '' ? job.state : `${job.state} (${remark})`;
 }
 
@@ -188,8 +191,8 @@ function verifyReportLines(report: VerifyReport): string[] {
   const { checked, differences } = report;
   return [
     ...fieldLines([
-      ['path', printable(report.path)],
       ['result', report.equal ? EQUAL_TEXT : DIFFERENT_TEXT],
+      ['path', printable(report.path)],
       ['differences', countsText(report)],
       ['checked', progressText(checked)],
       ['job', report.jobId],

@@ -78,7 +78,8 @@ export const LOAD_FLAGS: Flags<
   },
   evenPinned: {
     flags: '--even-pinned',
-    description: 'also remove deleted files that an admin has pinned (needs the role admin)',
+    description:
+      'drop files that the store has deleted from the caches, even if an admin has pinned them (needs the role admin)',
   },
   fileFilterRegex: {
     flags: '--file-filter-regx <regex>',
@@ -141,7 +142,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   keep: {
     flags: '--keep <duration>',
     description:
-      "protect the paths from eviction for this long, such as 3d. It ends no snapshot: 'snapshot remove' does",
+      'protect the paths from eviction for this long, such as 3d; a snapshot stays until you remove it',
   },
   snapshot: {
     flags: '--snapshot',
@@ -151,7 +152,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   keepSnapshots: {
     flags: '--keep-snapshots <count>',
     description:
-      'number of snapshots to keep (default: 2, or the higher number of your last snapshot)',
+      'number of snapshots to keep (default: 2, or what your last load of the path gave, if more)',
     read: upTo(JOB_LIMITS.keptSnapshotMaxCount),
   },
   when: {

@@ -69,9 +69,9 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const jobId = followUpJobId ?? response.jobId;
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
-    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends the schedule`;
+    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends it`;
     const every = formatExactDuration(everyMs);
-    context.terminal.message(`scheduled a load of ${path} every ${every}; ${hint}`);
+    context.terminal.message(`the schedule of ${path} runs every ${every}; ${hint}`);
   }
   if (!request.wait) {
     await context.print({ path: request.path, ...response }, () => [jobId]);

@@ -4,6 +4,7 @@
  */
 import { createReadStream } from 'node:fs';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { formatExactSize } from '../../../base/units.ts';
 import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { PathLines } from '../../../load/job/spec/path-lines.ts';
 import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
@@ -97,7 +98,7 @@ async function pathsIn(
 function tooMany(file: string): RingloadError {
   const { pathsMaxCount, pathsMaxBytes } = JOB_LIMITS;
   return invalidArgument(
-    `${nameOf(file)} is too long: at most ${pathsMaxCount} paths with ${pathsMaxBytes} bytes in total can be sent; put the list into the store and use it there, such as --index-file s3://bucket/list`,
+    `${nameOf(file)} is too long: at most ${pathsMaxCount} paths with ${formatExactSize(pathsMaxBytes)} in total can be sent; put the list into the store and use it there, such as --index-file s3://bucket/list`,
   );
 }
 

@@ -1,6 +1,7 @@
 /** Schedules in `job list`, and `job unschedule`. */
 import { RingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
+import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
 import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import type { CliContext } from '../../context.ts';
@@ -56,7 +57,11 @@ export function scheduleLines(
     printable(loadedText(schedule.spec)),
   ]);
   const failures = schedules.flatMap(({ spec, failure }) =>
-    failure ? printable(`the last run of ${loadedText(spec)} failed: ${failure.message}`) : [],
+    failure
+      ? printable(
+          `the schedule of ${loadedText(spec)} has failed in its last run: ${failure.message}`,
+        )
+      : [],
   );
   const warnings = schedules.flatMap(({ spec, warning }) =>
     warning === undefined
@@ -66,6 +71,11 @@ export function scheduleLines(
   return [
     ...ownedTableLines(['SCHEDULE ID', 'STATE', '>EVERY', 'LAST SUCCESS', 'PATH'], rows, schedules),
     ...failures,
+    ...schedules.flatMap((it) =>
+      it.paused
+        ? printable(`a rollback has paused the schedule of ${it.spec.path}; ${resumeAdviceOf(it)}`)
+        : [],
+    ),
     ...warnings,
   ];
 }

@@ -2,6 +2,7 @@
 import { guestLabelsText, unmatchedText } from '../../../base/model/copies.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { term, type JobId } from '../../../base/ids.ts';
+import { formatExactSize } from '../../../base/units.ts';
 import {
   done,
   isScheduled,
@@ -229,9 +230,9 @@ export function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | un
 }
 
 function rivalText({ id, spec }: JobRecord): string {
-  const size = String(spec.segmentSizeBytes);
+  const size = formatExactSize(spec.segmentSizeBytes ?? 0);
   const how = spec.segmented === false ? 'placed by file' : 'placed by segment';
-  return `job ${id} is loading ${loadedText(spec)} in segments of ${size} bytes, ${how}: use the same segment size and placement, or wait until that job has ended`;
+  return `job ${id} is loading ${loadedText(spec)} in segments of ${size}, ${how}: use the same segment size and placement, or wait until that job has ended`;
 }
 
 function loadedText({ path, paths, index }: RecordedSpec): string {

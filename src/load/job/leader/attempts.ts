@@ -19,6 +19,8 @@ export class Attempts {
   #waitEndMs = -Infinity;
   /** Why the store has refused the credentials, while a call waits for new ones. */
   refusal: RingloadError | undefined;
+  /** Why a call has failed more than once, while it is tried again. */
+  setback: RingloadError | undefined;
 
   constructor(options: AttemptsOptions) {
     this.#options = options;
@@ -46,6 +48,7 @@ export class Attempts {
       try {
         const value = await this.obeyWaits(ask, signal);
         if (refusedSinceMs !== undefined) this.refusal = undefined;
+        if (attempt > 1) this.setback = undefined;
         return value;
       } catch (thrown) {
         const error = toRingloadError(thrown);
@@ -58,6 +61,7 @@ export class Attempts {
         if (refusedSinceMs !== undefined) {
           this.refusal = isWorthwhile && classify(error) === 'renew' ? error : undefined;
         }
+        if (attempt > 1) this.setback = isWorthwhile ? error : undefined;
         if (!isWorthwhile) throw error;
         await this.rest(attempt, signal);
       }

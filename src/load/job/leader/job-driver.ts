@@ -100,6 +100,11 @@ export class JobDriver {
     return this.#run.refusal ?? this.#attempts.refusal;
   }
 
+  /** Why the leader's own requests to the store fail, while it tries them again. */
+  get setback(): WireError | undefined {
+    return this.#attempts.setback;
+  }
+
   get awaitsMarker(): boolean {
     return this.#pages.awaitsMarker;
   }

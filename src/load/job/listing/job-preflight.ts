@@ -13,6 +13,7 @@ import { beyondPatience, haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
+import { formatExactSize } from '../../../base/units.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 const PREFLIGHT_TIMEOUT_MS = 5000;
@@ -72,7 +73,7 @@ export class JobPreflight {
     const inside = spec.snapshot && this.#options.rules.live.inside(spec.path);
     if (inside) throw liveInsideError(spec.path, inside);
     if (spec.segmentSizeBytes > segmentMaxBytes) {
-      const message = `segment size ${String(spec.segmentSizeBytes)}: a cache file holds at most ${String(segmentMaxBytes)} bytes`;
+      const message = `segment size ${formatExactSize(spec.segmentSizeBytes)}: a cache file holds at most ${formatExactSize(segmentMaxBytes)}`;
       throw invalidArgument(message);
     }
     if (spec.index) {

@@ -254,7 +254,7 @@ function missingPage(root: string): JobPage {
 
 /** The reason why a load of `root` fails when the store has no object there. */
 export function nothingAt(root: string): WireError {
-  return { code: NOT_FOUND, message: `nothing exists at or below ${root}${hintFor(root)}` };
+  return { code: NOT_FOUND, message: `the store has no file at or below ${root}${hintFor(root)}` };
 }
 
 function hintFor(root: string): string {

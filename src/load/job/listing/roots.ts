@@ -6,6 +6,7 @@ import {
   invalidArgument,
   type WireError,
 } from '../../../base/errors.ts';
+import { formatSize } from '../../../base/units.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 import { isWithinLimit, sortedObjects } from '../../../stores/browse.ts';
 import { isAtOrBelow, comparePaths } from '../../../stores/path.ts';
@@ -154,7 +155,7 @@ export async function pinIndex(
   const { version, sizeBytes } = object;
   if (sizeBytes === 0) throw refused(path, 'is empty');
   if (sizeBytes > INDEX_MAX_BYTES) {
-    throw refused(path, `has ${sizeBytes} bytes: at most ${INDEX_MAX_BYTES} are read`);
+    throw refused(path, `is larger than the limit of ${formatSize(INDEX_MAX_BYTES)}`);
   }
   return { version, sizeBytes };
 }

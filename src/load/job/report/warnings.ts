@@ -4,6 +4,7 @@
  */
 import type { WireError } from '../../../base/errors.ts';
 import type { LoadFilters } from '../../../base/model/load-filters.ts';
+import { formatIsoTime } from '../../../base/text/iso-time.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { Fit, KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
@@ -66,7 +67,7 @@ export function filtersText(spec: LoadFilters): string {
   const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
   const { modifiedAfterMs, modifiedBeforeMs } = spec;
   const times = Object.entries({ after: modifiedAfterMs, before: modifiedBeforeMs }).flatMap(
-    ([word, ms]) => (ms === undefined ? [] : `${word} ${ms} ms`),
+    ([word, ms]) => (ms === undefined ? [] : `${word} ${formatIsoTime(ms)}`),
   );
   const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
   return [
@@ -112,6 +113,10 @@ export function storeWaitWarning(waitMs: number): string {
 
 export function markerWarning(path: string, marker: string): string {
   return `the load waits for ${path}/${marker}`;
+}
+
+export function setbackWarning({ message }: WireError): string {
+  return `the load tries again, because the store fails: ${message}`;
 }
 
 export function refusalWarning({ message }: WireError): string {

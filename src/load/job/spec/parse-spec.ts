@@ -206,7 +206,7 @@ function refuseIfGiven(given: Given, field: SpecField, rule: string): void {
 function rootsOf(listed: readonly string[], isAlluxio: boolean): Pick<JobSpec, 'path' | 'paths'> {
   const requireAtMost = (max: number, count: number, what: string): void => {
     if (count <= max) return;
-    const hint = 'put a longer list into the under store and name it as index';
+    const hint = 'put a longer list into the store and name it as index';
     throw invalidArgument(`paths has ${count} ${what}: at most ${max} are taken; ${hint}`);
   };
   requireAtMost(JOB_LIMITS.pathsMaxCount, listed.length, 'paths');

@@ -71,7 +71,7 @@ export class AbsentNames {
         return found;
       }
       const details = { isDirectory: path === name && names.has(`${name}/`) };
-      throw new RingloadError('ufs_not_found', `the under store has no object ${path}`, {
+      throw new RingloadError('ufs_not_found', `the store has no object ${path}`, {
         details,
       });
     } catch (thrown) {

@@ -61,10 +61,7 @@ export class HeadCache {
     if (isFresh && !isOutdated(entry, loadedVersion) && !this.#mayLeadToForgotten(path, entry)) {
       this.#entries.use(path);
       if (entry.object) return entry.object;
-      throw new RingloadError(
-        'ufs_not_found',
-        `the under store had no object ${path} a moment ago`,
-      );
+      throw new RingloadError('ufs_not_found', `the store had no object ${path} a moment ago`);
     }
     try {
       const object = await this.#requests.run(path, async () => {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { formatSize } from '../../../../src/base/units.ts';
 import { pinIndex, readIndex } from '../../../../src/load/job/listing/roots.ts';
 import { INDEX_MAX_BYTES } from '../../../../src/load/job/spec/spec.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
@@ -51,7 +52,7 @@ test('index file: empty and oversized ones are refused with the bound, a missing
   store.stat = () => Promise.resolve({ path: INDEX, sizeBytes, version: 'v', mtimeMs: 0 });
   t.like(await t.throwsAsync(pinIndex(store, INDEX, SIGNAL)), {
     code: 'invalid_argument',
-    message: `index file ${INDEX} has ${sizeBytes} bytes: at most ${INDEX_MAX_BYTES} are read`,
+    message: `index file ${INDEX} is larger than the limit of ${formatSize(INDEX_MAX_BYTES)}`,
   });
 });
 

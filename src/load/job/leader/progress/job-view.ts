@@ -31,6 +31,7 @@ import {
   noMatchWarning,
   partWarning,
   refusalWarning,
+  setbackWarning,
   storeWaitWarning,
 } from '../../report/warnings.ts';
 import { departureWarningsOfJob, keptCountWarnings } from '../../report/snapshot-warnings.ts';
@@ -59,6 +60,8 @@ export interface ViewContext {
   readonly storeWaitMs?: number | undefined;
   /** Why the store refuses the credentials of the live run. */
   readonly refusal?: WireError | undefined;
+  /** Why the live run repeats a request to the store. */
+  readonly setback?: WireError | undefined;
   /** Of the live run. */
   readonly awaitsMarker?: boolean | undefined;
   /** Of the live run. */
@@ -95,6 +98,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     partWarning(fit, job.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
     refusal ? refusalWarning(refusal) : [],
+    isLive && !refusal && context.setback ? setbackWarning(context.setback) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
     job.checkpoint?.listWarning ?? [],
     removalWarnings(job, context.state),

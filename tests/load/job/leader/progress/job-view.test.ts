@@ -149,7 +149,7 @@ test('job view: a job waits for its marker only if the store lacks it, and then 
   t.like(view(false), { bottleneck: 'store', awaitedMarker: undefined, warning: undefined });
   t.like(view(true), { bottleneck: undefined, warning: 'the load waits for s3://b/d/_SUCCESS' });
   const report = jobReportLines(view(true)).join('\n');
-  t.regex(report, /^state +RUNNING, waiting for _SUCCESS/m);
+  t.regex(report, /^state +RUNNING: the load waits for s3:\/\/b\/d\/_SUCCESS$/m);
   t.notRegex(report, /limited by|warning/);
 });
 
