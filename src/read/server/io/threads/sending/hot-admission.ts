@@ -1,6 +1,6 @@
 /**
  * Chooses the blocks that come into the memory of `hot-blocks.ts`. Bringing one in takes new pages, and
- * costs several times as much as sending it. So the rule depends on what a later hit would save:
+ * costs about as much as sending it. So the rule depends on what a later hit would save:
  *
  * - If a hit saves a wait for the disk, or both copies by `sendfile`, a block can come in from its second
  *   read on. A data set that is read through once leaves nothing behind.
@@ -17,12 +17,13 @@ import type { ServedRange } from '../../../../read-plan.ts';
  * full memory.
  */
 export const READS_PER_ADMISSION = 8;
-/** A block is frequent if it is read so often while the thread reads {@link PERIOD_BYTES}. */
+/**
+ * A block is frequent if it gets so many of the reads of one period. Up to 4,096 blocks can be, and in whole
+ * chunks those are the default size of the memory.
+ */
 export const FREQUENT_COUNT = 16;
-const PERIOD_BYTES = 512 * 1024 * 1024;
-/** A shorter read counts as this much, so that a period has fewer reads than there are counters. */
-const READ_MIN_BYTES = 16 * 1024;
-const COUNTER_COUNT = (2 * PERIOD_BYTES) / READ_MIN_BYTES;
+const PERIOD_READ_COUNT = 2 ** 16;
+const COUNTER_COUNT = 2 * PERIOD_READ_COUNT;
 
 /** Marks for each block that fits into the memory. A block that returns later would not have stayed. */
 const MARKS_PER_ROOM = 4;
@@ -44,7 +45,7 @@ export class HotAdmission {
   #repeatedCount = 0;
   /** Reads in this period. */
   #counters: Uint8Array | undefined;
-  #periodBytes = 0;
+  #readCount = 0;
 
   /** @param roomCount blocks that there is room for */
   constructor(roomCount: number) {
@@ -67,12 +68,9 @@ export class HotAdmission {
   }
 
   /** As {@link isRepeated}, for a read that a hit would make only a little cheaper. */
-  isFrequent(segment: Segment, start: number, byteCount: number): boolean {
+  isFrequent(segment: Segment, start: number): boolean {
     const counters = (this.#counters ??= new Uint8Array(COUNTER_COUNT));
-    if ((this.#periodBytes += Math.max(READ_MIN_BYTES, byteCount)) > PERIOD_BYTES) {
-      this.#periodBytes = 0;
-      counters.fill(0);
-    }
+    if (++this.#readCount % PERIOD_READ_COUNT === 0) counters.fill(0);
     const at = this.#hashOf(segment, start) & (COUNTER_COUNT - 1);
     counters[at] = ((counters[at] ?? 0) + 1) % FREQUENT_COUNT;
     return counters[at] === 0;

@@ -145,7 +145,7 @@ export class HotBlocks {
     const savesCopies = this.#memoryFile !== false && range.segmentBytes >= LENT_MIN_BYTES;
     const isWorthIt =
       wasCached && !savesCopies
-        ? this.#admission.isFrequent(range, start, blocks.length)
+        ? this.#admission.isFrequent(range, start)
         : this.#admission.isRepeated(range, start);
     if (!isWorthIt) return;
     for (let at = 0; at < blocks.length; at += CHECKSUM_BLOCK_BYTES) {

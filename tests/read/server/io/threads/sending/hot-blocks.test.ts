@@ -257,7 +257,7 @@ for (const [name, length, mayLend] of [
 
   test(`hot blocks: epochs over ${name} stay in the page cache, and a frequent one comes in`, (t) => {
     const hot = new HotBlocks(hotMemory(2 ** 30, mayLend));
-    const count = 2 ** 29 / length;
+    const count = 30_000;
     for (let read = 0; read < 2 * FREQUENT_COUNT * count; read++)
       hot.offer(objectOf(read % count), 0, blocks, true);
     t.is(hot.figures.usedBytes, 0);
