@@ -223,8 +223,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       import('./writing/uploads.ts'),
       import('./writing/operations.ts'),
     ]);
-    const maxCount = Math.max(1, coreCount - 1);
-    const spoolThreads = new SpoolThreads({ maxCount, ca: access.ca, logger });
+    const spoolThreads = new SpoolThreads({ maxCount: coreCount, ca: access.ca, logger });
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
     const readFiles = new ReadFiles({ ...shared, isRestart: restarts > 0 });
     const uploads = new Uploads({ ...parts, ...access, readFiles });

@@ -58,7 +58,8 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
  * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete,
  * and until then the peer seems to be of a version that renames nothing. While `$T/overtaken` exists, the next
  * end of an upload is treated as AWS treats it after another write of its key. Requests wait while `$T/hold` exists,
- * if it had their method when they came; `$T/held` then has their URLs.
+ * if it had their method when they came; `$T/held` then has their URLs. While `$T/unlent` exists, a pattern
+ * in it and its replacement change the URL of each loan.
  */
 function startRelay(target: string): Server {
   // An idle connection that it closes could meet a request, whose part would be sent twice.
@@ -72,6 +73,8 @@ function startRelay(target: string): Server {
     const query = new URL(url, target).searchParams;
     const name = query.get('path')?.split('/').at(-1) ?? '';
     if (query.has('part')) writeFileSync(join(folder.scratch, 'sent'), `${name} `, { flag: 'a' });
+    if (query.has('part') && !query.has('loan'))
+      writeFileSync(join(folder.scratch, 'sent'), `bytes-${name} `, { flag: 'a' });
     if (headers['x-ringload-inherit'] === 'true' && !query.has('part'))
       writeFileSync(join(folder.scratch, 'sent'), `inherits-${name} `, { flag: 'a' });
     const overtaken = url.includes('/complete') ? join(folder.scratch, 'overtaken') : '';
@@ -92,19 +95,27 @@ function startRelay(target: string): Server {
       (method === 'PUT' && !query.has('part')) ||
       url.includes('/complete') ||
       query.has('exclusive');
-    const passed = request(target + url, { method, headers }, (response) => {
-      const lose = changes ? join(folder.scratch, 'lose') : '';
-      if (!existsSync(lose)) {
-        outgoing.writeHead(response.statusCode ?? 500, response.headers).flushHeaders();
-        if (url.startsWith('/v1/files/changes')) passChanges(response, outgoing);
-        else response.pipe(outgoing);
-        return;
-      }
-      const script = readFileSync(lose, 'utf8');
-      rmSync(lose);
-      response.resume();
-      void second.sh(script).finally(() => outgoing.destroy());
-    });
+    const unlent = query.has('loan') ? join(folder.scratch, 'unlent') : '';
+    const [pattern = '', replacement = ''] = existsSync(unlent)
+      ? readFileSync(unlent, 'utf8').split(' ')
+      : [];
+    const passed = request(
+      target + url.replace(new RegExp(pattern), replacement),
+      { method, headers },
+      (response) => {
+        const lose = changes ? join(folder.scratch, 'lose') : '';
+        if (!existsSync(lose)) {
+          outgoing.writeHead(response.statusCode ?? 500, response.headers).flushHeaders();
+          if (url.startsWith('/v1/files/changes')) passChanges(response, outgoing);
+          else response.pipe(outgoing);
+          return;
+        }
+        const script = readFileSync(lose, 'utf8');
+        rmSync(lose);
+        response.resume();
+        void second.sh(script).finally(() => outgoing.destroy());
+      },
+    );
     passed.on('error', () => outgoing.destroy());
     // The first requests come while the folder is being mounted.
     const hold = join((folder as Folder | undefined)?.scratch ?? disk.path, 'hold');
@@ -197,6 +208,43 @@ assert stored('expired') == data
 fd = create('from'); os.write(fd, data); until(parts); os.rename('from', 'to'); os.close(fd)
 assert stored('to') == data and stored('from') is None; until(lambda: not uploads())
 same((sent('from'), sent('to')), (2, 0))
+`,
+);
+
+test('a peer on this host reads the spool, and one that cannot gets the bytes', async (t) => {
+  const source = `
+data = os.urandom(2 * PART); name = 'lent' + os.environ['CASE']; write(T + '/unlent', os.environb[b'UNLENT'])
+try: write(name, data)
+finally: os.unlink(T + '/unlent')
+assert stored(name) == data; print(sent('bytes-' + name))
+`;
+  // As it is, at a peer that lacks the parameter, with another socket, and with another ticket.
+  const changes = [
+    '',
+    'loan= unknown=',
+    `loan=.{32} loan=${'0'.repeat(32)}`,
+    `.{32}&length ${'0'.repeat(32)}&length`,
+  ];
+  for (const [index, UNLENT] of changes.entries()) {
+    await using own = await Folder.mount(relayed(), 's3://bucket', ['--write']);
+    const env = { UNLENT, CASE: String(index), T: folder.scratch };
+    const result = await inTurn(() => python(source, own, env));
+    t.like(result, { code: 0, stderr: '', stdout: UNLENT === '' ? '0\n' : '2\n' }, own.log());
+  }
+});
+
+story(
+  'a file that is only written leaves the page cache of the mount, and can still be read',
+  `
+import ctypes
+data = os.urandom(2 * PART + 5); writer = os.open('a', os.O_WRONLY | os.O_CREAT); os.write(writer, data)
+with open('a', 'rb') as reader, mmap.mmap(reader.fileno(), 0, access=mmap.ACCESS_COPY) as view:
+    def cached():
+        pages = ctypes.create_string_buffer(2 * PART // mmap.PAGESIZE)
+        same(ctypes.CDLL(None).mincore(ctypes.byref(ctypes.c_char.from_buffer(view)), ctypes.c_size_t(2 * PART), pages), 0)
+        return any(pages.raw)
+    until(lambda: not cached()); assert view[:] == data
+os.close(writer); assert stored('a') == data
 `,
 );
 

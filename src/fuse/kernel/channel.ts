@@ -237,6 +237,11 @@ export class Channel {
     );
   }
 
+  /** Frees memory. Like a store, that may wait for a request, so changes do not queue behind it. */
+  async dropPages(nodeId: number, offset: number, length: number): Promise<void> {
+    await this.#storer.write([notifications.dropPages(nodeId, offset, length)]);
+  }
+
   #readTurn(): void {
     for (let count = 0; count < TURN_MAX_COUNT && this.#polling; count++) {
       const length = this.#intake.next();

@@ -334,6 +334,13 @@ export const notifications = {
     writeU64(bytes, 16, id);
     return bytes;
   },
+  /** Drops the attributes of a file, and the pages of a range. */
+  dropPages(id: number, offset: number, length: number): Buffer {
+    const bytes = notifications.dropContent(id);
+    writeU64(bytes, 24, offset);
+    writeU64(bytes, 32, length);
+    return bytes;
+  },
   /** Drops only the attributes, which waits for no lock. */
   dropAttributes: (id: number): Buffer => notifications.dropContent(id).fill(0xff, 24, 32),
   /** The next use of the name looks it up. @param keepsPages its node stays if it is still the same */

@@ -50,6 +50,8 @@ export interface Writing {
 const FATTR_SIZE = 1 << 3;
 /** The flag of a write that comes from a mapping. */
 const WRITE_CACHE = 1 << 0;
+/** A program that only writes loses its pages in steps of this size. */
+const DROPPED_BYTES = 8 * 1024 * 1024;
 const [F_WRLCK, F_UNLCK] = [1, 2];
 const RELEASE_FLOCK_UNLOCK = 1 << 1;
 const NAMING = [OP.CREATE, OP.MKDIR, OP.UNLINK, OP.RENAME, OP.RENAME2, OP.LINK];
@@ -124,6 +126,12 @@ export function startWriting(
       ? ofLog.then((bytes) => request.respond(bytes))
       : reading[OP.READ]?.(request, body);
   };
+  /** The spool has the bytes too. Without this, a checkpoint would be in the page cache twice. */
+  const dropPagesBehind = (draft: Draft, from: number, end: number): Promise<void> | undefined => {
+    const reachedAt = end - (end % DROPPED_BYTES);
+    if (reachedAt <= from) return undefined;
+    return parts.channel.dropPages(draft.id, reachedAt - DROPPED_BYTES, DROPPED_BYTES);
+  };
   const lock: Operation = (request, body) => {
     const [owner, type] = [body.readBigUInt64LE(8), body.readUInt32LE(32)];
     if (type === F_UNLCK) {
@@ -178,15 +186,18 @@ export function startWriting(
     }, readStored),
     [OP.WRITE]: ofDraft(async (draft, request, body) => {
       const isMapped = (body.readUInt32LE(20) & WRITE_CACHE) !== 0;
-      const appends = (body.readUInt32LE(32) & constants.O_APPEND) !== 0;
+      const [offset, flags] = [readU64(body, 8), body.readUInt32LE(32)];
+      const appends = (flags & constants.O_APPEND) !== 0;
       const by = isMapped ? undefined : { ...callerOf(request, body), appends };
       const payload = request.takePayload();
       try {
-        await draft.write(by, payload, readU64(body, 8));
+        await draft.write(by, payload, offset);
         request.respond(writeResponse(payload.length));
       } finally {
         payload.release();
       }
+      if (!isMapped && !appends && (flags & constants.O_WRONLY) !== 0)
+        void dropPagesBehind(draft, offset, offset + payload.length);
     }, refuse),
     [OP.FSYNC]: ofDraft(async (draft, request) => {
       await draft.sync();

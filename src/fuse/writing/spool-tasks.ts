@@ -5,7 +5,7 @@ import type { PayloadSource } from '../kernel/payloads.ts';
 import type { WrittenFile } from '../kernel/processes.ts';
 
 /** Raise it with each change of this file: an upgrade may replace the program of a running daemon. */
-export const TASKS_FORMAT = 1;
+export const TASKS_FORMAT = 2;
 
 /** A file is uploaded in pieces of this size. */
 export const PART_BYTES = 16 * 1024 * 1024;
@@ -21,6 +21,12 @@ export interface SpooledBytes {
   readonly fd: number;
   readonly offset: number;
   readonly length: number;
+}
+
+export interface Receiver {
+  readonly origin: string;
+  /** The peer is on this host. */
+  readonly isLocal: boolean;
 }
 
 /** Asks whether the file is the standard output or the standard error of that thread. */
@@ -40,7 +46,7 @@ export interface SpoolTasks {
   /** @returns the CRC32C */
   sum(bytes: SpooledBytes): number;
   /** @returns the JSON of the response */
-  send(origin: string, request: PeerRequest, bytes: SpooledBytes, waitMs: number): Promise<unknown>;
+  send(to: Receiver, request: PeerRequest, bytes: SpooledBytes, waitMs: number): Promise<unknown>;
 }
 
 export type TaskOrder = readonly [id: number, name: keyof SpoolTasks, ...given: unknown[]];

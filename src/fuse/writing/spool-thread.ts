@@ -3,9 +3,10 @@ import { readSync, writeSync } from 'node:fs';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { RingloadError, toWireError } from '../../base/errors.ts';
 import { continueCrc32c, foldingMemory } from '../../cache/io/checksums/folding-memory.ts';
-import { Exchanger } from '../../client/exchange.ts';
+import { type ExchangeLimits, Exchanger, type PeerRequest } from '../../client/exchange.ts';
 import { payloadBytes } from '../kernel/payloads.ts';
 import { hasAsOutput } from '../kernel/processes.ts';
+import { Lender } from './lender.ts';
 import { PART_BYTES, spoolError, TASKS_FORMAT } from './spool-tasks.ts';
 import type {
   SpooledBytes,
@@ -17,6 +18,13 @@ import type {
 
 /** It stays in the processor's cache between its two copies. */
 const PIECE_BYTES = 512 * 1024;
+/**
+ * Linux gives a write one block of memory of its size. Large free blocks are the ones that a virtual machine
+ * returns to its host, and they take several times as long to fill.
+ */
+const WRITE_MAX_BYTES = 64 * 1024;
+/** A shorter body is sent faster than it is lent. */
+const UNLENT_MAX_BYTES = 2 * 1024 * 1024;
 
 const { format, ca } = workerData as SpoolThreadData;
 if (format !== TASKS_FORMAT) throw new Error('the program has changed since the daemon started');
@@ -25,6 +33,7 @@ const exchanger = new Exchanger({ ca, connectionMaxCount: Infinity });
 const scratch = foldingMemory(PIECE_BYTES);
 /** Memory for the requests under way. */
 const spares: Buffer[] = [];
+let lender: Lender | undefined;
 
 const tasks: SpoolTasks = {
   write(fd, source, offset, length, question) {
@@ -39,8 +48,10 @@ const tasks: SpoolTasks = {
             ? payloadBytes(source, room)
             : source.subarray(at, at + room.length);
         crc = continueCrc32c(piece, crc);
-        for (let done = 0; done < piece.length;)
-          done += writeSync(fd, piece, done, piece.length - done, offset + at + done);
+        for (let done = 0; done < piece.length;) {
+          const count = Math.min(WRITE_MAX_BYTES, piece.length - done);
+          done += writeSync(fd, piece, done, count, offset + at + done);
+        }
       }
       return crc;
     };
@@ -53,21 +64,36 @@ const tasks: SpoolTasks = {
     return crc;
   },
 
-  async send(origin, request, bytes, waitMs) {
-    const memory = spares.pop() ?? Buffer.allocUnsafeSlow(PIECE_BYTES);
-    const pieces = piecesOf(bytes, memory);
-    const stream = { pieces, sizeBytes: (bytes.head?.length ?? 0) + bytes.length };
+  send({ origin, isLocal }, request, bytes, waitMs) {
     const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
-    try {
-      const result = await exchanger.sendForJson(origin, { ...request, stream }, limits);
-      spares.push(memory);
-      return result;
-    } finally {
-      // A refusal may come before the last piece, and the file may be closed after this task.
-      pieces.return();
-    }
+    const send = (loan?: string): Promise<unknown> => {
+      if (loan === undefined) return sendBytes(origin, request, bytes, limits);
+      const target = `${request.target}&loan=${loan}&length=${bytes.length}`;
+      return exchanger.sendForJson(origin, { ...request, target }, limits);
+    };
+    const lends = isLocal && !bytes.head && bytes.length > UNLENT_MAX_BYTES;
+    return lends ? (lender ??= new Lender()).send(origin, bytes, send) : send();
   },
 };
+
+async function sendBytes(
+  origin: string,
+  request: PeerRequest,
+  bytes: SpooledBytes,
+  limits: ExchangeLimits,
+): Promise<unknown> {
+  const memory = spares.pop() ?? Buffer.allocUnsafeSlow(PIECE_BYTES);
+  const pieces = piecesOf(bytes, memory);
+  const stream = { pieces, sizeBytes: (bytes.head?.length ?? 0) + bytes.length };
+  try {
+    const result = await exchanger.sendForJson(origin, { ...request, stream }, limits);
+    spares.push(memory);
+    return result;
+  } finally {
+    // A refusal may come before the last piece, and the file may be closed after this task.
+    pieces.return();
+  }
+}
 
 function* piecesOf(
   { head, fd, offset, length }: SpooledBytes,

@@ -7,7 +7,7 @@ import { RingloadError } from '../../base/errors.ts';
 import { formatSize } from '../../base/units.ts';
 import type { PeerRequest } from '../../client/exchange.ts';
 import type { Payload } from '../kernel/payloads.ts';
-import { type OutputQuestion, PART_BYTES, spoolError } from './spool-tasks.ts';
+import { type OutputQuestion, PART_BYTES, type Receiver, spoolError } from './spool-tasks.ts';
 import type { SpoolThreads } from './spool-threads.ts';
 
 export type WrittenBytes = Pick<Payload, 'source' | 'length'>;
@@ -15,7 +15,7 @@ export type WrittenBytes = Pick<Payload, 'source' | 'length'>;
 /** The body of a request. The peer refuses it if it has changed since its checksum was taken. */
 export interface SpooledBody {
   readonly crc: number;
-  send(origin: string, request: PeerRequest, waitMs: number): Promise<unknown>;
+  send(to: Receiver, request: PeerRequest, waitMs: number): Promise<unknown>;
 }
 
 export const COPY_BYTES = 1024 * 1024;
@@ -132,8 +132,8 @@ export class SpoolFile {
    */
   async bodyOf(offset: number, length: number, head?: Uint8Array): Promise<SpooledBody> {
     const bytes = { head, fd: this.#file.fd, offset, length };
-    const send: SpooledBody['send'] = (origin, request, waitMs) =>
-      this.#run('send', origin, request, bytes, waitMs);
+    const send: SpooledBody['send'] = (to, request, waitMs) =>
+      this.#run('send', to, request, bytes, waitMs);
     const known = head ? undefined : this.#sums.get(offset / PART_BYTES);
     if (known?.length === length) return { crc: known.crc, send };
     const crc = await this.#run('sum', bytes);

@@ -15,7 +15,7 @@ import type { WriteOutcome } from '../../contract/values.ts';
 import type { Peers } from '../../client/peers.ts';
 import { retried } from '../../client/retried.ts';
 import type { FuseSettings } from '../settings.ts';
-import { PART_BYTES } from './spool-tasks.ts';
+import { PART_BYTES, type Receiver } from './spool-tasks.ts';
 import type { SpooledBody } from './spool.ts';
 
 export interface WriteRequestsOptions {
@@ -119,12 +119,12 @@ export class WriteRequests {
     const waitMs = Math.ceil(this.#options.settings.timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
     const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
     let failure: RingloadError | undefined;
-    for (const origin of this.#origins()) {
+    for (const { origin, isLocal } of this.#receivers()) {
       onSend();
       try {
         return (await (spooled
           ? spooled.send(
-              origin,
+              { origin, isLocal },
               { ...request, headers: this.#exchanger.headersOf(request) },
               waitMs,
             )
@@ -145,7 +145,7 @@ export class WriteRequests {
   }
 
   /** The best first. Among equals the order is that of {@link Peers.status}: the named ones first. */
-  #origins(): string[] {
+  #receivers(): Receiver[] {
     const { peers, settings } = this.#options;
     const { protocol } = new URL(settings.peers[0] ?? '');
     return peers
@@ -153,10 +153,9 @@ export class WriteRequests {
       .map(({ address, isLocal, isReachable }) => {
         const origin = `${protocol}//${address}`;
         const failedAtMs = this.#failedAtMs.get(origin) ?? 0;
-        return { origin, failedAtMs, rank: 2 * Number(!isReachable) + Number(!isLocal) };
+        return { origin, isLocal, failedAtMs, rank: 2 * Number(!isReachable) + Number(!isLocal) };
       })
       .sort((a, b) => a.failedAtMs - b.failedAtMs || a.rank - b.rank)
-      .slice(0, PEER_MAX_COUNT)
-      .map(({ origin }) => origin);
+      .slice(0, PEER_MAX_COUNT);
   }
 }

@@ -40,6 +40,8 @@ export interface Body {
   readonly md5?: string | undefined;
   /** How the protocol has wrapped the bytes, for its `Unframe`. Absent: they are plain. */
   readonly framing?: unknown;
+  /** The bytes are those of this loan (`base/net/loans.ts`), and `bytes` is empty. */
+  readonly loan?: string | undefined;
 }
 
 /** The headers If-Match and If-None-Match, as the client has sent them. */

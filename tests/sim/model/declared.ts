@@ -72,6 +72,7 @@ type FieldOf<Name extends Drawn> = Exclude<
   'path' | Tabled<Name>
 >;
 
+const NO_SPOOL = { excuse: 'the model has no spool whose descriptor a peer could get' };
 const SENT = 'sent';
 const IN_PARTS = { excuse: 'the model copies only whole files' };
 const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
@@ -114,7 +115,13 @@ export const FIELDS: {
   'POST /v1/snapshots/release': { id: SENT, holder: SENT, start: ONE_HOST, hasFailed: ONE_HOST },
   'POST /v1/snapshots/tag': { id: SENT, tag: SENT },
   'POST /v1/snapshots/untag': { tag: SENT },
-  'PUT /v1/writes': { upload: SENT, part: SENT, crc32c: { excuse: 'no link damages bytes' } },
+  'PUT /v1/writes': {
+    upload: SENT,
+    part: SENT,
+    crc32c: { excuse: 'no link damages bytes' },
+    loan: NO_SPOOL,
+    length: NO_SPOOL,
+  },
   'POST /v1/writes/complete': { upload: SENT, etags: SENT },
   'POST /v1/writes/copy': {
     source: SENT,

@@ -2,7 +2,6 @@
  * What Node cannot do with a Unix socket on Linux: tell who is at its other end, and pass descriptors.
  * It needs the optional package `koffi`. No call waits.
  */
-import { closeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { SOCKET_PATH_BYTES, socketPathOf } from '../places.ts';
@@ -19,6 +18,8 @@ export interface LocalSockets {
   /** Whether the other end is still there, also if bytes of it are unread. */
   isOpen(fd: number): boolean;
   onReadable(fd: number, listener: () => void): { close(): void };
+  /** For the descriptors of these calls. In a thread, Node warns of closing one that it has not opened. */
+  close(fd: number): void;
 }
 
 interface Koffi {
@@ -59,6 +60,7 @@ function declare(koffi: Koffi): LocalSockets {
   const sendmsg = libc.func('long sendmsg(int, const void *, int)');
   const recvmsg = libc.func('long recvmsg(int, void *, int)');
   const poll = libc.func('int poll(void *, unsigned long, int)');
+  const close = libc.func('int close(int)');
   const polled = new Int32Array(new ArrayBuffer(8));
   const message = Buffer.allocUnsafeSlow(AT.fds + 4 * FD_MAX_COUNT).fill(0);
   const words = new BigUint64Array(message.buffer, 0, AT.fds / 8);
@@ -77,7 +79,7 @@ function declare(koffi: Koffi): LocalSockets {
       const fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
       if (fd < 0) return undefined;
       if (connect(fd, address, address.length) === 0) return fd;
-      closeSync(fd);
+      close(fd);
       return undefined;
     },
     userAt: (fd) => {
@@ -106,5 +108,6 @@ function declare(koffi: Koffi): LocalSockets {
       return poll(polled, 1, 0) === 0;
     },
     onReadable: (fd, listener) => koffi.node.poll(fd, { readable: true }, listener),
+    close: (fd) => void close(fd),
   };
 }

@@ -11,6 +11,7 @@ import {
   UNORDERED_HEADER,
 } from '../../../base/http/write-headers.ts';
 import { EARLIER_MAX_COUNT } from '../../../base/net/append.ts';
+import { LOAN } from '../../../base/net/loans.ts';
 import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-path.ts';
 import { isOverLoopback } from '../access/use.ts';
 import type { HttpContext } from '../context.ts';
@@ -104,12 +105,22 @@ export const WRITE_ROUTES = [
       path,
       ...ofPart,
       crc32c: z.string().optional().describe('of the body, in base64: other bytes are refused'),
+      loan: z
+        .string()
+        .regex(LOAN, 'must be 64 hex digits')
+        .optional()
+        .describe(
+          'in place of a body: the peer reads the bytes from the spool of a FUSE mount on its host. It needs `length` and `crc32c`',
+        ),
+      length: whole('must be a whole number from 1 on', 1)
+        .optional()
+        .describe('of the bytes of `loan`'),
     },
     output,
-    run: ({ path, crc32c, ...ofPart }, call) => {
+    run: ({ path, crc32c, loan, length, ...ofPart }, call) => {
       const { ctx } = call;
       const run = operationOn(call, path);
-      const [body, part] = [bodyOf(ctx, crc32c), partOf(ofPart)];
+      const [body, part] = [withLoan(bodyOf(ctx, crc32c), loan, length), partOf(ofPart)];
       const flags = {
         keep: keepOf(ctx),
         inherits: flagOf(ctx, INHERIT_HEADER),
@@ -331,6 +342,14 @@ function bodyOf(ctx: HttpContext, crc32c: string | undefined): Body {
   }
   const checksum = crc32c === undefined ? undefined : ({ name: 'crc32c', value: crc32c } as const);
   return { bytes: body ?? new Uint8Array(), sizeBytes: Number(length), checksum };
+}
+
+/** A file may change while the peer reads it, so a loan needs a checksum. */
+function withLoan(body: Body, loan: string | undefined, length: number | undefined): Body {
+  if (loan === undefined && length === undefined) return body;
+  if (loan === undefined || length === undefined || !body.checksum || body.sizeBytes > 0)
+    throw invalidArgument('the parameters loan and length go together, with crc32c and no body');
+  return { ...body, bytes: new Uint8Array(), sizeBytes: length, loan };
 }
 
 /** Without its upload, a part would replace the object. */

@@ -8,6 +8,9 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { invariant } from '../../../base/invariant.ts';
+import { storeQueueOf } from '../../../base/io/disk-queues.ts';
+import { CALL_MAX_MS, IoQueue } from '../../../base/io/io-queue.ts';
+import type { QueueMemory } from '../../../base/limits/queue-memory.ts';
 import { BodyReceiver } from '../../../load/fill/io/store-thread/body-blocks.ts';
 import { RemoteChunks } from '../../../load/fill/io/store-thread/chunk-port.ts';
 import type {
@@ -21,6 +24,7 @@ import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';
 import type { Body, WriteOptions, Writes, Written } from '../writes.ts';
 import type { WriteNotice } from '../../changes/write-order.ts';
+import { BorrowedBody } from './borrowed-body.ts';
 
 /** The operations whose arguments can be cloned. */
 type Plain = Exclude<keyof Writes, 'check' | 'collect' | 'write'>;
@@ -46,6 +50,7 @@ const NOTICE: CallName<
   Parameters<WriteNotice['end']>
 > = 'write-notice';
 const NO_PAUSE: CallName<number> = 'write-no-pause';
+const SPOOL_QUEUE: CallName<undefined, QueueMemory> = 'write-spool-queue';
 
 /** Further ones go to the store threads: the main thread needs its connections for listings too. */
 const OWN_MAX_COUNT = 16;
@@ -61,6 +66,7 @@ export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Wri
     return notice.end(...((await reply) ?? [true]));
   });
   thread.handle(NO_PAUSE, async (arrivedMs) => parts.notices.requireNoPause(arrivedMs));
+  thread.handle(SPOOL_QUEUE, () => Promise.resolve(storeQueueOf('a spool').memory));
   const run = <Name extends Plain>(
     name: Name,
     given: readonly unknown[],
@@ -97,10 +103,12 @@ export function spreadOf(path: string, { part }: Pick<WriteOptions, 'part'> = {}
 }
 
 /** What a store's writer knows of conditions and uploads is in its instances of the store threads. */
-function isSimple({ bytes }: Body, options: WriteOptions): boolean {
+function isSimple({ bytes, loan }: Body, options: WriteOptions): boolean {
   const { part, keep, ifMatch, ifNoneMatch, over } = options;
   const isConditional = [ifMatch, ifNoneMatch, over].some((each) => each !== undefined);
-  return bytes instanceof Uint8Array && !part && keep !== true && !isConditional;
+  return (
+    bytes instanceof Uint8Array && loan === undefined && !part && keep !== true && !isConditional
+  );
 }
 
 async function writeIn(
@@ -143,16 +151,22 @@ export function handleWrites(
       };
     },
   };
+  let spoolQueue: IoQueue | undefined;
+  const bytesOf = async ({ bytes, sizeBytes, loan }: BodyWrite['body']) => {
+    if (loan === undefined)
+      return bytes instanceof Uint8Array ? bytes : new BodyReceiver(bytes, sizeBytes);
+    spoolQueue ??= new IoQueue(await main.call(SPOOL_QUEUE, undefined).result, CALL_MAX_MS);
+    return BorrowedBody.open(loan, sizeBytes, spoolQueue);
+  };
   main.handle(WRITE, async ({ path, body, options }) => {
-    const bytes =
-      body.bytes instanceof Uint8Array ? body.bytes : new BodyReceiver(body.bytes, body.sizeBytes);
+    const bytes = await bytesOf(body);
     let isStored = false;
     try {
       const written = await (await open(notices)).write(path, { ...body, bytes }, options);
       isStored = true;
       return written;
     } finally {
-      if (bytes instanceof BodyReceiver) await bytes.close(isStored);
+      if (!(bytes instanceof Uint8Array)) await bytes.close(isStored);
     }
   });
   main.handle(OPERATION, async ({ name, given }, { emit }) => {

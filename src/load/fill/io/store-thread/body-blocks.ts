@@ -5,11 +5,11 @@
  * block is lent again only after that write has succeeded, or when the writer gives it back.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { KIB, MIB } from '../../../../base/units.ts';
+import { MIB } from '../../../../base/units.ts';
 import { ChunkReceiver, ChunkSender, GONE, WINDOW_BYTES } from './chunk-port.ts';
 import { pieceLenders } from '../../../../stores/store-writer.ts';
 
-const BLOCK_BYTES = 512 * KIB;
+export const BLOCK_BYTES = MIB;
 /** The bytes of a slow client wait no longer for the rest of their block. */
 const GATHER_MAX_MS = 50;
 /** The window, and the block that the sender fills. */
@@ -71,41 +71,64 @@ export class BodySender extends ChunkSender {
 let spares = new WeakRef<Uint8Array[]>([]);
 let heldCount = 0;
 
-export class BodyReceiver extends ChunkReceiver {
+/** The blocks that the pieces of one body are in. */
+export class HeldBlocks {
   readonly #spares = spares.deref() ?? [];
   readonly #held = new Set<Uint8Array>();
+  #isReused: boolean;
+
+  constructor(sizeBytes: number) {
+    spares = new WeakRef(this.#spares);
+    this.#isReused = sizeBytes <= REUSED_BODY_MAX_BYTES;
+  }
+
+  /** A free block of this thread, if it has one for this body. */
+  spare(): Uint8Array | undefined {
+    return this.#isReused ? this.#spares.pop() : undefined;
+  }
+
+  /** For a block that goes to the writer. */
+  hold(block: Uint8Array): void {
+    if (!this.#isReused || heldCount + this.#spares.length >= REUSED_MAX_COUNT) return;
+    this.#held.add(block);
+    heldCount++;
+    pieceLenders.set(block, () => {
+      if (!this.#held.delete(block)) return;
+      heldCount--;
+      this.#spares.push(block);
+    });
+  }
+
+  /** @param isStored nothing uses the pieces any more */
+  close(isStored: boolean): void {
+    this.#isReused = false;
+    heldCount -= this.#held.size;
+    if (isStored) this.#spares.push(...this.#held);
+    this.#held.clear();
+  }
+}
+
+export class BodyReceiver extends ChunkReceiver {
+  readonly #blocks: HeldBlocks;
   /** The sender has begun its first blocks before the first one is lent. */
   #unlentCount: number;
-  #isReused: boolean;
 
   constructor(port: MessagePort, sizeBytes: number) {
     super(port, GONE);
-    spares = new WeakRef(this.#spares);
-    this.#isReused = sizeBytes <= REUSED_BODY_MAX_BYTES;
+    this.#blocks = new HeldBlocks(sizeBytes);
     this.#unlentCount = Math.ceil(sizeBytes / BLOCK_BYTES) - AHEAD_COUNT;
   }
 
   /** @param isStored nothing uses the pieces any more */
   async close(isStored: boolean): Promise<void> {
-    const held = [...this.#held];
-    this.#held.clear();
-    this.#isReused = false;
-    heldCount -= held.length;
-    if (isStored) this.#spares.push(...held);
+    this.#blocks.close(isStored);
     await this.return();
   }
 
   protected override taken(chunk: Uint8Array): void {
-    if (!this.#isReused || chunk.length !== BLOCK_BYTES) return;
-    const spare = this.#unlentCount-- > 0 && this.#spares.pop();
+    if (chunk.length !== BLOCK_BYTES) return;
+    const spare = this.#unlentCount-- > 0 && this.#blocks.spare();
     if (spare) this.recycle(spare);
-    if (heldCount + this.#spares.length >= REUSED_MAX_COUNT) return;
-    this.#held.add(chunk);
-    heldCount++;
-    pieceLenders.set(chunk, () => {
-      if (!this.#held.delete(chunk)) return;
-      heldCount--;
-      this.#spares.push(chunk);
-    });
+    this.#blocks.hold(chunk);
   }
 }
