@@ -25,10 +25,14 @@ const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
 
 /** The numbers of system calls. `renames` are `rename` and `renameat`, which have no flags. */
 const CALLS = new Map([
-  ['x64', { renames: ['82', '264'], renameat2: '316', openat: '257' }],
-  ['arm64', { renames: ['38'], renameat2: '276', openat: '56' }],
+  [
+    'x64',
+    { renames: ['82', '264'], renameat2: '316', openat: '257', rmdir: '84', unlinkat: '263' },
+  ],
+  ['arm64', { renames: ['38'], renameat2: '276', openat: '56', rmdir: undefined, unlinkat: '35' }],
 ]).get(process.arch);
 const O_PATH = 0o1000_0000;
+const AT_REMOVEDIR = 0x200;
 const LOOK_MAX_COUNT = 3;
 
 const KILL = maskOf('SIGKILL');
@@ -66,6 +70,15 @@ export async function isInRename(threadId: number): Promise<boolean> {
 export async function isOpeningFile(threadId: number): Promise<boolean> {
   const [number = '', ...given] = await callOf(threadId);
   return number === CALLS?.openat && (Number(given[2]) & (constants.O_DIRECTORY | O_PATH)) === 0;
+}
+
+/** Whether the thread waits in the removal of a directory. Undefined if the daemon may not trace it. */
+export async function isRemovingDirectory(threadId: number): Promise<boolean | undefined> {
+  const [number = '', ...given] = await callOf(threadId);
+  if (!/^\d+$/.test(number)) return undefined;
+  return (
+    number === CALLS?.rmdir || (number === CALLS?.unlinkat && Number(given[2]) === AT_REMOVEDIR)
+  );
 }
 
 /** The number of the system call in which the thread waits, and its arguments. */

@@ -4,7 +4,8 @@
  *
  * A store has no directories, so `mkdir` stores an empty object whose key ends with a slash. A directory
  * without one would go with its last file. If that happens through this mount, it is marked in the table
- * and stays, until a file of the store takes its name.
+ * and stays, until a file of the store takes its name. An `rmdir` still finds the directory then, so a recursive
+ * removal can finish.
  */
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -13,6 +14,7 @@ import { entityTagOf } from '../../contract/conditions.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
+import { isRemovingDirectory } from '../kernel/processes.ts';
 import { shownName } from '../nodes/names.ts';
 import { directoryFacts, nameOf, type Node, type NodeFacts } from '../nodes/node-table.ts';
 import type { Page } from '../nodes/tree.ts';
@@ -41,8 +43,6 @@ import { claimName, linkFile, STAGING_NAME } from './renames/links.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
-/** So long after a removal below it, a directory keeps its name against a file: `rm -r` may come to it next. */
-const EMPTYING_MS = 1000;
 
 interface FolderParts {
   readonly drafts: Drafts;
@@ -63,6 +63,8 @@ export class WrittenFolder implements Overlay {
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** By path, when each of these was last kept. */
   readonly #keptMs = new BoundedMap<string, number>(REMEMBERED_MAX_COUNT);
+  /** By path, the thread that has last removed something below each of these. */
+  readonly #emptiers = new BoundedMap<string, number>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
   readonly #removed = new BoundedMap<string, true>(REMEMBERED_MAX_COUNT);
   readonly #locks: Locks | undefined;
@@ -92,7 +94,7 @@ export class WrittenFolder implements Overlay {
     const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
     if (found instanceof Draft) return { own: found };
     const own = this.#directories.get(path);
-    if (found && (found.node.isDirectory || !this.#isBeingEmptied(path))) {
+    if (found && (found.node.isDirectory || !own || !(await this.#isForRmdir(request, path)))) {
       this.#giveWay(found.node, askedAtMs);
       return { entry: found };
     }
@@ -210,7 +212,7 @@ export class WrittenFolder implements Overlay {
       this.#directories.delete(node.path);
       this.#removed.set(node.path, true);
       table.setKept(node, false);
-      this.#keep(parent);
+      this.#keep(parent, request.pid);
     });
   }
 
@@ -223,7 +225,7 @@ export class WrittenFolder implements Overlay {
       const draft = this.#drafts.at(path);
       await this.#drafts.remove(path, () => uploads.delete(path));
       this.#moveLocks({ parentId: parent.id, path }, () => draft?.id);
-      this.#keep(parent);
+      this.#keep(parent, request.pid);
     });
   }
 
@@ -392,9 +394,10 @@ export class WrittenFolder implements Overlay {
     return [...this.#directories.values()].filter(({ parentId }) => parentId === id);
   }
 
-  #isBeingEmptied(path: string): boolean {
-    const keptMs = this.#keptMs.get(path) ?? -Infinity;
-    return this.#directories.has(path) && performance.now() - keptMs < EMPTYING_MS;
+  /** If the daemon may not trace the program, the next lookup by the thread that has emptied it counts as one. */
+  async #isForRmdir({ pid }: FuseRequest, path: string): Promise<boolean> {
+    const isEmptier = this.#emptiers.get(path) === pid && this.#emptiers.delete(path);
+    return (await isRemovingDirectory(pid)) ?? isEmptier;
   }
 
   /** A directory has no name of its own any more if the store has since shown a file of that name. */
@@ -405,10 +408,14 @@ export class WrittenFolder implements Overlay {
     this.#parts.table.setKept(kept, false);
   }
 
-  /** A directory, and those above it, exist here even if the store has no file below them. */
-  #keep(directory: Node): void {
+  /**
+   * A directory, and those above it, exist here even if the store has no file below them.
+   * @param emptier the thread that has removed something in it
+   */
+  #keep(directory: Node, emptier?: number): void {
     for (let node = directory; node.id !== ROOT_ID; node = this.#parts.table.get(node.parentId)) {
       this.#keptMs.set(node.path, performance.now());
+      if (emptier !== undefined) this.#emptiers.set(node.path, emptier);
       if (this.#directories.has(node.path) || !node.path.endsWith(`/${nameOf(node)}`)) continue;
       this.#directories.set(node.path, node);
       this.#parts.table.setKept(node, true);

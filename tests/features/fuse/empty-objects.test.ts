@@ -1,8 +1,15 @@
 /** Directories beside empty objects of their names, as some tools leave them. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { PROOF_MS } from '../../../src/fuse/nodes/live-directories.ts';
 import { shownName } from '../../../src/fuse/nodes/names.ts';
-import { Folder } from '../../fuse/folder.ts';
+import { Folder, lacks } from '../../fuse/folder.ts';
 import { forEachAtOnce } from '../../../src/base/limits/work-limit.ts';
-import { cluster, further, peer, store, withFuse, writable } from './cluster.ts';
+import { directWeed } from '../../support/direct-store.ts';
+import { requires } from '../../support/requires.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { cluster, further, peer, store, weed, withFuse, writable } from './cluster.ts';
 
 const EMPTY = Buffer.alloc(0);
 
@@ -67,3 +74,35 @@ withFuse(
     t.is(await folder.sh('ls "$M"; cat "$M/hid"'), 'hid\ncolleague');
   },
 );
+
+/** Without that capability, the daemon cannot see the system call of a program that is not dumpable. */
+const UNTRACED = ['setpriv', '--bounding-set', '-sys_ptrace', '--inh-caps', '-sys_ptrace'];
+
+for (const [kind, prefix] of Object.entries({ traced: [], untraced: UNTRACED })) {
+  const hasPrefix = prefix.length === 0 || (process.getuid?.() === 0 && !lacks('setpriv'));
+  (hasPrefix ? withFuse : requires('root and setpriv'))(
+    `empty objects: an emptied directory keeps its name only for its rmdir, however late (${kind})`,
+    async (t) => {
+      const [direct, root] = [directWeed(weed), `live/emptied-${kind}`];
+      for (const name of ['removed', 'read']) await direct.put(`${root}/${name}/x`, 'x');
+      await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write'], { prefix });
+      const source = `
+import ctypes, os, time
+PR_SET_DUMPABLE = 4; ctypes.CDLL(None).prctl(PR_SET_DUMPABLE, 0); os.chdir(os.environ['M'])
+for name in 'removed', 'read': os.unlink(name + '/x')
+open(os.environ['T'] + '/emptied', 'w')
+while not os.path.exists(os.environ['T'] + '/go'): time.sleep(0.02)
+${kind === 'traced' ? "assert os.system('rmdir removed') == 0" : "os.rmdir('removed')"}`;
+      const removing = folder.try('python3 -c "$SOURCE"', { env: { SOURCE: source } });
+      await waitFor(() => existsSync(join(folder.scratch, 'emptied')), { what: 'the unlinks' });
+      for (const name of ['removed', 'read']) {
+        await direct.delete(`${root}/${name}/`);
+        await direct.put(`${root}/${name}`, 'colleague');
+      }
+      await delay(PROOF_MS + 200);
+      t.is(await folder.sh('cat "$M/read"; touch "$T/go"'), 'colleague');
+      t.like(await removing, { code: 0, stderr: '' });
+      t.is(await folder.sh('cat "$M/removed"'), 'colleague');
+    },
+  );
+}
