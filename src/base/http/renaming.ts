@@ -5,3 +5,14 @@ import { toRingloadError } from '../errors.ts';
 export function isRenaming(thrown: unknown): boolean {
   return toRingloadError(thrown).details['isRenaming'] === true;
 }
+
+/** For a client that cannot be told to wait: repeats a read as long as a rename that holds it up makes progress. */
+export async function afterRenames<T>(read: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await read();
+    } catch (thrown) {
+      if (!isRenaming(thrown)) throw thrown;
+    }
+  }
+}

@@ -1,6 +1,7 @@
 /** GetObject, HeadObject and ListObjects, with their errors. `service.ts` gets all other requests. */
 import { namesVersion, parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap } from '../../base/http/header-map.ts';
+import { afterRenames } from '../../base/http/renaming.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type {
@@ -103,6 +104,7 @@ class ObjectRequest implements FileRequest, FoundResponder {
   readonly range: RangeSpec | undefined;
   readonly isHead: boolean;
   readonly needsMainThread: boolean;
+  readonly awaitsRenames = true;
   readonly found: FoundResponder = this;
   readonly #asker: Asker;
   readonly #call: ObjectCall;
@@ -149,7 +151,7 @@ function listingOf(asker: Asker, target: Target, bucket: Bucket): ListingRequest
   return {
     principal,
     list: (names) =>
-      listObjects(names, seen, target).then(
+      afterRenames(() => listObjects(names, seen, target)).then(
         ({ status, headers, body }) => withCommonHeaders({ status, headers, bytes: body }),
         (thrown: unknown) => refusalOf(asker, thrown),
       ),

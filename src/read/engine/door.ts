@@ -52,6 +52,8 @@ export interface FileRequest {
   readonly needsMainThread?: boolean;
   /** The response has the attributes of the file, so the main thread sends them along with the record. */
   readonly needsAttributes?: boolean;
+  /** Its client cannot be told that a rename makes progress, so the request itself waits for the end. */
+  readonly awaitsRenames?: boolean;
   /** The version that a route has found, within the rights of the principal. `path` is for further attempts. */
   readonly given?: MarkedFile | undefined;
   /**

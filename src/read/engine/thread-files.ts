@@ -55,6 +55,7 @@ import {
   type Within,
 } from './served-file.ts';
 import { storePlanOf } from './store-plan.ts';
+import { afterRenames } from '../../base/http/renaming.ts';
 import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 export interface ThreadFilesOptions extends FirstTryOptions {
@@ -172,11 +173,12 @@ export class ThreadFiles {
     const { path } = request;
     if (failure) waits.fail(path, withoutInternals(failure));
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
+    const find = () => findFor(request, main);
     let isUnsure = false;
     try {
       const { found, skipsCaches, atStore }: FoundForThread = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
-        : await findFor(request, main);
+        : await (request.awaitsRenames === true ? afterRenames(find) : find());
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       isUnsure = found.isUnsure === true;
       const store: StoreFacts = atStore

@@ -46,7 +46,7 @@ for (const [kind, key] of Object.entries({ through: 'chunks', live: 'live/chunks
 }
 
 withFuse(
-  'S3: renames outlast the timeout and a late error, and other mounts wait for them',
+  'S3: renames outlast the timeout and a late error, and other mounts and S3 clients wait for them',
   async (t) => {
     const store = directWeed(weed);
     for (const key of ['a/tmp/weights', 'b/model.tmp']) await store.put(`slow/${key}`, key);
@@ -70,8 +70,15 @@ withFuse(
     ];
     await waitFor(() => held.size === 3, { what: 'the copies' });
     const waiting = [other.try('ls "$M/a/step"'), writer.try('rm "$M/late"')];
+    const atPort = async (target: string): Promise<string> => {
+      const response = await fetch(`${cluster.peers[1]!.s3Url}/demo${target}`);
+      return `${response.status} ${await response.text()}`;
+    };
+    const [read, keys] = [atPort('/slow/a/step/weights'), atPort('?prefix=slow/a/step/')];
     await delay(TIMEOUT_MS + 1000);
     release();
+    t.is(await read, '200 a/tmp/weights');
+    t.regex(await keys, /^200 .*step\/late<.*step\/weights</s);
     const [listed, ...ended] = await Promise.all([...waiting, ...renames]);
     t.like(listed, { code: 0, stdout: 'late\nweights\n' });
     t.deepEqual(
