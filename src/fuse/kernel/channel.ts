@@ -238,8 +238,8 @@ export class Channel {
   }
 
   /** Frees memory. Like a store, that may wait for a request, so changes do not queue behind it. */
-  async dropPages(nodeId: number, offset: number, length: number): Promise<void> {
-    await this.#storer.write([notifications.dropPages(nodeId, offset, length)]);
+  dropPages(nodeId: number, offset: number, length: number): void {
+    this.#storer.offer(notifications.dropPages(nodeId, offset, length));
   }
 
   #readTurn(): void {

@@ -76,12 +76,22 @@ export class Notifier {
   write(heads: readonly Buffer[], bodies: readonly Uint8Array[] = []): Promise<readonly boolean[]> {
     return this.#pool.pickLoaded().write(Buffer.concat(heads), bodies);
   }
+
+  /** For a message whose loss does no harm. */
+  offer(head: Buffer): void {
+    try {
+      this.#pool.pickLoaded().offer(head);
+    } catch {
+      // No thread can start.
+    }
+  }
 }
 
 class NotifyingThread implements PoolThread {
   loading: Promise<void> | undefined;
   readonly #worker: Worker;
-  readonly #waiting: ((taken: readonly boolean[]) => void)[] = [];
+  /** Undefined for an offer. */
+  readonly #waiting: (((taken: readonly boolean[]) => void) | undefined)[] = [];
 
   constructor(worker: Worker) {
     this.#worker = worker;
@@ -104,8 +114,14 @@ class NotifyingThread implements PoolThread {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
+  offer(head: Buffer): void {
+    this.#worker.postMessage({ heads: head, bodies: [] });
+    this.#waiting.push(undefined);
+  }
+
   /** The kernel may have missed a change. That ends the daemon, whose successor has all names looked up again. */
   ended(): void {
-    if (this.taskCount > 0) throw new Error('a thread has ended with unwritten notifications');
+    if (this.#waiting.some(Boolean))
+      throw new Error('a thread has ended with unwritten notifications');
   }
 }

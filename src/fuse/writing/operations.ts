@@ -127,10 +127,10 @@ export function startWriting(
       : reading[OP.READ]?.(request, body);
   };
   /** The spool has the bytes too. Without this, a checkpoint would be in the page cache twice. */
-  const dropPagesBehind = (draft: Draft, from: number, end: number): Promise<void> | undefined => {
+  const dropPagesBehind = (draft: Draft, from: number, end: number): void => {
     const reachedAt = end - (end % DROPPED_BYTES);
-    if (reachedAt <= from) return undefined;
-    return parts.channel.dropPages(draft.id, reachedAt - DROPPED_BYTES, DROPPED_BYTES);
+    if (reachedAt > from)
+      parts.channel.dropPages(draft.id, reachedAt - DROPPED_BYTES, DROPPED_BYTES);
   };
   const lock: Operation = (request, body) => {
     const [owner, type] = [body.readBigUInt64LE(8), body.readUInt32LE(32)];
@@ -197,7 +197,7 @@ export function startWriting(
         payload.release();
       }
       if (!isMapped && !appends && (flags & constants.O_WRONLY) !== 0)
-        void dropPagesBehind(draft, offset, offset + payload.length);
+        dropPagesBehind(draft, offset, offset + payload.length);
     }, refuse),
     [OP.FSYNC]: ofDraft(async (draft, request) => {
       await draft.sync();
