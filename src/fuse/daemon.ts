@@ -240,8 +240,12 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
   const operations = followers.over(writing?.operations ?? readingOperations(parts));
+  const overlay = writing?.overlay;
   channel.serve(
-    offers.over(operations, { followers, ...(writing && { overlay: writing.overlay }) }),
+    offers.over(operations, {
+      attributesOf: (node) => followers.shown(node, overlay?.attributesOf(node) ?? node),
+      hasOwn: (node) => overlay?.hasOwn(node) === true,
+    }),
   );
   let isStopping = false;
   const stop = (): void => {

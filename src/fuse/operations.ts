@@ -168,11 +168,7 @@ export function readingOperations(parts: ReadingParts): Operations {
   };
 }
 
-/** What the kernel gets with a name. */
-export function shown(
-  { overlay, followers }: Pick<ReadingParts, 'overlay' | 'followers'>,
-  { node }: Pick<Entry, 'node'>,
-): Attributes {
+function shown({ overlay, followers }: ReadingParts, { node }: Pick<Entry, 'node'>): Attributes {
   return followers.shown(node, overlay?.attributesOf(node) ?? node);
 }
 

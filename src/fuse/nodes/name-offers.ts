@@ -9,6 +9,7 @@
 import { ERRNO, type FuseRequest, type Operation, type Operations } from '../kernel/channel.ts';
 import type { ListedRange, Lister } from '../kernel/lister.ts';
 import {
+  type Attributes,
   attributesResponse,
   DirectoryResponse,
   entryResponse,
@@ -17,7 +18,6 @@ import {
   readU64,
   ROOT_ID,
 } from '../kernel/protocol.ts';
-import { type ReadingParts, shown } from '../operations.ts';
 import type { Counters, FuseSettings } from '../settings.ts';
 import type { LoadedNames } from './loaded-names.ts';
 import { nameOf, type Node, type NodeTable } from './node-table.ts';
@@ -30,7 +30,12 @@ export interface NameOffersOptions {
   readonly counters: Counters;
 }
 
-type Showing = Pick<ReadingParts, 'overlay' | 'followers'>;
+interface Showing {
+  /** What the kernel gets with the name of a node. */
+  attributesOf(node: Node): Attributes;
+  /** Whether this mount writes a file of that name, or has written one. */
+  hasOwn(node: Node): boolean;
+}
 
 /** The offset of the first node of an offer. Those of a listing are below 2^32. */
 const FIRST_OFFSET = 2 ** 40;
@@ -81,11 +86,11 @@ export class NameOffers {
         const known = names.find(request.nodeId, readName(body));
         // After any other error, older kernels drop the name.
         if (known?.node.isDirectory !== true) request.fail(ERRNO.ENOMEM);
-        else request.respond(entryResponse(shown(showing, known), settings, Infinity));
+        else request.respond(entryResponse(showing.attributesOf(known.node), settings, Infinity));
       }),
       [OP.GETATTR]: ofLister(OP.GETATTR, (request) => {
         const node = table.get(request.nodeId);
-        request.respond(attributesResponse(shown(showing, { node }), settings));
+        request.respond(attributesResponse(showing.attributesOf(node), settings));
       }),
       // By its offset, because the request may be that of an earlier daemon's thread.
       [OP.READDIRPLUS]: (request, body) =>
@@ -101,8 +106,8 @@ export class NameOffers {
     for (let offset = readU64(body, 8); ; offset++) {
       const node = this.#offered[offset - FIRST_OFFSET];
       if (node?.parentId !== request.nodeId) break;
-      if (!names.has(node) || showing.overlay?.hasOwn(node) === true) continue;
-      if (!response.add(nameOf(node), shown(showing, { node }), offset + 1, Infinity)) break;
+      if (!names.has(node) || showing.hasOwn(node)) continue;
+      if (!response.add(nameOf(node), showing.attributesOf(node), offset + 1, Infinity)) break;
       this.#taken.push(node);
     }
     request.respond(response.bytes);
