@@ -214,11 +214,13 @@ function commitOf({ reservation, result, trail, urgency }: Fill): Promise<void> 
   }
 }
 
-function outcomeOf({ request: { key, lengthBytes, job }, reservation, result }: Fill): LoadOutcome {
+function outcomeOf({ request, reservation, result, source }: Fill): LoadOutcome {
+  const { key, lengthBytes, job } = request;
   invariant(result, 'a stored fill has a result');
   const { crc32c, sum, isChecked, attributes } = result;
   const digest = reservation?.digest;
   const segment =
     job === undefined ? { key, lengthBytes, crc32c } : { key, lengthBytes, crc32c, loadedBy: job };
-  return { segment, filled: true, own: true, digest, sum, isChecked, attributes };
+  const isCopied = source.kind === 'peer';
+  return { segment, filled: true, own: true, digest, sum, isChecked, isCopied, attributes };
 }

@@ -91,6 +91,8 @@ export interface LoadOutcome {
   readonly sum?: string | undefined;
   /** The segment is a whole object and matched the checksum of its under store. */
   readonly isChecked?: boolean | undefined;
+  /** The fill has taken the bytes from a peer. */
+  readonly isCopied?: boolean | undefined;
   /**
    * Attributes of the object, from the under store. Present when the fill read the object's first
    * bytes.

@@ -142,6 +142,8 @@ export interface TaskResult {
   readonly sum?: string;
   /** The segment is the whole file and matched the checksum that came with it. */
   readonly isChecked?: boolean;
+  /** A task that could have fetched the segment has found it on a peer. Older peers do not tell. */
+  readonly isCopied?: true;
   /** As the file's record has it, if the task stored one. */
   readonly comparison?: string;
   /** Further properties of the object that the other homes of its record do not know yet. */

@@ -26,6 +26,7 @@ export function segmentResultOf(
   if (isReplacing) result.isReplacing = true;
   result.digest = digestOf(outcome);
   if (outcome.isChecked === true) result.isChecked = true;
+  if (outcome.isCopied === true && !task.copy) result.isCopied = true;
   if (record.attributes && areAttributesNews(batch, done)) result.attributes = record.attributes;
   return result;
 }

@@ -525,6 +525,7 @@ export class RunWorld {
     }
     const name = segmentName(file, task.index);
     if (file.isRefetched === true) owner.segments.delete(name);
+    const [wasThere, fetchCount] = [owner.segments.has(name), this.fetches.get(name)];
     for (let tries = 0; !owner.segments.has(name) && tries < 3; tries += 1) {
       const running = owner.fills.get(name);
       if (running) {
@@ -549,6 +550,9 @@ export class RunWorld {
     const status = segment.loadedBy === batch.jobId ? 'loaded' : 'resident';
     const told = {
       ...(task.record && this.#putRecord(owner, batch, file)),
+      ...(!wasThere &&
+        !task.copy &&
+        this.fetches.get(name) === fetchCount && { isCopied: true as const }),
       // Of copies only CRC32C is known without reading them.
       ...(file.sum !== undefined &&
         (!task.copy || file.sum === 'crc32c') && {

@@ -76,6 +76,8 @@ export interface PassFile {
   failure?: FileFailure;
   /** Whether this job stored any of the file's segments. */
   loaded: boolean;
+  /** Some of its bytes have come from the store, and not only from other peers. */
+  isFetched: boolean;
   /** Of the request for the checksum of this version. */
   checksumState: 'unasked' | 'known' | 'failed';
   /** Set when the under store has a checksum of the whole file. */
@@ -138,6 +140,7 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
     settled: false,
     merged: false,
     loaded: false,
+    isFetched: false,
     checksumState: 'unasked',
     check: undefined,
     hashCheck: undefined,

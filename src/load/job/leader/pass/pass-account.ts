@@ -13,7 +13,7 @@ import { CORRUPT } from '../../../../cache/file-catalog.ts';
 import { countedOf, type PassFile, type FileWindow } from './file-window.ts';
 import { InventorySum } from '../progress/counters.ts';
 import type { TaskResult } from '../../protocol.ts';
-import type { PassTask, Unit } from '../tasks/unit.ts';
+import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
 
 export interface AccountOptions {
   readonly segmentSizeBytes: number;
@@ -40,7 +40,8 @@ export class PassAccount {
   }
 
   /** `task.owner` holds the unit. True when the owner acknowledges it for the first time. */
-  takeStored({ unit, owner, kind }: PassTask, result: TaskResult): boolean {
+  takeStored(task: PassTask, result: TaskResult): boolean {
+    const { unit, owner, kind } = task;
     if (unit.acknowledged.includes(owner)) return false;
     unit.acknowledged = [...unit.acknowledged, owner];
     if (result.digest !== undefined) {
@@ -55,6 +56,7 @@ export class PassAccount {
     if (!whole.hasRecords && result.recordDigest !== undefined)
       whole.addRecord(result.recordDigest);
     this.#countStored(unit, result.status === 'loaded', kind === 'relay');
+    unit.file.isFetched ||= result.status === 'loaded' && isFirstCopy(task) && !result.isCopied;
     this.#noteChecks(unit, result);
     const { attributes } = result;
     if (attributes) unit.file.object = withAttributes(unit.file.object, attributes);
@@ -120,6 +122,7 @@ export class PassAccount {
     file.openedCount = 0;
     file.settledCount = 0;
     file.loaded = false;
+    file.isFetched = false;
     file.whole = undefined;
     // Segments of the old version stay leased. The record of the old version is replaced by the new
     // one.
@@ -147,6 +150,8 @@ export class PassAccount {
     if (!this.#options.countsChecks || file.object.sizeBytes === 0) return;
     if (file.failure || isLeftOut || !(file.loaded || file.hashCheck)) return;
     if (file.isChecked) counted.checkedFiles = 1;
+    // What was only copied between peers was compared, if at all, by the load that has fetched it.
+    else if (!file.isFetched && !file.hashCheck) return;
     else if (file.check || file.checksumState === 'failed') counted.missedCheckFiles = 1;
     else if (!isOwnFile(file.object.path)) counted.uncheckedFiles = 1;
   }
