@@ -343,13 +343,14 @@ export class PeerCaller {
   }
 
   /**
-   * Shows a message once per peer and kind of failure, and a failure of the store only once. When there is only one peer and it cannot be
-   * reached, the final error is enough.
+   * Shows a message once per peer and kind of failure, unless the final error is enough: when there is only one peer
+   * and it cannot be reached, or when the next peer is asked about the same store.
    */
   #notice(origin: string, error: RingloadError): void {
     const isLone = this.#peers.order().length === 1;
     if (isLone && error.details['httpStatus'] === undefined) return;
-    const key = error.code.startsWith('ufs_') ? error.code : `${origin} ${error.code}`;
+    if (!isLone && error.code.startsWith('ufs_')) return;
+    const key = `${origin} ${error.code}`;
     if (this.#noticed.has(key)) return;
     this.#noticed.add(key);
     const text = describeFailure(origin, error);

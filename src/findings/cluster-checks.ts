@@ -94,7 +94,7 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
       : 'only two peers vote, so loads stop if either fails';
   const remedy =
     members.length < 3
-      ? `run three peers: start the others with --join ${leader.address}`
+      ? `start ${members.length === 2 ? 'a third peer' : 'two more peers'} with --join ${leader.address}`
       : 'keep three peers running, with raft.maxVoters at 3 or more';
   return [hint(CLUSTER, text, remedy), ...results];
 }
@@ -237,7 +237,9 @@ function checkLosses({
     .filter(({ path }) => !keptPaths.some((it) => it.path === path && !it.snapshot))
     .map((loss) => ({ ...note('loads', lossText(loss), 'load the path again'), path: loss.path }));
   const open = 'members have gone, and the loaded paths are not yet checked for lost files';
-  return lossesUncounted ? [...results, hint('loads', open)] : results;
+  return lossesUncounted
+    ? [...results, hint('loads', open, "'ringload cache check PATH' checks one now")]
+    : results;
 }
 
 function checkWeights({ members }: ClusterView): readonly CheckResult[] {

@@ -18,7 +18,7 @@ import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { PathLoad } from '../load/job/report/path-load.ts';
 import { CLUSTER, hint, note } from './check.ts';
 import { checkCluster, checkReports } from './cluster-checks.ts';
-import { checkSchedules } from './schedule-checks.ts';
+import { checkSchedules, SCHEDULE } from './schedule-checks.ts';
 
 export interface Finding extends CheckResult {
   /** Addresses of the peers that have this result; `cluster`, or `here` for the machine of the command. */
@@ -80,8 +80,9 @@ export function findingsOf({
       at: [...new Set(merged.get(name)?.at.concat(found.at) ?? found.at)],
     });
   }
-  const rankOf = ({ level, isHint }: CheckResult): number =>
-    LEVELS.indexOf(level) + (isHint ? 0.5 : 0);
+  // What is wrong with a schedule is mostly the effect of another finding.
+  const rankOf = ({ level, isHint, subject }: CheckResult): number =>
+    LEVELS.indexOf(level) + (isHint ? 0.5 : subject === SCHEDULE ? 0.25 : 0);
   return [...merged.values()].sort((a, b) => rankOf(a) - rankOf(b));
 }
 

@@ -46,7 +46,7 @@ export async function judge(
   if (typeof activity === 'string')
     return { cause: 'unknown', sentence: `${name} does not respond.` };
   const [cause, text, advice] = await reasonOf({ ...station, activity }, around);
-  const who = around.isPast && station.kind === 'fuse' ? `the program at ${name}` : name;
+  const who = around.isPast && station.kind === 'fuse' ? `the program that uses ${name}` : name;
   const remedy = around.isPast ? afterRun(advice) : advice;
   return { cause, sentence: `${who} ${text}${sentenceEndOf(remedy)}`, ...(remedy && { remedy }) };
 }
@@ -78,7 +78,7 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
     ];
   const program = kind === 'fuse' ? 'the program itself' : 'the program, or its link to this peer,';
   const pace =
-    around.isPast && kind === 'fuse' ? 'data was not its limit' : `${program} sets the pace`;
+    around.isPast && kind === 'fuse' ? 'data was not its bottleneck' : `${program} sets the pace`;
   if (!isWaiting) return ['program', `${waits}: ${pace}`];
   const [read] = entriesOf(activity, 'read');
   // A peer cannot tell whether a program waits for an upload, so its readers come first.

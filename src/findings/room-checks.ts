@@ -10,7 +10,7 @@ import { isAtOrBelow } from '../stores/path.ts';
 
 type Room = Pick<Usage, 'room' | 'unread'>;
 
-export const UNREAD_TITLE = `the largest snapshots that nobody has read in the last ${String(UNREAD_DAYS)} days, or since they were made`;
+export const UNREAD_TITLE = `the largest snapshots that nobody has read yet, or for ${String(UNREAD_DAYS)} days`;
 
 export function removalOf({ path }: UnreadSnapshots): string {
   return `ringload snapshot remove ${shellWord(path)} --all`;
@@ -20,10 +20,10 @@ export function removalOf({ path }: UnreadSnapshots): string {
 function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
   const [first] = unread;
   if (first) {
-    const unreadFor = first.lastReadAtMs
-      ? `in the last ${String(UNREAD_DAYS)} days`
-      : 'since they were made';
-    return `if nobody needs the snapshots of ${first.path} (${formatSize(first.bytes)} with all copies, not read ${unreadFor}), run: ${removalOf(first)}`;
+    const taken = `the snapshots of ${first.path} take ${formatSize(first.bytes)} with all copies`;
+    return first.lastReadAtMs
+      ? `${taken}, and nobody has read them for ${String(UNREAD_DAYS)} days; to remove them, run: ${removalOf(first)}`
+      : `${taken}, and may be waiting for their first job; ask whoever has loaded them before you run: ${removalOf(first)}`;
   }
   return room && room.snapshotBytes > 0
     ? `find a path that nobody needs with 'ringload cache usage', and remove it with 'ringload snapshot remove PATH --all' (and 'ringload cache unpin PATH', if it is pinned)`

@@ -3,7 +3,7 @@ import { shellWord } from '../base/text/shell-word.ts';
 import type { CheckResult, ScheduleStatus } from '../contract/values.ts';
 import { hint, note, ok, wrong } from './check.ts';
 
-const SCHEDULE = 'schedule';
+export const SCHEDULE = 'schedule';
 
 export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
   const results = schedules.flatMap((schedule) =>
@@ -24,8 +24,8 @@ function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): C
         'when the cause is fixed, the next run catches up',
       ]
     : [delay, `'ringload job status ${shellWord(path)}' shows what the run does`];
-  if (behind) return [wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy)];
-  return failure ? [note(SCHEDULE, `${path}: ${reason}`, remedy)] : [];
+  if (behind) return [wrong(SCHEDULE, `the schedule of ${path} is behind: ${reason}`, remedy)];
+  return failure ? [note(SCHEDULE, `the schedule of ${path}: ${reason}`, remedy)] : [];
 }
 
 /** For a schedule that a rollback has paused. */

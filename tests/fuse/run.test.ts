@@ -60,7 +60,10 @@ further('run: two jobs share a host, not their data; signals are for the command
   t.is((await first.exited).code, 7, first.logs());
   t.regex(first.logs(), /^same$/m);
   t.notRegex(first.logs(), /Debugger|ringload:[^]*ringload:/);
-  t.regex(first.logs(), /\nringload: the program at \S+:\/\S+ waited \d+% of the time: .*\n?$/);
+  t.regex(
+    first.logs(),
+    /\nringload: the program that uses \S+:\/\S+ waited \d+% of the time: .*\n?$/,
+  );
   await site.untilClean();
 
   // The kept cache spares the store. Then all processes are killed, and the next job cleans up.

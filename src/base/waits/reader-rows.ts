@@ -52,5 +52,8 @@ export function headlineOf(rows: readonly ReaderRow[]): string {
     return `It is not known whether anybody waits: ${unheard.sentence}${others}`;
   }
   const reading = rows.find(({ cause }) => cause === 'program');
+  // A peer does not see its clients wait, and they may have ended.
+  if (reading && reading.kind !== 'fuse')
+    return `Nobody waits for data. Programs have lately read through ${reading.name}.`;
   return `Nobody waits for data. ${reading?.sentence ?? 'No reads reach Ringload.'}`;
 }

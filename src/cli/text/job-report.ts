@@ -68,7 +68,7 @@ function workFields(status: JobStatus): (Field | false)[] {
     return [];
   const { bytesPerSecond: speed } = averageRates(status);
   const limit = bottleneckText(status) ?? (status.state === 'RUNNING' ? 'not known' : undefined);
-  const stored = `${formatSize(counters.replicaBytes)} more, to have ${copiesText(status)}`;
+  const stored = `${formatSize(counters.replicaBytes)} added to the caches, for ${copiesText(status)}`;
   return [
     ['files', filesText(status)],
     removedField(counters),
@@ -288,7 +288,7 @@ function peerTable({ peers, state }: JobStatus): string[] {
       [
         'PEER',
         '>SEGMENTS',
-        '>STORED',
+        '>ADDED',
         '>FROM STORE',
         '>FROM PEERS',
         ...(isActive(state) ? ['>IN FLIGHT'] : []),

@@ -63,7 +63,7 @@ export function failureSummaryLines(status: JobStatus, peerFlag: string): string
   const name = printable(loadedText(spec));
   const result = spec.snapshot
     ? `No snapshot of ${name} was made`
-    : `The load of ${name} has not succeeded`;
+    : `The load of ${name} has failed`;
   const fields: (Field | false)[] = [
     ['reason', `${printable(reason)} (${code})`],
     remedy !== undefined && ['to do', printable(withPeer(remedy, peerFlag))],
@@ -72,7 +72,7 @@ export function failureSummaryLines(status: JobStatus, peerFlag: string): string
   ];
   const lines = fieldLines(fields).map((line) => `  ${line}`);
   const others = !spec.snapshot && status.listingDone ? ', and the others are cached' : '';
-  return [extent === undefined ? result : `${result}: ${extent}${others}`, ...lines];
+  return [extent === undefined ? result : `${result} (${extent}${others})`, ...lines];
 }
 
 function headline(status: JobStatus, files: number): string {
@@ -88,12 +88,13 @@ function headline(status: JobStatus, files: number): string {
 }
 
 function tookText(status: JobStatus): string {
-  const { loadedFiles, skippedFiles, skippedBytes } = status.counters;
+  const { loadedFiles, skippedFiles, skippedBytes, ufsBytes } = status.counters;
   const { bytesPerSecond } = averageRates(status);
   const rate = bytesPerSecond === undefined ? '' : ` at ${formatRate(bytesPerSecond)}`;
   const took = `${formatDuration(status.elapsedMs)}${rate}`;
-  if (skippedFiles === 0)
-    return skippedBytes > 0 ? `${took}; ${formatSize(skippedBytes)} was cached already` : took;
+  if (skippedFiles === 0 && skippedBytes > 0)
+    return `${formatDuration(status.elapsedMs)}; ${formatSize(ufsBytes)} came from the store, and the rest from the caches`;
+  if (skippedFiles === 0) return took;
   const cached =
     loadedFiles === 0 ? 'everything was' : plural(skippedFiles, 'file was', 'files were');
   return `${took}; ${cached} cached already`;

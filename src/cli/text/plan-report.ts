@@ -11,6 +11,7 @@ import {
   printable,
   tableLines,
 } from './format.ts';
+import { MORE_ROOM } from '../../findings/check.ts';
 import { changedCountOf, changeLine, changesText } from './file-changes.ts';
 import { caveatFields, countsText, failureLines, pathField, removedField } from './job-report.ts';
 
@@ -20,7 +21,7 @@ export function planReportLines(plan: LoadPlan): string[] {
   return [
     ...fieldLines(fields(plan)),
     ...exampleLines(plan),
-    ...peerTable(plan.peers),
+    ...(lacksRoom(plan) ? lackTable(plan.peers) : peerTable(plan.peers)),
     ...evictionTable(plan.evictions),
     ...failedLines(plan),
   ];
@@ -33,6 +34,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
   return [
     ['fits', fits ? 'yes' : 'no, so the load would fail'],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
+    lacksRoom(plan) && ['to do', `${MORE_ROOM}, or load fewer files`],
     ...caveatFields(plan),
     pathField(spec),
     plan.changes !== undefined && ['for readers', changesText(plan.changes)],
@@ -91,13 +93,26 @@ function timeText({ minMs, maxMs, jobs }: NonNullable<LoadPlan['time']>): string
   return `${formatDurationRange(minMs, maxMs)}, judging by ${loads}`;
 }
 
+function lacksRoom({ fits, peers }: LoadPlan): boolean {
+  return !fits && peers.some(({ lackingBytes }) => lackingBytes > 0);
+}
+
+function lackTable(peers: readonly PlannedPeer[]): string[] {
+  const rows = peers.map(({ address, storedBytes, lackingBytes }) => [
+    printable(address),
+    formatSize(storedBytes + lackingBytes),
+    lackingBytes === 0 ? '-' : formatSize(lackingBytes),
+  ]);
+  return ['', ...tableLines(['PEER', '>NEEDS', '>NO ROOM FOR'], rows)];
+}
+
 function peerTable(peers: readonly PlannedPeer[]): string[] {
   const size = (bytes: number | undefined): string =>
     bytes === undefined ? '?' : formatSize(bytes);
   return [
     '',
     ...tableLines(
-      ['PEER', '>HAS ALREADY', '>ADDS', '>EVICTS', '>USED THEN', '>USABLE', '>NO ROOM FOR'],
+      ['PEER', '>HAS ALREADY', '>ADDS', '>EVICTS', '>USED THEN', '>USABLE'],
       peers.map((peer) => [
         printable(peer.address),
         formatSize(peer.skippedBytes),
@@ -105,7 +120,6 @@ function peerTable(peers: readonly PlannedPeer[]): string[] {
         size(peer.evictedBytes),
         size(peer.usedAfterBytes),
         size(peer.capacityBytes),
-        peer.lackingBytes === 0 ? '-' : formatSize(peer.lackingBytes),
       ]),
     ),
   ];

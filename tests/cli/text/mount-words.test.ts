@@ -20,7 +20,7 @@ async function added(failing: readonly PeerId[], ...flags: string[]): ReturnType
 test('mount add: a store that no peer can use does not look like a success, and its reason is told once', async (t) => {
   const { stdout, stderr, exitCode } = await added([PEER_A, PEER_B, PEER_C]);
   t.is(stdout, 'added the store s3://b, but no peer can use it\n');
-  t.regex(stderr, /^ringload: warning: .*AccessDenied.*'ringload mount set .*\n$/);
+  t.regex(stderr, /^ringload: warning: .*AccessDenied.*'ringload doctor'.*\n$/);
   t.is(exitCode, 0);
   for (const flag of ['--quiet', '--json'])
     t.is((await added([PEER_A, PEER_B, PEER_C], flag)).stderr, stderr);

@@ -86,7 +86,7 @@ step('everywhere: an unknown label and too much data are refused', async (t) => 
     message: /on team=b: no live peer has this label; the peers have gpu=yes, team=a/,
   });
   const tooSmall = new RegExp(
-    `of each cache, but peer ${peer(stage, 1).advertisedAddress} has only \\d+`,
+    `of each cache, but the cache of peer ${peer(stage, 1).advertisedAddress} can hold only \\d+`,
   );
   const plan = await ringload(stage, 'load', large.path, '--on', 'gpu=yes', '--plan');
   t.regex(plan.text, tooSmall);

@@ -42,7 +42,7 @@ test.serial('a schedule follows the store, and a run without a change needs no j
   const listed = (await cli(stage, 'job', 'list')).stdout;
   t.regex(
     listed,
-    /BEHIND +1s +\d{4}-\S+Z +(suite +)?s3:\/\/origin\/live\nthe last run of .* failed/,
+    /BEHIND +1s +\d{4}-\S+Z +(suite +)?s3:\/\/origin\/live\nthe schedule of .* has failed/,
   );
   t.regex(
     (await cli(stage, 'doctor')).stdout,

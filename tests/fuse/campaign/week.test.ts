@@ -14,7 +14,10 @@ test('a first week: each output keeps the rules, and no warning outlives its cau
     week
       .filter(({ command }) => command.startsWith(`ringload ${start}`))
       .map(({ lines }) => lines.join('\n'));
-  t.regex(outputsOf('mount add')[0]!, /^added .*, but no peer can use it\n.*ECONNREFUSED.*$/);
+  t.regex(
+    outputsOf('mount add')[0]!,
+    /^added .*, but no peer can use it\n.*ECONNREFUSED.*endpoint=.*$/,
+  );
   t.regex(outputsOf('job list')[0]!, /WAITING for _SUCCESS/);
   t.notRegex(outputsOf('job status s3://data/train')[0]!, /limited by/);
   t.notRegex(outputsOf('load s3://data/train').at(-1)!, /wait/);
@@ -22,9 +25,9 @@ test('a first week: each output keeps the rules, and no warning outlives its cau
   t.notRegex(outputsOf('load s3://data/video').join(), /snapshot remove/);
   t.regex(outputsOf('load s3://data/audio')[0]!, /snapshot remove s3:\/\/data\/images --all/);
   const statuses = outputsOf('cluster status');
-  t.regex(outputsOf('load s3://data/val')[0]!, /^warning: the load tries again/m);
+  t.regex(outputsOf('load s3://data/val')[0]!, /^warning: .* the load tries again$/m);
   t.is(statuses.filter((text) => /data\/(?:audio|video)/.test(text)).length, 1);
   t.notRegex(statuses.join(), /data\/labels/);
   t.notRegex(outputsOf('doctor').join(), /lacked room/);
-  t.regex(statuses.at(-1)!, /^2 of 2 peers are up, and no problem is known/);
+  t.regex(statuses.at(-1)!, /^2 of 2 peers are up\. Loads stop if \S+ fails: start a third peer/);
 });

@@ -8,7 +8,6 @@ import {
   plural,
   printable,
   tableLines,
-  type Field,
   fieldLines,
   formatCount,
   formatRate,
@@ -19,16 +18,11 @@ import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
-import {
-  quorumOf,
-  spareVoterCount,
-  spareVotersText,
-  standingOf,
-} from '../../../base/model/quorum.ts';
-import { PATH_STATES } from '../../../base/model/path-state.ts';
-import { MORE_ROOM, startOrRemove } from '../../../findings/check.ts';
-import { findingsOf, isUrgent, type Facts, type Finding } from '../../../findings/findings.ts';
-import { findingCountsText, findingLines, withPeer, workOf } from '../../findings.ts';
+import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
+import { MORE_ROOM } from '../../../findings/check.ts';
+import { findingsOf, isUrgent } from '../../../findings/findings.ts';
+import { findingLines, workOf } from '../../findings.ts';
+import { isAbsent, isDead, pathsField, standingLines } from './standing.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -38,17 +32,18 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
   const blocks = [
     findingLines(findings, context.peerFlag),
     fieldLines([
-      absenceField(view, findings, context.peerFlag),
-      reserveField(view),
       pathsField(view, work),
-      ['repair', repairText(view)],
+      (context.hasDetails || hasRepairNews(view)) && ['repair', repairText(view)],
     ]),
-    peerTable(view),
+    peerTable(view, context.hasDetails),
     guestTable(view),
     repairTable(view),
     context.hasDetails ? detailLines(view) : [],
   ].flatMap((block) => (block.length > 0 ? ['', ...block] : []));
-  await context.print({ ...view, findings }, () => [headline(view, findings), ...blocks]);
+  await context.print({ ...view, findings }, () => [
+    ...standingLines(view, findings, context.peerFlag),
+    ...blocks,
+  ]);
   return 0;
 }
 
@@ -68,57 +63,10 @@ function detailLines(view: ClusterView): string[] {
   ]);
 }
 
-function absentOf({ members }: ClusterView): MemberView[] {
-  return members.filter((member) => isDead(member) || member.state === 'suspect');
-}
-
-/** Whether the cluster works, and how much of what follows needs attention. */
-function headline(view: ClusterView, findings: readonly Finding[]): string {
-  const { members, stale } = view;
-  const upCount = members.length - absentOf(view).length;
-  const peers = `${formatCount(upCount)} of ${plural(members.length, 'peer')} ${upCount === 1 ? 'is' : 'are'} up`;
-  if (stale || !leaderOf(view)) return `No leader responds, so loads have to wait. ${peers}.`;
-  if (findings.length > 0) return `${peers}, with ${findingCountsText(findings)}:`;
-  return upCount < members.length ? `${peers}.` : `${peers}, and no problem is known.`;
-}
-
-/** For the seconds before the cluster has judged a member, which then has a finding. */
-function absenceField(
-  view: ClusterView,
-  findings: readonly Finding[],
-  peerFlag: string,
-): Field | false {
-  const [first, ...others] = absentOf(view).filter(({ state }) => state === 'up');
-  if (!first || findings.some(({ remedy }) => remedy?.includes(first.address))) return false;
-  const names = `${first.address}${others.length > 0 ? ` and ${plural(others.length, 'other')}` : ''}`;
-  const remedy = withPeer(startOrRemove(first.address, !view.stale), peerFlag);
-  return [
-    'no response',
-    printable(`${names}; files with a copy elsewhere stay readable → ${remedy}`),
-  ];
-}
-
-/** How many more hosts may fail before loads stop. */
-function reserveField(view: ClusterView): Field | false {
-  const { members, stale } = view;
-  if (stale) return false;
-  const voters = members.filter(({ role }) => role !== 'learner');
-  const live = voters.filter(({ reachable }) => reachable !== false);
-  const spareCount = spareVoterCount(voters.length, live.length);
-  if (spareCount > 0)
-    return [
-      'reserve',
-      `loads go on if ${plural(spareCount, 'more peer')} fail${spareCount === 1 ? 's' : ''}`,
-    ];
-  const who = live.length === 1 ? printable(live[0]?.address ?? '') : 'another peer';
-  const advice = members.length < 3 ? '; with three peers, any one may fail' : '';
-  return ['reserve', `none: loads stop if ${who} fails${advice}`];
-}
-
 export async function runClusterPeers(context: CliContext): Promise<number> {
   const client = await context.connect();
   const view = await client.cluster();
-  await context.print({ members: view.members }, () => peerTable(view));
+  await context.print({ members: view.members }, () => peerTable(view, context.hasDetails));
   return 0;
 }
 
@@ -163,7 +111,7 @@ export async function runClusterRemove(context: CliContext, input: CommandInput)
   };
   await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
     force
-      ? `removed ${text}; the other peers restore its copies where they can`
+      ? `removed ${text}; the other peers now restore its copies, and 'ringload cluster status${context.peerFlag}' reports any that are lost`
       : `draining ${text}: it leaves after its data has moved`,
     ...(warning ? [`warning: ${warning}`] : []),
     ...lostLines(lost),
@@ -260,38 +208,6 @@ export function memberNamed(
   throw new RingloadError('not_found', `no member has the id or address '${name}'${hint}`);
 }
 
-function isDead({ state, reachable }: MemberView): boolean {
-  return state === 'down' || reachable === false;
-}
-
-const PATH_STATE_WORDS: Readonly<Record<(typeof PATH_STATES)[number], string>> = {
-  whole: 'fully cached',
-  restoring: 'being restored',
-  short: 'short of files',
-  unproved: 'not known to be complete',
-};
-
-/** How many loaded paths and snapshots have each state. */
-function pathsField(
-  { keptPaths = [], unlistedSnapshots }: ClusterView,
-  { loads = [] }: Facts,
-): Field | false {
-  const pinned = new Set(keptPaths.flatMap(({ path, snapshot }) => (snapshot ? [] : path)));
-  const all = [...keptPaths, ...loads.filter(({ paths: [path = ''] }) => !pinned.has(path))];
-  const counts = PATH_STATES.flatMap((state) => {
-    const { length } = all.filter(({ pathState }) => pathState === state);
-    return length > 0 ? `${formatCount(length)} ${PATH_STATE_WORDS[state]}` : [];
-  });
-  if (unlistedSnapshots)
-    counts.push(`${formatCount(unlistedSnapshots)} older snapshots without a known fault`);
-  return (
-    counts.length > 0 && [
-      'loaded',
-      `${plural(all.length + (unlistedSnapshots ?? 0), 'path or snapshot', 'paths and snapshots')}: ${counts.join(', ')}`,
-    ]
-  );
-}
-
 function leaderOf(view: ClusterView): MemberView | undefined {
   return view.members.find((member) => member.id === view.leaderId);
 }
@@ -318,7 +234,8 @@ function membersText(view: ClusterView): string {
   return `${formatCount(members.length)}: ${[...states, plural(voters, 'voter')].join(', ')}`;
 }
 
-function peerTable(view: ClusterView): string[] {
+/** @param hasDetails false: without Raft's word for a member that does not vote */
+function peerTable(view: ClusterView, hasDetails: boolean): string[] {
   const hasLabels = view.members.some(({ labels }) => labels);
   return tableLines(
     [
@@ -337,7 +254,7 @@ function peerTable(view: ClusterView): string[] {
       printable(member.address),
       member.id,
       standingOf(member),
-      member.role === 'learner' ? 'no vote' : member.role,
+      member.role === 'learner' && !hasDetails ? 'member' : member.role,
       `${(100 * member.share).toFixed(1)}%`,
       String(member.weight),
       printable(member.zone === '' ? '-' : member.zone),
@@ -399,12 +316,23 @@ export async function runClusterAudit(context: CliContext): Promise<number> {
 }
 
 /** A summary of the whole cluster in one line. */
-export function repairText({ repair, members, losses = [], lossesUncounted }: ClusterView): string {
+export function repairText(view: ClusterView): string {
+  const notes = repairNotesOf(view);
+  const isAwaited = view.members.some((member) => member.state !== 'down' && isAbsent(member));
+  const rest = isAwaited
+    ? 'waits until the absent peer counts as down'
+    : notes.length > 0
+      ? 'ended'
+      : 'complete';
+  return [progressText(view.repair) ?? rest, ...notes].join(', ');
+}
+
+function repairNotesOf({ repair, members, losses = [], lossesUncounted }: ClusterView): string[] {
   const lost = losses.reduce((sum, { lostFiles }) => sum + lostFiles, 0);
   const missing = sumOf(repair, 'missingSegments');
   const leftOut = sumOf(repair, 'leftOutCopies');
   const silentCount = members.length - repair.length;
-  const notes = [
+  return [
     ...(lost > 0 ? [`${plural(lost, 'file')} lost`] : []),
     ...(lossesUncounted === true ? ['not yet checked for lost files'] : []),
     ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
@@ -412,15 +340,18 @@ export function repairText({ repair, members, losses = [], lossesUncounted }: Cl
     ...(repair.some((it) => it.waitsForRoom) ? [`waiting for room (${MORE_ROOM})`] : []),
     ...(silentCount > 0 ? [`no response from ${plural(silentCount, 'member')}`] : []),
   ];
-  const rest = silentCount > 0 ? 'nothing to move yet' : notes.length > 0 ? 'ended' : 'complete';
-  return [progressText(repair) ?? rest, ...notes].join(', ');
+}
+
+/** Members check their copies after every load, which is no news. */
+function hasRepairNews(view: ClusterView): boolean {
+  return view.repair.some((it) => !it.idle && hasFigures(it)) || repairNotesOf(view).length > 0;
 }
 
 /** Undefined if all are idle. */
 function progressText(repair: readonly RepairView[]): string | undefined {
   const busy = repair.filter(({ idle }) => !idle);
   if (busy.length === 0) return undefined;
-  if (!busy.some(hasFigures)) return 'nothing to move so far';
+  if (!busy.some(hasFigures)) return 'checking the copies';
   const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
   const fileCount = sumOf(busy, 'leftFiles');
   const unchecked = fileCount > 0 ? `, ${plural(fileCount, 'file')} still to check` : '';

@@ -48,10 +48,13 @@ export async function runMountChange(
   const state = isUnusable ? ', but no peer can use it' : view && `: ${storeText(view)}`;
   await context.print(response, () => [printable(result + (state ?? ''))]);
   const { peerFlag } = context;
-  const advice = `correct a setting with 'ringload mount set ${shellWord(mount.path)} NAME=VALUE${peerFlag}', or see 'ringload doctor${peerFlag}'`;
   for (const { who, reason } of failures) {
     const cause =
       isUnusable && failures.length === 1 ? reason : failureText(mount.path, { who, reason });
+    const advice =
+      mount.endpoint !== undefined && reason.includes('cannot be reached')
+        ? `if its address is wrong, run: ringload mount set ${shellWord(mount.path)} endpoint=URL${peerFlag}`
+        : `'ringload doctor${peerFlag}' says how to fix it`;
     printWarnings(context.terminal, `${cause}; ${advice}`);
   }
   tellLate(context, waitingFor, nameOf);

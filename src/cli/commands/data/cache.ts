@@ -39,10 +39,13 @@ export async function runCacheFree(context: CliContext, input: CommandInput): Pr
     client.jobOf({ path }).catch(() => undefined),
     report.inSnapshots && client.snapshots.list(path).catch(() => undefined),
   ]);
+  const isEmpty = report.complete && report.freed.segments === 0;
   const isGivenUp = job?.state === 'FAILED' && report.pinned.segments === 0;
   await context.print(report, () => [
-    ...(isGivenUp ? [`gave up the failed load of ${printable(path)}`] : []),
-    ...freeLines(report, nameOf, snapshots[0]?.root),
+    ...(isGivenUp
+      ? [`gave up the failed load of ${printable(path)}${isEmpty ? '; it had cached nothing' : ''}`]
+      : []),
+    ...(isGivenUp && isEmpty ? [] : freeLines(report, nameOf, snapshots[0]?.root)),
   ]);
   return report.complete ? 0 : 1;
 }
@@ -200,8 +203,7 @@ function checkLines(report: CheckReport, nameOf: NameOf): string[] {
       ],
     ]),
     ...Object.entries(report.peerBytes).map(
-      ([peer, bytes]) =>
-        `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)} of the data`,
+      ([peer, bytes]) => `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}`,
     ),
     ...Object.entries(report.lackingBytes ?? {}).map(
       ([peer, bytes]) =>

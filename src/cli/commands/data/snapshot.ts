@@ -108,11 +108,11 @@ export async function runSnapshotRollback(
   await context.print(snapshot, () => [
     isLive
       ? `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}`
-      : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; a training job that has mounted another one keeps it until its restart`,
+      : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; running training jobs keep the snapshot that they have mounted`,
     ...paused.map((it) =>
       printable(
         withPeer(
-          `its schedule is paused, so that it does not publish the same files again; ${resumeAdviceOf(it)}`,
+          `the path's schedule is paused, so that it does not publish the same files again; ${resumeAdviceOf(it)}`,
           context.peerFlag,
         ),
       ),
@@ -147,7 +147,7 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
     ...(all
       ? [
           printable(
-            `new loads can use that room, unless the path is pinned; ${free} empties it now`,
+            `loads can now evict its files, except pinned ones; to remove them at once, run ${free}`,
           ),
         ]
       : []),

@@ -58,6 +58,10 @@ function usageLines(usage: Usage): string[] {
     ...readsOf(row),
     printable(row.name),
   ]);
+  const isEmpty = paths.every(({ cachedBytes }) => cachedBytes === 0);
+  const title = isEmpty
+    ? 'earlier reads:'
+    : 'sizes with all copies, and reads without those of loads:';
   const owner = hasOwners ? ['PRINCIPAL'] : [];
   const pathColumns = ['>CACHED', '>PROTECTED', '>QUOTA', ...reads, ...owner, 'PATH'];
   const ownerColumns = [
@@ -71,9 +75,9 @@ function usageLines(usage: Usage): string[] {
   ];
   const costs = paths.flatMap((row) => lookupCostOf(row) ?? []).map(printable);
   return [
-    ...(summary.length > 0 ? [...summary, ''] : []),
-    ...(paths.some(({ cachedBytes }) => cachedBytes > 0) ? [] : ['nothing is cached']),
-    ...(byPath.length > 0 ? tableLines(pathColumns, byPath) : []),
+    ...(isEmpty ? ['Nothing is cached.'] : []),
+    ...summary,
+    ...(byPath.length > 0 ? ['', title, ...tableLines(pathColumns, byPath)] : []),
     ...(hasOwners ? ['', ...tableLines(ownerColumns, byOwner)] : []),
     ...(costs.length > 0 ? ['', ...costs, `to avoid that, ${LOOKUP_REMEDY}`] : []),
     ...unreadLines(usage),

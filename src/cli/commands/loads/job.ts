@@ -2,7 +2,7 @@
  * `job list`, `status`, `stop`, `retry`, `verify`. A job is named by its id, its alias, or its path
  * (the newest job of the path).
  */
-import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { type ErrorCode, invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
 import { meantAmong } from '../../../base/model/meant-job.ts';
 import {
@@ -175,9 +175,14 @@ function listRow(job: JobStatus): string[] {
   ];
 }
 
+const CAUSE_WORDS: Readonly<Partial<Record<ErrorCode, string>>> = {
+  cache_full: 'no room',
+  ufs_unavailable: 'store unreachable',
+};
+
 function stateCell(job: JobStatus): string {
   const remark =
-    job.queuePlace ?? (job.failure?.code === 'cache_full' ? 'no room' : markerText(job));
+    job.queuePlace ?? (job.failure && CAUSE_WORDS[job.failure.code]) ?? markerText(job);
   return remark === '' ? job.state : `${job.state} (${remark})`;
 }
 

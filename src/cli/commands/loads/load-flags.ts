@@ -43,7 +43,8 @@ export const LOAD_FLAGS: Flags<
   },
   verify: {
     flags: '--verify',
-    description: 'check every file a second time; not needed, since every load is verified',
+    description:
+      'check a second time that the caches have every file; every load is verified once without it',
   },
   partialListing: {
     flags: '--partial-listing',
@@ -152,7 +153,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   keepSnapshots: {
     flags: '--keep-snapshots <count>',
     description:
-      'number of snapshots to keep (default: 2, or what your last load of the path gave, if more)',
+      'number of snapshots to keep (default: 2, or a higher count from your last load of the path)',
     read: upTo(JOB_LIMITS.keptSnapshotMaxCount),
   },
   when: {
@@ -162,7 +163,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   },
   ignoreNew: {
     flags: '--ignore-new',
-    description: 'make the snapshot although files keep being added; it may lack those',
+    description: 'make the snapshot even while files are being added; it may miss the new ones',
   },
   from: {
     flags: '--from <file>',

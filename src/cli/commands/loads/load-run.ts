@@ -62,6 +62,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   if (request.submit.from !== undefined)
     return (await import('./load-from.ts')).loadFrom(context, client, request);
   if (request.submit.ifMissing) return loadIfMissing(context, client, request);
+  const earlier = request.every === undefined ? [] : await client.schedules.list().catch(() => []);
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
   const { response, waitMaxMs } = await submitWhole(context, client, request, send);
   const path = printable(request.path);
@@ -70,8 +71,11 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
     const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends it`;
+    const isResumed = earlier.some((it) => it.id === id && it.paused);
     const every = formatExactDuration(everyMs);
-    context.terminal.message(`the schedule of ${path} runs every ${every}; ${hint}`);
+    context.terminal.message(
+      `the schedule of ${path} ${isResumed ? 'is resumed, and ' : ''}runs every ${every}; ${hint}`,
+    );
   }
   if (!request.wait) {
     await context.print({ path: request.path, ...response }, () => [jobId]);

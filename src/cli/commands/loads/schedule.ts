@@ -56,13 +56,12 @@ export function scheduleLines(
     formatTime(schedule.lastSuccessAtMs ?? 0).replace(/\.\d+Z$/, 'Z'),
     printable(loadedText(schedule.spec)),
   ]);
-  const failures = schedules.flatMap(({ spec, failure }) =>
-    failure
-      ? printable(
-          `the schedule of ${loadedText(spec)} has failed in its last run: ${failure.message}`,
-        )
-      : [],
-  );
+  const failures = schedules.flatMap(({ spec, failure, jobId }) => {
+    if (!failure) return [];
+    const hasRow = jobs.some(({ id, state }) => id === jobId && state === 'FAILED');
+    const run = hasRow ? 'in its last run' : 'in its last run, before that began a job';
+    return printable(`the schedule of ${loadedText(spec)} has failed ${run}: ${failure.message}`);
+  });
   const warnings = schedules.flatMap(({ spec, warning }) =>
     warning === undefined
       ? []

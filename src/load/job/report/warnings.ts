@@ -116,7 +116,7 @@ export function markerWarning(path: string, marker: string): string {
 }
 
 export function setbackWarning({ message }: WireError): string {
-  return `the load tries again, because the store fails: ${message}`;
+  return `${message}; the load tries again`;
 }
 
 export function refusalWarning({ message }: WireError): string {
