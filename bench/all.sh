@@ -21,6 +21,7 @@ runs=(
   # The other figures of elapsed time.
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
+  "read-sweep $read_flags --sets 16x60000 --tls off"
   'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
   'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
   'load-large --pairs 3'
