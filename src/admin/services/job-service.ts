@@ -142,40 +142,54 @@ export class JobService {
     { mayLoad, attempt, ifMissing }: Start,
     onFile: () => void,
   ): Promise<SubmitResult> {
+    const { proposer, calls, leader } = this.#options;
     this.#options.expectLoad();
     const jobId = this.#options.newJobId();
+    // The log decides. This peer's state only tells which work ahead would be in vain.
+    let outcome: SubmitResult['outcome'] | undefined;
     const checked = await this.#preflight.check(spec, {
       onListing: () => {
-        const to = this.#options.leader();
-        if (to !== undefined) this.#options.calls.jobExpected.send(to, { id: jobId, spec });
+        const foreseen = proposer.foresee(this.#commandOf(spec, { jobId, ifMissing }));
+        outcome = foreseen.ok ? (foreseen.value as SubmitResult).outcome : undefined;
+        const to = leader();
+        if (outcome === 'created' && to !== undefined)
+          calls.jobExpected.send(to, { id: jobId, spec });
       },
       onFound: (kind) => {
         if (kind === 'file') onFile();
-        else if (!spec.metadataOnly) this.#options.expectFetches(spec.path);
+        else if (outcome && !spec.metadataOnly) this.#options.expectFetches(spec.path);
       },
     });
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
-    const { proposer, clock, activeMaxCount } = this.#options;
-    const { keepMs, joinsOnly, omitsKeptCount, ifMissing: _, ...submitted } = checked;
-    if (keepMs !== undefined) await this.#options.refuseOversized(submitted);
-    const isOwned = keepMs !== undefined && spec.owner !== undefined;
+    const submitted = recordedOf(checked);
+    if (checked.keepMs !== undefined) await this.#options.refuseOversized(submitted);
     await this.#options.untilNumbered(submitted);
-    const command = {
+    const command = this.#commandOf(checked, { jobId, ifMissing });
+    const result = (await attempt.commit(proposer, command)) as SubmitResult;
+    failpoint('job.submit.committed');
+    return result;
+  }
+
+  #commandOf(
+    spec: JobSpec,
+    { jobId, ifMissing }: { readonly jobId: JobId; readonly ifMissing: Start['ifMissing'] },
+  ): CommandOf<'job.submit'> {
+    const { clock, activeMaxCount } = this.#options;
+    const { keepMs, joinsOnly, omitsKeptCount } = spec;
+    const isOwned = keepMs !== undefined && spec.owner !== undefined;
+    return {
       kind: 'job.submit',
       jobId,
-      spec: submitted,
+      spec: recordedOf(spec),
       activeMaxCount,
       ...(joinsOnly && { joinsOnly }),
       ...(ifMissing && { ifMissing }),
       ...(omitsKeptCount && { omitsKeptCount }),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
-    } as const;
-    const result = (await attempt.commit(proposer, command)) as SubmitResult;
-    failpoint('job.submit.committed');
-    return result;
+    };
   }
 
   async #keep(paths: readonly string[], keepMs: number, attempt: Attempt): Promise<void> {
@@ -402,6 +416,12 @@ interface ViewOptions {
   readonly stale: boolean;
   readonly places: ReadonlyMap<JobId, number>;
   readonly brief?: boolean;
+}
+
+/** Without the fields that concern only the request. */
+function recordedOf(spec: JobSpec): JobSpec {
+  const { keepMs: _keep, joinsOnly: _joins, omitsKeptCount: _omits, ifMissing: _, ...rest } = spec;
+  return rest;
 }
 
 function unknownJobError(): RingloadError {

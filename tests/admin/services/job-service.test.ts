@@ -7,6 +7,7 @@ import type { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { JobService } from '../../../src/admin/services/job-service.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
@@ -35,8 +36,10 @@ async function world() {
     const consensus = new FakeConsensus();
     const own: { state: ClusterState } = { state: stateOf(members) };
     const committed: Command[] = [];
+    const connected: string[] = [];
     const answers: { value: unknown } = { value: { jobId: 'new', outcome: 'created' } };
-    const proposer: Pick<Proposer, 'commit'> = {
+    const proposer: Pick<Proposer, 'commit' | 'foresee'> = {
+      foresee: (command) => apply(own.state, command).result,
       commit: (command) => {
         committed.push(command);
         return Promise.resolve(answers.value);
@@ -49,6 +52,7 @@ async function world() {
     const times: { elapsedMs: number } = { elapsedMs: 0 };
     const service = new JobService({
       ...JOB_SERVICE_STAND_INS,
+      expectFetches: (path) => connected.push(path),
       proposer: proposer as Proposer,
       times: {
         elapsedOf: () => times.elapsedMs,
@@ -75,7 +79,7 @@ async function world() {
       defaultSegmentBytes: 16 * 1024 * 1024,
       failureListOf: (of) => `/failures/${of}`,
     });
-    return { service, consensus, own, committed, answers, times };
+    return { service, consensus, own, committed, connected, answers, times };
   });
   if (!a || !b) throw new Error('two peers');
   mesh(peers);
@@ -93,6 +97,15 @@ test('submit: what exists is committed', async (t) => {
   a.answers.value = { jobId: 'j', outcome: 'created' };
   t.deepEqual(await a.service.submit(SPEC), { jobId: jobId('j'), outcome: 'created' });
   t.like(a.committed[0], { kind: 'job.submit', spec: SPEC, activeMaxCount: 10 });
+  await net.close();
+});
+
+test('submit: connects ahead, unless the state refuses the load', async (t) => {
+  const { net, a } = await world();
+  await net.settle(a.service.submit({ ...SPEC, replicaCount: 3 }));
+  t.deepEqual(a.connected, []);
+  await net.settle(a.service.submit({ ...SPEC, replicaCount: 2 }));
+  t.deepEqual(a.connected, [SPEC.path]);
   await net.close();
 });
 

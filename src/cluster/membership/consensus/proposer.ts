@@ -10,6 +10,7 @@ import { sleep, type Clock } from '../../../base/clock.ts';
 import { fromWireError, RingloadError, tooOld, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
+import { apply } from '../../state/apply/apply.ts';
 import { areZonesDue } from '../../state/apply/apply-member.ts';
 import {
   FIRST_FORMAT,
@@ -114,6 +115,11 @@ export class Proposer {
    */
   async commitAsLeader(command: Command): Promise<void> {
     unwrap(await this.#propose(command, formatNeededBy(command)));
+  }
+
+  /** The result that the command would have in this peer's state, which may be old. Changes nothing. */
+  foresee(command: Command): CommandResult {
+    return apply(this.#options.state(), this.#limited(command)).result;
   }
 
   /** @throws conflict while some member is too old for commands of that format */

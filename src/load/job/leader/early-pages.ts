@@ -8,6 +8,9 @@
  * - another request may have joined the job, because that one may be about a later change in the store
  *
  * Only the first page is requested early, and never for a load with a marker.
+ *
+ * Both the check and the page ask whether the path itself is an object. Neither uses the other's response: they
+ * may run on different peers, and the page would have to wait for it.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { JobId } from '../../../base/ids.ts';

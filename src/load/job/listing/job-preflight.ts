@@ -34,7 +34,7 @@ export interface PreflightOptions {
 
 /** Only a load of one path without a marker has them. */
 export interface PreflightEvents {
-  /** Nothing but the store can refuse the load, and it is about to be asked. */
+  /** The other checks have passed, and the store is about to be asked. */
   readonly onListing: () => void;
   /** The store has shown that the path is a single file, or has files below it. */
   readonly onFound: (kind: 'file' | 'directory') => void;

@@ -140,3 +140,35 @@ test.serial('early pages: that of a refused submit serves no later one', async (
   story.ufs.put(`${path}/a`, Buffer.from('a'));
   t.like(await finish(submit({ path })), { counters: { loadedFiles: 1 } });
 });
+
+test.serial('early pages: none is requested for a submit that the state refuses', async (t) => {
+  const { story, asked, submit, endChecks } = await open(t);
+  const { fleet, second } = story;
+  Object.assign(second.services!.cluster.proposer, { limitsOf: () => ({ maxJobs: 1 }) });
+  const waiting = { owner: 'bob', path: `${ROOT}-other`, snapshot: true, when: '_S' } as const;
+  await fleet.settle('a submit', submit(waiting, second));
+  await fleet.pass(1000);
+  endChecks();
+  for (const [spec, code] of [
+    [{ owner: 'bob' }, 'overloaded'],
+    [{ replicaCount: 4 }, 'invalid_argument'],
+    [{ replicaCount: 4, path: `${ROOT}-none` }, 'ufs_not_found'],
+  ] as const) {
+    await t.throwsAsync(fleet.settle('a submit', submit(spec, second)), { code });
+    await fleet.pass(1000);
+    t.deepEqual(asked.splice(0), ['check'], code);
+  }
+});
+
+test.serial('early pages: none is requested for a job that is resumed', async (t) => {
+  const { story, asked, submit, finish, endChecks } = await open(t);
+  const { fleet, leader, aroundPage } = story;
+  story.aroundPage = () => new Promise(() => undefined);
+  endChecks();
+  const { jobId: id } = await fleet.settle('a submit', submit());
+  await fleet.settle('a stop', leader.services!.jobs.stop({ id }));
+  story.aroundPage = aroundPage;
+  asked.length = 0;
+  await finish(submit());
+  t.deepEqual(asked, ['check', 'page', 'reads']);
+});
