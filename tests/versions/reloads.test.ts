@@ -2,6 +2,7 @@
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
 import type { JobId } from '../../src/base/ids.ts';
+import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import { PATHS, ROOT, Story } from './support/story.ts';
 
 test.serial(
@@ -150,3 +151,34 @@ test.serial(
     }
   },
 );
+
+for (const [name, spec] of Object.entries<Partial<JobSpec>>({
+  plain: {},
+  verifying: { verify: true },
+  metadata: { metadataOnly: true },
+})) {
+  for (const change of ['replaced', 'added', 'deleted']) {
+    test.serial(
+      `reload: a resumed ${name} job finds a file ${change} before its cursor`,
+      async (t) => {
+        const story = await Story.open(t);
+        const { fleet, leader, ufs, aroundPage } = story;
+        let pageCount = 0;
+        story.aroundPage = async (_root, list) =>
+          pageCount++ > 0 ? new Promise(() => undefined) : { ...(await list()), done: false };
+        const id = await story.submit(spec);
+        const cursor = () => story.state.jobs.get(id)?.checkpoint?.cursor;
+        await fleet.until('a checkpoint', () => cursor() === PATHS.toSorted().at(-1));
+        await fleet.settle('a stop', leader.services!.jobs.stop({ id }));
+        story.aroundPage = aroundPage;
+        const path = change === 'added' ? `${ROOT}/a` : PATHS[0]!;
+        if (change === 'deleted') ufs.delete(path);
+        else ufs.put(path, Buffer.from('content X'));
+        t.is(await story.submit(spec), id);
+        await story.succeeded(id);
+        const records = await Promise.all(fleet.peers.map(({ catalog }) => catalog.get(path)));
+        t.is(records.find(Boolean)?.version, ufs.current(path)?.version);
+      },
+    );
+  }
+}
