@@ -79,6 +79,7 @@ const PROXY_LOGIN: FailureMeaning = {
 };
 
 const CERTIFICATE_CODE = /^(CERT_|ERR_TLS_CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_)/;
+const UNKNOWN_AUTHORITY = /^(UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)_|SELF_SIGNED_|DEPTH_ZERO_)/;
 /** The bytes were damaged on the way. Other errors of TLS mean that both sides cannot agree. */
 const DAMAGED_RECORD = /^ERR_SSL_.*(?:BAD_RECORD_MAC|DECRYPTION_FAILED)/;
 const PLAIN_PORT = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|UNKNOWN_PROTOCOL/;
@@ -104,6 +105,8 @@ interface ForeignError extends ServiceError {
   /** Set if a DNS look-up failed. */
   readonly syscall?: unknown;
   readonly hostname?: unknown;
+  /** Set if a certificate lacks this name. */
+  readonly host?: unknown;
   /** The name of the proxy, if the request was sent to one. */
   readonly proxy?: unknown;
 }
@@ -125,7 +128,7 @@ export function classifyFailure(thrown: unknown, action: string, dialect: StoreD
   const code = tokenOf(foreign.code) ?? name;
   const verdict = explained(thrown) ?? {
     ...proxyHint(foreign),
-    ...transportVerdict(code),
+    ...transportVerdict(code, foreign),
     ...lookupHint(foreign),
   };
   const hint = verdict.hint === undefined ? '' : `; ${verdict.hint}`;
@@ -215,7 +218,7 @@ function proxyHint({ proxy }: ForeignError): { readonly hint?: string } {
   return typeof proxy === 'string' ? { hint: `through the proxy ${proxy}` } : {};
 }
 
-function transportVerdict(code: string): FailureMeaning {
+function transportVerdict(code: string, { host }: ForeignError): FailureMeaning {
   if (isOutOfDescriptors(code)) return NO_DESCRIPTORS;
   if (code === 'EREFUSEDADDRESS') {
     const hint =
@@ -223,8 +226,7 @@ function transportVerdict(code: string): FailureMeaning {
     return { ...UNAVAILABLE, hint };
   }
   if (CERTIFICATE_CODE.test(code)) {
-    const hint = `the server certificate is not accepted: ${AUTHORITY_VARIABLES.join(' and ')} may name files with additional CAs`;
-    return { ...UNAVAILABLE, again: 'never', hint };
+    return { ...UNAVAILABLE, again: 'never', hint: certificateHint(code, tokenOf(host)) };
   }
   if (PLAIN_PORT.test(code)) return { ...NO_TLS, hint: 'the port does not speak TLS' };
   if (/^ERR_(?:SSL|TLS)_/.test(code) && !DAMAGED_RECORD.test(code)) {
@@ -237,6 +239,21 @@ function transportVerdict(code: string): FailureMeaning {
     code,
   );
   return isTransport ? UNAVAILABLE : BAD_RESPONSE;
+}
+
+function certificateHint(code: string, host = 'the host name of the request'): string {
+  if (UNKNOWN_AUTHORITY.test(code))
+    return `the server certificate is from an unknown CA, or its chain is incomplete: start the peers with a file of the missing certificates in ${AUTHORITY_VARIABLES.join(' or ')}`;
+  switch (code) {
+    case 'CERT_HAS_EXPIRED':
+      return "the server certificate or one of its CAs has expired: renew it, unless this peer's clock is wrong";
+    case 'CERT_NOT_YET_VALID':
+      return "the server certificate or one of its CAs is not valid yet: check this peer's clock, and that of the issuer";
+    case 'ERR_TLS_CERT_ALTNAME_INVALID':
+      return `the server certificate is not for ${host}: use one of its names in the endpoint, or give the server a certificate for this name`;
+    default:
+      return "the server certificate is not accepted: check its chain with 'openssl s_client -connect HOST:PORT'";
+  }
 }
 
 /** Names the host that could not be resolved. The bucket name may be part of the host name. */

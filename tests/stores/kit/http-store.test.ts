@@ -190,7 +190,7 @@ for (const way of ['stream', 'lanes'] as const) {
     t.false((right.requests[0]!.socket as TLSSocket).servername);
     await using wrong = await serve([sendFile], authority.issue({ names: ['localhost'] }));
     await using refused = await open(wrong.origin.replace('store.test', '127.0.0.1'), {}, env);
-    await t.throwsAsync(refused.read(), { message: /certificate is not accepted/ });
+    await t.throwsAsync(refused.read(), { message: /certificate is not for / });
   });
 
   test(`kit, ${way}: a body that breaks off is resumed`, async (t) => {

@@ -124,7 +124,7 @@ test('s3 proxy: a certificate that is not accepted tells the variables for autho
   const { endpoint } = await secured(t, origin);
   const store = openStore(endpoint, {});
   const error = await failureOf(store.stat(`${ROOT}/${KEY}`, signal));
-  t.regex(error.message, /certificate is not accepted: AWS_CA_BUNDLE and SSL_CERT_FILE/);
+  t.regex(error.message, /unknown CA.* AWS_CA_BUNDLE or SSL_CERT_FILE/);
   await store.close();
 });
 

@@ -45,10 +45,22 @@ test('s3 tls: a valid certificate is accepted; expired, early, foreign and unkno
   const now = Date.now();
   const cases = [
     [authority.issue({ names }), undefined],
-    [authority.issue({ names, notAfter: new Date(now - 1_000) }), /CERT_HAS_EXPIRED/],
-    [authority.issue({ names, notBefore: new Date(now + DAY_MS / 2) }), /CERT_NOT_YET_VALID/],
-    [authority.issue({ names: ['elsewhere.example'] }), /ERR_TLS_CERT_ALTNAME_INVALID/],
-    [new CertificateAuthority().issue({ names }), /UNABLE_TO_VERIFY_LEAF_SIGNATURE/],
+    [
+      authority.issue({ names, notAfter: new Date(now - 1_000) }),
+      /CERT_HAS_EXPIRED; .*expired.*: renew it/,
+    ],
+    [
+      authority.issue({ names, notBefore: new Date(now + DAY_MS / 2) }),
+      /CERT_NOT_YET_VALID; .*not valid yet.*clock/,
+    ],
+    [
+      authority.issue({ names: ['elsewhere.example'] }),
+      /ERR_TLS_CERT_ALTNAME_INVALID; .*is not for localhost: .*endpoint/,
+    ],
+    [
+      new CertificateAuthority().issue({ names }),
+      /UNABLE_TO_VERIFY_LEAF_SIGNATURE; .*unknown CA.*AWS_CA_BUNDLE/,
+    ],
     [
       { ...authority.issue({ names }), maxVersion: 'TLSv1.1', minVersion: 'TLSv1' },
       /SSL|TLS|EPROTO/,
@@ -81,6 +93,7 @@ test('s3 tls: a valid certificate is accepted; expired, early, foreign and unkno
     } else {
       t.is(code, 'ufs_unavailable', message);
       t.regex(message ?? '', fault);
+      t.is(message?.includes('AWS_CA_BUNDLE'), fault.source.includes('AWS_CA_BUNDLE'), message);
     }
   }
   // One HEAD and one GET, both by the valid one: nothing was asked of the others.
