@@ -1,6 +1,6 @@
 /**
  * Shows the progress of a job on stderr. On a terminal, one line is rewritten; otherwise a plain
- * line appears every ten seconds and whenever the job's state changes. The caller provides the
+ * line appears every ten seconds, and for a new state or warning. The caller provides the
  * time, so that tests can control it.
  */
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
@@ -59,6 +59,7 @@ export class ProgressReporter {
     const { isInteractive } = this.#sink;
     // The report of a job that has ended shows its warning.
     if (isInteractive && isActive(status.state)) this.#warn(warning);
+    if (!isInteractive && this.#isNew(warning)) this.#lastPlainMs = Number.NEGATIVE_INFINITY;
     const note = isInteractive ? '' : warning;
     this.#show(status, nowMs, status.stale ? 'no leader' : note);
   }
@@ -98,10 +99,15 @@ export class ProgressReporter {
 
   /** A warning is too long for the line of the bar, so it gets a line above it. */
   #warn(warning: string): void {
+    if (this.#isNew(warning)) this.#sink.message(`warning: ${warning}`);
+  }
+
+  /** True once for each warning. */
+  #isNew(warning: string): boolean {
     const words = warning.replace(/\d+/g, '');
-    if (warning === '' || words === this.#warned) return;
+    if (warning === '' || words === this.#warned) return false;
     this.#warned = words;
-    this.#sink.message(`warning: ${warning}`);
+    return true;
   }
 
   #show(status: JobStatus, nowMs: number, note: string): void {

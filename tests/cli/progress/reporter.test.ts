@@ -161,6 +161,17 @@ test('reporter: warnings and notices get lines of their own, and the bar goes on
   ]);
 });
 
+test('reporter: without a screen a new warning gets a line at once', (t) => {
+  const sink = new Sink(false);
+  const reporter = new ProgressReporter(sink);
+  reporter.update(loaded(0), 0);
+  reporter.update(loaded(0, { warning: '100 paths do not exist' }), 1000);
+  reporter.update(loaded(0), 2000);
+  reporter.update(loaded(0, { warning: '200 paths do not exist' }), 3000);
+  t.is(sink.lines.length, 2);
+  t.regex(sink.lines[1] ?? '', /^RUNNING .*, 100 paths do not exist$/);
+});
+
 test('reporter: the warning of an ended job is shown once where no report follows', (t) => {
   for (const sink of [new Sink(true), new Sink(false)]) {
     const reporter = new ProgressReporter(sink);
