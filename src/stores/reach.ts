@@ -8,6 +8,7 @@
 import { backoff, repeat, sleep, within, withTimeout, type Clock } from '../base/clock.ts';
 import { HUNG, RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
 import type { ShortTimers } from '../base/short-timers.ts';
+import { StopController } from '../base/stop-signal.ts';
 import { mountOf } from './path.ts';
 import { kindOf } from './table.ts';
 import type { UnderStore, UnderStores } from './under-store.ts';
@@ -58,7 +59,7 @@ export class StoreReach {
   readonly #timers: ShortTimers;
   /** A mount whose settings change gets a new store, and so a new verdict. */
   readonly #watched = new WeakMap<UnderStore, Watched>();
-  readonly #closed = new AbortController();
+  readonly #closed = new StopController();
 
   constructor({ stores, clock, timers }: StoreReachOptions) {
     this.#stores = stores;
@@ -192,14 +193,14 @@ export class StoreReach {
     watched.isAwaited = true;
     for (let round = 1; isAway(); round++) {
       const pauseMs = backoff(round, PAUSE_MIN_MS, PAUSE_MAX_MS);
-      await sleep(this.#clock, pauseMs, this.#closed.signal).catch(() => undefined);
+      await sleep(this.#clock, pauseMs, this.#closed).catch(() => undefined);
       if (isAway()) await this.#probe(watched);
     }
     watched.isAwaited = false;
   }
 
   #isOpen({ mount, store }: Watched): boolean {
-    if (this.#closed.signal.aborted) return false;
+    if (this.#closed.aborted) return false;
     return this.#stores.mounts.includes(mount) && this.#stores.storeOf(mount) === store;
   }
 }

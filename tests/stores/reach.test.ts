@@ -4,6 +4,7 @@ import test from 'ava';
 import { sleep } from '../../src/base/clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { StoreReach } from '../../src/stores/reach.ts';
+import { listenerWarningsOf } from '../support/listener-warnings.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 
@@ -88,4 +89,20 @@ test('store reach: a directory that hangs gets one probe', async (t) => {
   await read();
   await pass(30_000);
   t.deepEqual([await read(), count], [['caches', 0], 2]);
+});
+
+test.serial('store reach: many stores may be away at once', async (t) => {
+  const clock = new ManualClock();
+  const mounts = Array.from({ length: 20 }, (_, at) => `s3://bucket-${at}`);
+  const stores = new Map(mounts.map((mount) => [`${mount}/f`, new MemoryUnderStore()]));
+  for (const store of stores.values()) store.onCall = never;
+  const reach = new StoreReach({
+    timers: DEFAULT_TIMERS,
+    stores: { mounts, storeOf: (path) => stores.get(path) ?? stores.get(`${path}/f`)! },
+    clock,
+  });
+  const ask = (path: string) => reach.ifReachable(path, never);
+  const askAll = () => clock.until(Promise.all([...stores.keys()].map(ask)));
+  t.deepEqual(await listenerWarningsOf(askAll), []);
+  reach.close();
 });

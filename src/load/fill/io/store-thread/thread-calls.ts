@@ -5,6 +5,7 @@
  * other thread has stopped writing on its behalf. While a call runs, the handler may emit events, and
  * the caller may reply once.
  */
+import { setMaxListeners } from 'node:events';
 import type { MessagePort, Transferable } from 'node:worker_threads';
 import {
   fromWireError,
@@ -150,6 +151,8 @@ export abstract class ThreadCalls {
       if (isRunning()) this.#send({ kind: 'abort', id, error: toWireError(cancellation(signal)) });
       isCancelled = true;
     };
+    // Many calls may share one signal. Node would warn about a listener leak.
+    if (signal instanceof AbortSignal) setMaxListeners(0, signal);
     const result = new Promise((resolve, reject) => {
       if (signal?.aborted) throw cancellation(signal);
       this.#send({ kind: 'call', id, name, value }, isGrouped, transfer);

@@ -3,6 +3,7 @@ import { RingloadError } from '../../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { StoreThreads } from '../../../../../src/load/fill/io/store-thread/store-threads.ts';
 import type { Spread } from '../../../../../src/load/fill/io/store-thread/thread-calls.ts';
+import { listenerWarningsOf } from '../../../../support/listener-warnings.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 import { CRASH, GO_ON, HOLD, TAKE, THREAD_ID, WAIT } from './trial-worker.ts';
 
@@ -47,6 +48,13 @@ test('store thread: a cancelled call ends only when its handler has, with the re
   t.deepEqual(events, ['begun', 'aborted']);
   thread.notify(GO_ON, undefined);
   t.like(await failure, { code: 'deadline_exceeded', details: { receivedBytes: 7 } });
+});
+
+test.serial('store thread: many calls may share a signal', async (t) => {
+  const { thread } = threadFor(t);
+  const { signal } = new AbortController();
+  const call = () => thread.call(THREAD_ID, undefined, { signal }).result;
+  t.deepEqual(await listenerWarningsOf(() => Promise.all(Array.from({ length: 45 }, call))), []);
 });
 
 test('store thread: a crash fails its calls, releases what it held, and it comes back', async (t) => {
