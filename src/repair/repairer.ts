@@ -20,7 +20,7 @@
  */
 import { sleep, type Clock } from '../base/clock.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
-import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
+import { isCorrupt, nameOf, type FileRecord } from '../cache/file-catalog.ts';
 import { RepairProgress, type RepairWork } from './repair-progress.ts';
 import {
   PageRepair,
@@ -246,7 +246,7 @@ export class Repairer {
     this.#missingBefore = undefined;
     this.#progress.end(clock.nowMs());
     if (this.#lacks.missingCount > missingBefore)
-      logger.warn('repair has ended without segments that were lost or evicted everywhere', {
+      logger.warn('repair has ended without segments that were lost, evicted or never loaded', {
         segments: this.#lacks.missingCount,
         firstFile: [...this.#lacks.byName].find(([, count]) => count > 0)?.[0],
       });
@@ -405,9 +405,12 @@ export class Repairer {
         progress: this.#progress,
       }).run(tasks);
       this.#progress.endPage();
-      for (const [record, count] of outcome.missingCounts)
+      for (const [record, count] of outcome.missingCounts) {
+        // A load has discarded the segments of a corrupt file, and has reported that.
+        const missingCount = isCorrupt(record) ? 0 : count;
         if (record.space ?? !this.#options.hasSnapshots(record.path))
-          this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
+          this.#lacks.noteMissing(nameOf(record), missingCount, round.isAll === true);
+      }
       this.#lacks.leftOutCount += outcome.leftOutCount;
       round.found.waitsForRoom ||= outcome.waitsForRoom;
       this.#handedOverFileCount += outcome.handedOverCount;

@@ -2,6 +2,7 @@ import test, { type ExecutionContext } from 'ava';
 import { jobId } from '../../src/base/ids.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { RingloadError } from '../../src/base/errors.ts';
+import { CORRUPT } from '../../src/cache/file-catalog.ts';
 import { loadedBy, nameOf, recordOf, RepairWorld, SEGMENT_BYTES, turn } from './support/world.ts';
 import { sampleOf } from '../support/depth.ts';
 import { seeds } from '../support/seed.ts';
@@ -47,6 +48,21 @@ test('repair: nothing is copied and nothing sent twice where all is in order', a
   await world.settle();
   t.deepEqual(world.copies, []);
   t.is(world.peer('a').repairer.status.missingSegmentCount, 0);
+  world.close();
+});
+
+test('repair: a file that was refused for its checksum is not missing', async (t) => {
+  const world = new RepairWorld(['a']);
+  const { catalog, repairer } = world.peer('a');
+  const record = recordOf('/f', { replicaCount: 1 });
+  const missingCountWith = async (stored: typeof record) => {
+    await catalog.putAll([stored]);
+    repairer.requestAfterJob([record.path]);
+    await world.settle();
+    return repairer.status.missingSegmentCount;
+  };
+  t.is(await missingCountWith(record), 3);
+  t.is(await missingCountWith({ ...record, comparison: CORRUPT }), 0);
   world.close();
 });
 
