@@ -154,7 +154,7 @@ test.serial(
     remove(stage, 'weak/b', 'weak/c');
     const empty = await cli(stage, 'load', path);
     t.not(empty.exitCode, 0);
-    t.regex(empty.stderr, /nothing exists.*stay cached.*cache free/s);
+    t.regex(empty.stderr, /has no file at or below.*stay cached.*cache free/s);
     t.deepEqual(await cached(stage, path), ['a', 'b', 'c']);
   },
 );
