@@ -331,3 +331,15 @@ test('waits: the bytes of a mount have the origins of those of its peer, where f
 test('waits: a suggested command spells the control characters of its path', (t) => {
   t.is(shellWord("a\nb's\\"), String.raw`$'a\x0Ab\'s\x5C'`);
 });
+
+test('waits: a span of any length has all that was done in it, and at most a quarter more', (t) => {
+  const { book, other, stepAt } = threads();
+  for (let step = 1; step <= 3000; step++) {
+    other.entryOf('check', 's3://b/set/1').amount++;
+    stepAt(1000 * step);
+  }
+  for (const seconds of [1, 2, 7, 60, 555, 2999, 5000]) {
+    const count = sumOf(book.last(1000 * seconds).entries, 'amount');
+    t.true(count >= Math.min(3000, seconds) && count <= 1.25 * seconds, `${count} in ${seconds} s`);
+  }
+});

@@ -10,6 +10,7 @@ import { call, type BoundCalls } from '../../base/calls/peer-call.ts';
 import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
+import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { entriesOf, isInside, joined, sumOf, type Activity } from '../../base/waits/activity.ts';
 import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
@@ -25,6 +26,9 @@ import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { Member } from '../../cluster/state/records/member.ts';
 
 type Span = 'recent' | 'total';
+/** A number stands for the last so many ms. A peer may be much older than a run. */
+type Asked = Span | number;
+type Ask<Request> = (to: PeerId, request: Request) => Promise<readonly Told[]>;
 
 interface Told extends Station {
   readonly dataEndpoint?: string;
@@ -48,12 +52,14 @@ interface Addressed {
 export const READER_CALLS = {
   ofMember: call<Span, readonly Told[]>('readers.member', 1500),
   ofGuest: call<Span, readonly Told[]>('readers.guest', 700),
+  ofMemberInRun: call<number, readonly Told[]>('readers.memberInRun', 1500),
+  ofGuestInRun: call<number, readonly Told[]>('readers.guestInRun', 700),
 };
 
 export interface ReaderServiceOptions {
   readonly self: Addressed & { readonly kind: 'member' | 'guest' };
   readonly calls: BoundCalls<typeof READER_CALLS>;
-  readonly book: Pick<WaitBook, Span>;
+  readonly book: Pick<WaitBook, Span | 'last'>;
   /** Those that are not down. */
   readonly members: () => readonly (Addressed & Pick<Member, 'slow'>)[];
   /** Those that follow this member. */
@@ -94,9 +100,10 @@ export class ReaderService {
     this.#options = options;
     this.#shared = new SharedResults(clock, 4);
     calls.ofGuest.handle((span) => this.#own(span));
-    calls.ofMember.handle(async (span) => {
+    calls.ofGuestInRun.handle((span) => this.#own(span));
+    const withGuests = async (span: Asked): Promise<Told[]> => {
       const ofGuests = await this.#shared.get(`guests ${span}`, SHARED_MS, () =>
-        askEach(guests(), 'guest', (id) => calls.ofGuest.ask(id, span)),
+        askEach(guests(), 'guest', askerOf(span, calls.ofGuest.ask, calls.ofGuestInRun.ask)),
       );
       const silent = silentGuests(clock.nowMs() - KEPT_MS).map((name): Told => ({
         kind: 'guest',
@@ -104,7 +111,9 @@ export class ReaderService {
         activity: 'silent',
       }));
       return [...this.#own(span), ...ofGuests, ...silent];
-    });
+    };
+    calls.ofMember.handle(withGuests);
+    calls.ofMemberInRun.handle(withGuests);
   }
 
   async view(viewer: Principal): Promise<Readers> {
@@ -122,13 +131,15 @@ export class ReaderService {
 
   /** The parameters are those of the schema `WaitQuestion`. */
   async explain(viewer: Principal, fuse?: FuseReport, runMs?: number): Promise<ReaderRow> {
-    const { self, book, troubles } = this.#options;
-    const span = runMs === undefined ? 'recent' : 'total';
+    const { self, troubles } = this.#options;
+    // The question comes a moment after the run. In whole seconds, the hosts of a job share the responses.
+    const asked = runMs === undefined ? 'recent' : 1000 * (Math.round(runMs / 1000) + 1);
+    const span = spanOf(asked);
     const inRun = (station: Told): Told =>
       runMs === undefined || typeof station.activity === 'string'
         ? station
         : { ...station, activity: { ...station.activity, spanMs: runMs } };
-    const around = this.#around((await this.#gather(viewer, span)).map(inRun), viewer);
+    const around = this.#around((await this.#gather(viewer, asked)).map(inRun), viewer);
     const station: Told = fuse
       ? {
           kind: 'fuse',
@@ -139,7 +150,7 @@ export class ReaderService {
       : {
           kind: self.kind,
           name: self.address,
-          activity: seenBy(viewer, book[span]()),
+          activity: seenBy(viewer, this.#activityIn(asked)),
           lacked: troubles(span).lacked ?? [],
         };
     return rowOf(inRun(station), { ...around, isPast: span === 'total' });
@@ -151,18 +162,24 @@ export class ReaderService {
     return [...this.#reports.values()].filter(({ atMs }) => atMs > sinceMs);
   }
 
-  #own(span: Span): Told[] {
-    const { self, book, clock, troubles } = this.#options;
+  #activityIn(asked: Asked): Activity {
+    const { book } = this.#options;
+    return typeof asked === 'number' ? book.last(asked) : book[asked]();
+  }
+
+  #own(asked: Asked): Told[] {
+    const { self, clock, troubles } = this.#options;
+    const span = spanOf(asked);
     const mounts = this.reports().map(({ name, path, principal, atMs, ...spans }): Told => {
       const fuse = { path, principal, ageMs: clock.nowMs() - atMs };
       if (isIdle(spans.recent)) return { kind: 'fuse', name, activity: spans.recent, fuse };
       return { kind: 'fuse', name, activity: fuse.ageMs < SHOWN_MS ? spans[span] : 'silent', fuse };
     });
-    return [{ ...toldOf(self, self.kind, book[span]()), ...troubles(span) }, ...mounts];
+    return [{ ...toldOf(self, self.kind, this.#activityIn(asked)), ...troubles(span) }, ...mounts];
   }
 
-  async #gather(viewer: Principal, span: Span): Promise<Told[]> {
-    const told = await this.#shared.get(span, SHARED_MS, () => this.#askMembers(span));
+  async #gather(viewer: Principal, span: Asked): Promise<Told[]> {
+    const told = await this.#shared.get(String(span), SHARED_MS, () => this.#askMembers(span));
     // A guest or FUSE mount that has changed its peer is told twice. The newest figures count.
     const ageOf = ({ activity, fuse }: Told): number =>
       fuse?.ageMs ?? (typeof activity === 'string' ? KEPT_MS : 0);
@@ -176,9 +193,10 @@ export class ReaderService {
     });
   }
 
-  #askMembers(span: Span): Promise<Told[]> {
+  #askMembers(span: Asked): Promise<Told[]> {
     const { calls, members } = this.#options;
-    return askEach(members(), 'member', (id) => calls.ofMember.askTogether(id, span));
+    const ask = askerOf(span, calls.ofMember.askTogether, calls.ofMemberInRun.askTogether);
+    return askEach(members(), 'member', ask);
   }
 
   #around(stations: readonly Told[], viewer: Principal): Surroundings {
@@ -212,6 +230,21 @@ export class ReaderService {
       },
     };
   }
+}
+
+function spanOf(asked: Asked): Span {
+  return typeof asked === 'number' ? 'total' : asked;
+}
+
+/** A peer of 0.7.0 knows no span of a run, and tells its total. */
+function askerOf(asked: Asked, bySpan: Ask<Span>, inRun: Ask<number>) {
+  return (id: PeerId): Promise<readonly Told[]> =>
+    typeof asked === 'string'
+      ? bySpan(id, asked)
+      : inRun(id, asked).catch((thrown: unknown) => {
+          if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
+          return bySpan(id, 'total');
+        });
 }
 
 async function askEach(

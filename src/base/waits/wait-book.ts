@@ -1,10 +1,12 @@
-/** Adds up the meters of all threads of a process: for the last seconds, and since its start. */
+/** Adds up the meters of all threads of a process: for the last seconds, for a longer span, and since its start. */
 import { groupBy } from '../collections/group-by.ts';
-import { joined, keyOf, type Activity, type Entry } from './activity.ts';
+import { joined, keyOf, since, type Activity, type Entry } from './activity.ts';
 import { TICK_MS, WaitMeter, type Metered } from './wait-meter.ts';
 
 export const STEP_MS = 1000;
 const RECENT_STEP_COUNT = 5;
+/** Earlier totals lie at most this share of their age apart, so a year needs fewer than 150. */
+const GAP_SHARE = 1 / 4;
 
 export interface WaitBookOptions {
   readonly nowMs: () => number;
@@ -21,6 +23,8 @@ export class WaitBook {
   #reported: Metered[] = [];
   #steps: Activity[] = [];
   #total = joined([]);
+  /** The oldest first. */
+  #earlier: { readonly atMs: number; readonly total: Activity }[] = [];
   #steppedMs: number;
 
   constructor(options: WaitBookOptions) {
@@ -47,6 +51,12 @@ export class WaitBook {
     ]);
   }
 
+  /** What the total has gained in the last so many ms. It may begin earlier, by a step or a quarter of that time. */
+  last(spanMs: number): Activity {
+    const fromMs = this.#options.nowMs() - spanMs;
+    return since(this.#earlier.findLast(({ atMs }) => atMs <= fromMs)?.total, this.total());
+  }
+
   /** To be called every {@link STEP_MS}. */
   step(): void {
     const { nowMs, lagMs, cpuMs } = this.#options;
@@ -59,9 +69,21 @@ export class WaitBook {
     const step = { ...counted, waitingSeconds, spanMs, cpuMs: Math.round(cpuMs()) };
     this.#steps = [...this.#steps, step].slice(-RECENT_STEP_COUNT);
     this.#total = joined([this.#total, step]);
+    this.#keepTotal(this.#steppedMs);
     this.#reported = this.#reported.flatMap((entry) => {
       const ticks = new Set([...entry.ticks].filter((tick) => tick >= end));
       return ticks.size > 0 ? { ...entry, ticks, amount: 0, durations: [] } : [];
+    });
+  }
+
+  #keepTotal(atMs: number): void {
+    let keptMs = -Infinity;
+    this.#earlier.push({ atMs, total: this.#total });
+    this.#earlier = this.#earlier.filter((each, at, all) => {
+      const nextMs = all[at + 1]?.atMs ?? atMs;
+      const isNeeded = nextMs - keptMs > GAP_SHARE * (atMs - nextMs);
+      if (isNeeded) keptMs = each.atMs;
+      return isNeeded;
     });
   }
 

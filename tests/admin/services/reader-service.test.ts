@@ -7,7 +7,9 @@ import {
 } from '../../../src/base/calls/peer-call.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { peerId } from '../../../src/base/ids.ts';
-import type { Activity } from '../../../src/base/waits/activity.ts';
+import { bucketOf, type Activity } from '../../../src/base/waits/activity.ts';
+import { UsagePaths } from '../../../src/base/model/read-tally.ts';
+import { WaitBook } from '../../../src/base/waits/wait-book.ts';
 import { screenOf } from '../../../src/cli/commands/cluster/top.ts';
 import { ANYONE, type Principal } from '../../../src/read/rights/principal.ts';
 import { activityOf, entry } from '../../support/activities.ts';
@@ -22,6 +24,7 @@ function clusterOf(
   members: readonly string[],
   guests: readonly string[],
   activities: Record<string, Activity> = {},
+  books: Record<string, WaitBook> = {},
 ) {
   const clock = new ManualClock();
   const handlers = new Map<string, RequestHandler>();
@@ -32,7 +35,8 @@ function clusterOf(
       request: (to, type, payload) => {
         asked.push(to);
         if (to === 'hung') throw new RingloadError('deadline_exceeded', 'late');
-        if (to === 'starting') throw new RingloadError('method_not_allowed', 'unknown');
+        if (to === 'starting' || (to === 'old' && type.endsWith('Run')))
+          throw new RingloadError('method_not_allowed', 'unknown');
         return handlers.get(`${to} ${type}`)!(peerId(name), payload);
       },
     };
@@ -44,7 +48,7 @@ function clusterOf(
       behind: { judgeOf: () => () => Promise.resolve(undefined) },
       self: { ...addressed(name), kind: members.includes(name) ? 'member' : 'guest' },
       calls: callBinder(peerId(name), transport as CallTransport)(READER_CALLS),
-      book: { recent: activity, total: activity },
+      book: books[name] ?? { recent: activity, total: activity, last: activity },
       members: () => members.map(addressed),
       guests: () => (name === 'a' ? guests.map(addressed) : []),
       causeOf: ({ directory }) =>
@@ -104,4 +108,33 @@ test('readers: a principal sees only its own paths', async (t) => {
   );
   const other = team('s3://data/train');
   t.notRegex(JSON.stringify([await a.view(other), await a.explain(other)]), /val|92/);
+});
+
+test('readers: a run is not explained by what the peers did before it', async (t) => {
+  const time = { ms: 0 };
+  const book = new WaitBook({ nowMs: () => time.ms, lagMs: 0, cpuMs: () => 0 });
+  book.meter.paths = new UsagePaths({ named: [REPORT.path], mounts: [] });
+  const checkFor = (seconds: number, foundCount: number): void => {
+    for (let count = 0; count < seconds; count++) {
+      const wait = book.meter.begin('check', `${REPORT.path}/file`);
+      wait.amount = foundCount;
+      time.ms += 1000;
+      wait.end();
+      book.step();
+    }
+  };
+  const durations = [...Array<number>(bucketOf(5)).fill(0), 300];
+  const total = activityOf([entry('read', 4000), entry('lookup', 4000, { durations, amount: 5 })]);
+  const sentenceBy = async (members: string[], guests: string[]): Promise<string> => {
+    const { a } = clusterOf(members, guests, {}, { [[...members, ...guests].at(-1)!]: book });
+    return (await a.explain(ANYONE, { ...REPORT, total }, 5000)).sentence;
+  };
+  checkFor(1000, 1);
+  t.regex(await sentenceBy(['a', 'b'], []), /asks the store for the version/);
+  checkFor(9, 0);
+  t.regex(await sentenceBy(['a'], []), /names that are no files there/);
+  t.regex(await sentenceBy(['a', 'b'], []), /names that are no files there/);
+  t.regex(await sentenceBy(['a'], ['gpu']), /names that are no files there/);
+  // The previous release knows only its whole life.
+  t.regex(await sentenceBy(['a', 'old'], []), /asks the store for the version/);
 });
