@@ -185,6 +185,8 @@ class Keeper {
   readonly #mountedAtMs = Date.now();
   readonly #stderr: number;
   #daemon: ChildProcess | undefined;
+  /** The daemon that SIGHUP has told to end. */
+  #dismissed: ChildProcess | undefined;
   #known: DaemonOrder['known'];
   #startCount = 0;
   /** Daemons in a row that have ended before their second heartbeat. */
@@ -211,7 +213,10 @@ class Keeper {
       if (daemon?.connected === true) daemon.send('stop', () => undefined);
       daemon?.kill(signal);
     };
-    process.on('SIGHUP', () => endDaemon(write ? 'SIGTERM' : 'SIGKILL'));
+    process.on('SIGHUP', () => {
+      this.#dismissed = this.#daemon;
+      endDaemon(write ? 'SIGTERM' : 'SIGKILL');
+    });
     try {
       await new Promise<void>((end, fail) => {
         const stop = (): void => {
@@ -245,7 +250,8 @@ class Keeper {
     if (daemon && hasEnded(daemon)) {
       const { pid, exitCode, signalCode } = daemon;
       const how = signalCode ?? exitCode ?? 'killed';
-      logger.warn('the daemon has ended: another one starts', { pid, how });
+      if (daemon === this.#dismissed) logger.info('SIGHUP: another daemon starts', { pid });
+      else logger.warn('the daemon has ended: another one starts', { pid, how });
       this.#abandon();
       this.#startAtMs = nowMs + (this.#failedCount > 1 ? backoff(this.#failedCount, 50, 2000) : 0);
       if (this.#servedAtMs === undefined) return true;

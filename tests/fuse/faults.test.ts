@@ -145,6 +145,19 @@ further('a program can be killed while a crowd has waited for longer', async (t)
   t.is(said, '137\n');
 });
 
+withFuse('the log tells a restart by SIGHUP from a crash', async (t) => {
+  await using world = await onePeer();
+  const { folder, store, peer } = world;
+  t.is((await folder.tryMount(peer, store.root)).code, 0);
+  process.kill(folder.pid!, 'SIGHUP');
+  await folder.until(`grep '"restarts":1' "$M/~ringload-status"`);
+  t.regex(folder.log(), /"info".*SIGHUP/);
+  t.notRegex(folder.log(), /"warn"/);
+  process.kill((await folder.status()).daemonPid, 'SIGKILL');
+  await folder.until(`grep '"restarts":2' "$M/~ringload-status"`);
+  t.regex(folder.log(), /"warn".*the daemon has ended/);
+});
+
 further('an upgrade keeps open files, and a program that does not start is EIO', async (t) => {
   await using world = await onePeer();
   const { folder, store, peer } = world;
