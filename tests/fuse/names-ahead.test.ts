@@ -1,6 +1,11 @@
 /** The kernel gets the names of loaded files, and their pages, ahead of a program that has listed nothing. */
+import { randomBytes } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hashOf } from '../../src/auth/access-list.ts';
+import { MIB } from '../../src/base/units.ts';
 import { inCampaignWith } from '../support/campaign.ts';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../support/cluster.ts';
 import { withCores } from '../support/cores.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
@@ -11,15 +16,17 @@ const COUNT = 3000;
 /** Directories that no program enters. */
 const UNREAD_COUNT = 20;
 
-async function loadedStore() {
+async function loadedStore(options: Partial<ClusterOptions> = {}, fileBytes = 0) {
   const store = await startS3('d/');
-  for (let at = 0; at < COUNT; at++) await store.put(`${at % 3}/${at}`, Buffer.from(`file ${at}`));
+  for (let at = 0; at < COUNT; at++)
+    await store.put(`${at % 3}/${at}`, Buffer.from(`file ${at}`.padEnd(fileBytes)));
   for (let at = 0; at < UNREAD_COUNT; at++)
     await store.put(`1/${100 + 10 * at}u/a/b`, Buffer.from('unread'));
   const cluster = await Cluster.start({
     peers: 1,
     mounts: [`${store.mount},writes=through`],
     env: { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
+    ...options,
   });
   await load(cluster, store.root);
   return {
@@ -34,12 +41,13 @@ async function loadedStore() {
 }
 
 /** Reads files in a drawn order, but never file 0. It slows down until `until` holds, so that threads can start. */
-function epoch(from: number, to: number, until = 'false'): string {
+function epoch(from: number, to: number, until = 'false', skips = 'false'): string {
   return `
     const status = () => JSON.parse(fs.readFileSync(M + '/~ringload-status', 'utf8'));
     for (let next = ${from}, hasBegun = false; next < ${to}; next++) {
       const at = (next * 1187) % ${COUNT};
-      const text = fs.readFileSync(M + '/' + (at % 3) + '/' + at, 'utf8');
+      if (${skips}) continue;
+      const text = fs.readFileSync(M + '/' + (at % 3) + '/' + at, 'utf8').trimEnd();
       if (text !== 'file ' + at) console.log(at, text);
       if (next < 256 || next % 16 > 0) continue;
       const { counters, daemonPid, kernel } = status();
@@ -101,6 +109,53 @@ for (const [test, title, flags, coreCount] of [
     await folder.sh('umount "$M" || fusermount3 -u "$M"');
   });
 }
+
+for (const [test, title, localSocket, begin] of [
+  [withFuse, 'by name, over the network', { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' }, 'true'],
+  [further, 'after a listing, beside the peer', {}, 'ls -R "$M" > /dev/null'],
+] as const) {
+  test(`an epoch gets only cached files ahead, ${title}`, async (t) => {
+    const [fileBytes, readCount] = [4000, 1000];
+    await using loaded = await loadedStore({ cacheCapacity: '32MiB', env: localSocket }, fileBytes);
+    const { store, cluster, peer } = loaded;
+    for (let at = 0; at < 10; at++) await store.put(`other/${at}`, randomBytes(2 * MIB));
+    await load(cluster, `${store.root}/other`);
+    await using folder = await Folder.mount(peer, store.root);
+    await folder.sh(begin);
+    const requestCount = store.requestCount!;
+    t.is(await folder.js(epoch(1, readCount, 'counters.aheadFilesBytes > 0')), '');
+    const storeCount = store.requestCount! - requestCount;
+    const aheadCount = (await folder.status()).counters.aheadFilesBytes / fileBytes;
+    t.log({ storeCount, aheadCount });
+    t.true(storeCount > readCount / 4, 'many files are evicted');
+    t.true(storeCount < readCount, 'the store is asked only for files that are opened');
+    t.true(aheadCount > COUNT / 10, 'evicted files do not end the read-ahead of the others');
+  });
+}
+
+withFuse('a user who may read a part of the mount gets the names of that part ahead', async (t) => {
+  await using folder = await Folder.create();
+  const file = join(folder.scratch, 'access.yaml');
+  const principal = (name: string, rest: string): string =>
+    `- {name: ${name}, ${rest}, tokens: ["sha256:${hashOf(`token-of-${name}`)}"]}\n`;
+  const admin = principal('admin', 'role: admin');
+  await writeFile(file, admin, { mode: 0o600 });
+  await using loaded = await loadedStore({
+    token: 'token-of-admin',
+    env: { RINGLOAD_ACCESS_FILE: file },
+  });
+  const { root } = loaded.store;
+  await writeFile(file, admin + principal('bob', `role: read, paths: ["${root}/0", "${root}/2"]`));
+  const env = { RINGLOAD_TOKEN: 'token-of-bob' };
+  const isMounted = async () => (await folder.tryMount(loaded.peer, root, [], { env })).code === 0;
+  await loaded.cluster.waitFor(isMounted, 'the peer to know the token');
+  t.is(await folder.js(epoch(1, COUNT, 'counters.aheadNames > 0', 'at % 3 === 1')), '');
+  const { aheadNames, lookups, failedRequests } = (await folder.status()).counters;
+  t.log({ aheadNames, lookups });
+  t.true(aheadNames > COUNT / 2 && lookups < COUNT / 20);
+  t.is(failedRequests, 0);
+  t.regex((await folder.try('cat "$M/1/1"')).stderr, /Permission denied/);
+});
 
 further('a daemon that is killed while it gives names leaves the mount working', async (t) => {
   await using loaded = await loadedStore();

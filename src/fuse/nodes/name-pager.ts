@@ -5,7 +5,10 @@
  * A *miss* is a name that a peer had to be asked for. Misses pay for pages, so a program that wants few names
  * fetches few. No lookup waits for a page. Most pages go on where an earlier one ends, so that they do not overlap.
  * Some begin at a miss, which finds a reader in the middle of a large directory, and all do while the misses ascend.
+ *
+ * A page spans the directory of the latest misses. If the token may read only parts of that, it spans one part.
  */
+import { toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { commonDirectory } from '../../base/waits/activity.ts';
 import type { ChangedPaths } from './changed-paths.ts';
@@ -35,6 +38,8 @@ export class NamePager {
   #spans: Span[] = [];
   /** The latest ones that no page has covered. */
   #misses: string[] = [];
+  /** Directories above the paths of the token, of which peers give no pages. */
+  readonly #refused = new Set<string>();
   #credit = 0;
   #pageCount = 0;
   #fetching: Promise<void> | undefined;
@@ -89,7 +94,17 @@ export class NamePager {
 
   async #fetchNext(): Promise<void> {
     const miss = this.#misses.at(-1) ?? '';
-    const directory = this.#misses.reduce(commonDirectory, miss.slice(0, miss.lastIndexOf('/')));
+    const parent = miss.slice(0, miss.lastIndexOf('/'));
+    let directory = this.#misses.reduce(commonDirectory, parent);
+    while (directory !== parent && this.#refused.has(directory))
+      directory = miss.slice(0, miss.indexOf('/', directory.length + 1));
+    await this.#fetchIn(directory, miss).catch((thrown: unknown) => {
+      if (directory === parent || toRingloadError(thrown).code !== 'forbidden') throw thrown;
+      this.#refused.add(directory);
+    });
+  }
+
+  async #fetchIn(directory: string, miss: string): Promise<void> {
     const earlier = this.#spans[this.#countBefore(miss) - 1]?.end ?? '';
     const onward = earlier.startsWith(`${directory}/`) ? earlier : `${directory}/`;
     const ascends = this.#misses.every((path, at, all) => compareUtf8(all[at - 1] ?? '', path) < 0);

@@ -8,9 +8,11 @@
  * While a read of a region hangs, all further reads go by the network.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import { copyInto } from '../../base/collections/copy-into.ts';
 import type { WantedFile } from '../../client/batch-body.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
+import { SharedReads } from '../../client/shared-reads.ts';
 import type { RingPeer } from '../../contract/values.ts';
 import type { FileRange, Grants } from '../grants/grants.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
@@ -64,12 +66,14 @@ export class LocalPeers {
   readonly copies: PlaceCopies;
   readonly #options: LocalPeersOptions;
   readonly #neighbours: Neighbours;
+  readonly #guesses: SharedReads;
   /** By region and position behind them, the last bytes of the pieces that were dropped last. */
   readonly #droppedEnds = new BoundedMap<string, Piece>(DROPPED_END_MAX_COUNT);
   #members: readonly RingPeer[] = [];
 
   constructor(options: LocalPeersOptions) {
     this.#options = options;
+    this.#guesses = new SharedReads(options.peers, 1);
     this.copies = new PlaceCopies(options.threads);
     const places = (this.places = new SharedPlaces(options.changed));
     const onConnected = (): void => this.copies.prepare();
@@ -161,20 +165,21 @@ export class LocalPeers {
     await this.#options.peers.read(file, offset, target, deadlineMs);
   }
 
-  /** As `Peers.readFiles`. */
-  readFiles(files: readonly WantedNode[]): void {
-    const { peers } = this.#options;
+  /** As `Peers.readFiles`. @param isGuess nobody may ever read them, so no peer is to fetch what its cache lacks */
+  readFiles(files: readonly WantedNode[], isGuess = false): void {
+    const byNetwork = (rest: readonly WantedNode[]): void =>
+      isGuess ? this.#readCached(rest) : this.#options.peers.readFiles(rest);
     const isUsable = this.#options.threads.isUsable;
     const found = files.map(({ node }) =>
       isUsable ? this.locator.find(node, 0, node.sizeBytes) : undefined,
     );
-    peers.readFiles(files.filter((_file, index) => !found[index]));
+    byNetwork(files.filter((_file, index) => !found[index]));
     const fill = (all: readonly Found[]): void => {
       const placed = files.flatMap((file, index) => {
         const pieces = all[index];
         return pieces ? { file, pieces: withTargets(pieces, 0, file.bytes) } : [];
       });
-      peers.readFiles(files.filter((_file, index) => found[index] && !all[index]));
+      byNetwork(files.filter((_file, index) => found[index] && !all[index]));
       placed.sort((a, b) => orderOf(a.pieces) - orderOf(b.pieces));
       for (const group of groupsOf(placed, ({ pieces }) => pieces)) {
         void this.#fill(group.flatMap(({ pieces }) => pieces)).then((isGood) => {
@@ -182,13 +187,28 @@ export class LocalPeers {
             if (isGood) file.done(true);
             else this.locator.drop(file.node, pieces);
           }
-          if (!isGood) peers.readFiles(group.map(({ file }) => file));
+          if (!isGood) byNetwork(group.map(({ file }) => file));
         });
       }
     };
     if (found.some((each) => each instanceof Promise))
       void Promise.all(found.map(async (each) => each)).then(fill);
     else fill(found as Found[]);
+  }
+
+  #readCached(files: readonly WantedNode[]): void {
+    for (const { node, bytes: target, done } of files) {
+      this.#guesses.add({
+        file: node,
+        offset: 0,
+        length: target.length,
+        done: (bytes, peer) => {
+          if (bytes) copyInto(target, 0, bytes);
+          if (bytes && peer) this.#options.peers.choice.count(peer, bytes.length);
+          done(bytes !== undefined);
+        },
+      });
+    }
   }
 
   #grant(range: AheadRange, source: Piece): void {

@@ -172,15 +172,15 @@ export class Blocks {
     void first.isFilled.then((isFilled) => grants.filled(grant, isFilled));
   }
 
-  /** Fetches small files in batches, as many as there is memory for. */
-  fetchFiles(nodes: readonly Node[]): Block[] {
+  /** Fetches small files, as many as there is memory for. @param isGuess as of `LocalPeers.readFiles` */
+  fetchFiles(nodes: readonly Node[], isGuess = false): Block[] {
     const blocks: Block[] = [];
     for (const node of nodes) {
       const slab = this.#slabFor(node.sizeBytes);
       if (!slab) break;
       blocks.push(this.#add(node, 0, slab));
     }
-    this.#options.peers.readFiles(blocks);
+    this.#options.peers.readFiles(blocks, isGuess);
     return blocks;
   }
 

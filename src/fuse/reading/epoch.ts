@@ -73,6 +73,12 @@ export class TrainingEpoch {
     return true;
   }
 
+  /** A file of {@link takeAhead} has not come, so its miss says nothing about the page cache. */
+  giveBack(node: Node): void {
+    if (this.#markOf(node) === AHEAD) this.#mark(node, UNSEEN);
+    this.#aheadBytes -= node.sizeBytes;
+  }
+
   /** Where all files went in, they may have been dropped long after they were read. */
   #nextBytes(): number {
     if (this.isSwept || this.#lostCount < LOST_MIN_COUNT) return 2 * this.#maxBytes;

@@ -16,12 +16,14 @@ import type { FuseSettings } from '../settings.ts';
 export interface OpenVersionsOptions {
   readonly peers: Pick<LocalPeers, 'read' | 'readFiles'>;
   readonly client: Pick<RingloadClient, 'snapshots'>;
-  readonly tree: Pick<Tree, 'isAlwaysChecked'>;
+  readonly tree: Pick<Tree, 'isAlwaysChecked' | 'isBounded'>;
   readonly settings: Pick<FuseSettings, 'timeoutMs'>;
   readonly logger: Logger;
   /** The path shows another version than the one that is being read. */
   readonly onReplaced: (path: string) => void;
 }
+
+type Files = Parameters<LocalPeers['readFiles']>[0];
 
 const REMEMBERED_MAX_COUNT = 4096;
 const GONE: readonly ErrorCode[] = ['ufs_changed', 'ufs_not_found', 'snapshot_lost'];
@@ -60,8 +62,24 @@ export class OpenVersions implements Pick<LocalPeers, 'read' | 'readFiles'> {
     }
   }
 
+  readFiles(files: Files, isGuess = false): void {
+    if (isGuess) this.#guess(files);
+    else this.#readExpected(files);
+  }
+
+  /** Under a freshness rule, a peer may ask the store even for a file that its cache has. */
+  #guess(files: Files): void {
+    const { peers, tree } = this.#options;
+    const bounded = new Set(files.filter(({ node }) => tree.isBounded(node.path)));
+    for (const { done } of bounded) done(false);
+    peers.readFiles(
+      files.filter((file) => !bounded.has(file)),
+      true,
+    );
+  }
+
   /** A batch names no versions, so a live store would be asked once more for each of its files. */
-  readFiles(files: Parameters<LocalPeers['readFiles']>[0]): void {
+  #readExpected(files: Files): void {
     const { peers, tree, settings } = this.#options;
     const single = new Set(files.filter(({ node }) => tree.isAlwaysChecked(node.path)));
     peers.readFiles(files.filter((file) => !single.has(file)));

@@ -9,7 +9,8 @@
  * | walks through small files            | reads in the order of the listing     | the next files, up to 128       |
  * | reads small files in a drawn order   | reads of a 100th of the listed files  | 16 others for each further read |
  *
- * Files that were never listed count as listed once the kernel has their names (`names-ahead.ts`).
+ * Files that were never listed count as listed once the kernel has their names (`names-ahead.ts`). The last rule
+ * is a guess, so it takes only what the caches have: it must not cost requests to the store, or evict other data.
  *
  * Where the order is known, blocks wait in the daemon for their READ, which shows how far the reader is. Where it
  * is not, they go straight into the page cache, up to a quarter of the free memory, and fewer once the

@@ -20,6 +20,8 @@ interface Walk {
 }
 
 const WALK = { minCount: 3, maxCount: 128, maxBytes: 16 * BLOCK_BYTES, gapMaxCount: 64 };
+/** Among reads in a drawn order, a few neighbours follow each other by chance. So a walk has to be longer there. */
+const CHANCE = { minCount: 8, share: 1 / 4, readCount: 64 };
 const EPOCH = {
   minCount: 64,
   share: 1 / 100,
@@ -39,6 +41,8 @@ export class SmallFiles {
   /** By the file that each is expected to read next. */
   readonly #walks = new BoundedMap<number, Walk>(256);
   #epoch: TrainingEpoch;
+  /** Of about the last reads, the share that looked like a walk. */
+  #walkShare = 1;
 
   constructor(blocks: Blocks, { settings, local, table, names, counters }: SmallFilesOptions) {
     this.#readsAhead = settings.readAheadBytes > 0;
@@ -69,7 +73,9 @@ export class SmallFiles {
     const next = this.#readsAhead && this.#sibling(node);
     if (next) this.#walks.set(next.id, walk);
     if (--walk.aheadCount <= 0) Object.assign(walk, { last: node, aheadCount: 0 });
-    const isWalk = ++walk.count >= WALK.minCount;
+    const isInOrder = ++walk.count >= WALK.minCount;
+    this.#walkShare += (Number(isInOrder) - this.#walkShare) / CHANCE.readCount;
+    const isWalk = isInOrder && (this.#walkShare >= CHANCE.share || walk.count >= CHANCE.minCount);
     const isDrawn = !isWalk && !isHeld;
     const epoch = (this.#epoch = this.#epoch.afterRead(node, isDrawn && mayStore));
     if (isDrawn) this.#names.missed(node, epoch);
@@ -99,7 +105,8 @@ export class SmallFiles {
       bytes += next.sizeBytes;
       if (!this.#blocks.has(next, 0)) nodes.push(next);
     }
-    this.#fetch(nodes);
+    for (const { bytes } of this.#blocks.fetchFiles(nodes))
+      this.#counters.aheadFilesBytes += bytes.length;
   }
 
   /** The small file that its directory lists next. */
@@ -125,7 +132,7 @@ export class SmallFiles {
     }
   }
 
-  /** Brings loaded files into the page cache, in the order of the table, as far as the credit goes. */
+  /** Brings cached files into the page cache, in the order of the table, as far as the credit goes. */
   async #sweep(epoch: TrainingEpoch): Promise<void> {
     while (epoch.credit >= EPOCH.batchCount && this.#blocks.roomBytes > 0) {
       const maxBytes = Math.min(EPOCH.batchBytes, this.#blocks.roomBytes, epoch.roomBytes);
@@ -142,14 +149,19 @@ export class SmallFiles {
         nodes.push(next);
         bytes += next.sizeBytes;
       }
-      // The kernel has dropped these nodes, or the peers fail.
-      if (nodes.length > 0 && !(await this.#blocks.store(this.#fetch(nodes)))) epoch.credit = 0;
+      if (nodes.length === 0) continue;
+      // The kernel has dropped these nodes, the caches lack them, or the peers fail.
+      if (!(await this.#blocks.store(this.#guess(nodes, epoch)))) epoch.credit = 0;
     }
   }
 
-  #fetch(nodes: readonly Node[]): Block[] {
-    const blocks = this.#blocks.fetchFiles(nodes);
-    for (const { bytes } of blocks) this.#counters.aheadFilesBytes += bytes.length;
+  #guess(nodes: readonly Node[], epoch: TrainingEpoch): Block[] {
+    const blocks = this.#blocks.fetchFiles(nodes, true);
+    for (const { node, isFilled } of blocks)
+      void isFilled.then((hasCome) => {
+        if (hasCome) this.#counters.aheadFilesBytes += node.sizeBytes;
+        else epoch.giveBack(node);
+      });
     return blocks;
   }
 }
