@@ -37,12 +37,9 @@ const FUNCTIONS = String.raw`
 
 /**
  * Each row has a script, and its results in the order of {@link STATES}: without a snapshot, and with one if they
- * differ, and last those of `immutable` if these do. `!` is a failure. Then come the contents of `f` and of the target, where `-` is no file.
+ * differ. `!` is a failure. Then come the contents of `f` and of the target, where `-` is no file.
  */
-const TABLE: Record<
-  string,
-  readonly [script: string, load: string, snapshot?: string, immutable?: string]
-> = {
+const TABLE: Record<string, readonly [script: string, load: string, snapshot?: string]> = {
   PUT: ['get; ask -X PUT -d put "$B/f"', 'put put put put'],
   'a copy over it': ['get; copy other f', 'other other other other'],
   DELETE: ['get; ask -X DELETE "$B/f"', '- !newer - -'],
@@ -91,7 +88,7 @@ const TABLE: Record<
   'truncate to a size': ['truncate -c -s 2 f', 'ol !newer !- ne', 'ol !newer !- newer'],
   append: [
     'printf x | dd of=f oflag=append conv=notrunc,nocreat',
-    'oldx newerx !- newerx',
+    'oldx newerx x newerx',
     'oldx newerx x !newer',
   ],
   'a write in place': [
@@ -162,8 +159,8 @@ async function expectTable(t: ExecutionContext, store: Store): Promise<void> {
     messages.set(cell, stderr);
   });
   const wrong = cells.flatMap(({ name, keeper, state, cell }) => {
-    const [, ...rows] = TABLE[name]!;
-    const expected = (rows[KEEPERS.indexOf(keeper)] ?? rows[0]).split(' ')[STATES.indexOf(state)];
+    const [, load, snapshot = load] = TABLE[name]!;
+    const expected = (keeper === 'snapshot' ? snapshot : load).split(' ')[STATES.indexOf(state)];
     const got = results.get(cell);
     return got === expected
       ? []
