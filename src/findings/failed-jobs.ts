@@ -1,5 +1,6 @@
 /** The failed jobs that still concern somebody. Pure. */
 import type { WireError } from '../base/errors.ts';
+import { exceedsCapacity } from '../base/model/cache-room.ts';
 import { mayLackFreesAfter } from '../cluster/state/apply/apply-free.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { JobRecord } from '../cluster/state/records/job-record.ts';
@@ -30,9 +31,11 @@ export function lackedRoom({ state, failure, checkpoint }: JobRecord): boolean {
   return state === 'FAILED' && causes.some((it) => it?.code === 'cache_full');
 }
 
-/** Whether the last job of some path has failed for lack of room. */
+/** Whether the last job of some path has failed for lack of room that the removal of other data could give. */
 export function hasLackedRoom(state: ClusterState): boolean {
-  return openFailuresAmong(state, [...state.jobs.values()]).some(lackedRoom);
+  return openFailuresAmong(state, [...state.jobs.values()]).some(
+    (job) => lackedRoom(job) && !(job.failure && exceedsCapacity(job.failure)),
+  );
 }
 
 /** Of snapshots and index files, whose failure no record of a path shows. A schedule has a finding of its own. */

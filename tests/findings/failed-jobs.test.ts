@@ -1,6 +1,7 @@
 import test from 'ava';
 import type { FreeRecord } from '../../src/cluster/state/records/frees.ts';
 import { failedLoadsOf, hasLackedRoom } from '../../src/findings/failed-jobs.ts';
+import { lackOfCapacity } from '../../src/load/job/leader/feasibility.ts';
 import { jobOf, stateOf } from '../node/support/fakes.ts';
 
 const FAILED = jobOf('j', {
@@ -28,6 +29,14 @@ test('failed jobs: the findings end when the path is freed after the job, and st
   t.true(isReported(freeOf(11, 's3://b', { pins: [{ path: 's3://b/d', pinned: true }] })));
   const later = Array.from({ length: 5000 }, (_, at) => freeOf(12 + at, 's3://b/other'));
   t.false(isReported(...later), 'the state has forgotten its free');
+});
+
+test('failed jobs: a load that empty caches could not hold is no reason to remove other data', (t) => {
+  const failure = lackOfCapacity(FAILED.spec as never, 48, { capacityBytes: 42 } as never, false)!;
+  const state = stateOf([], { jobs: [{ ...FAILED, failure }] });
+  t.is(failure.code, 'cache_full');
+  t.false(hasLackedRoom(state));
+  t.regex(failedLoadsOf(state)[0]?.text ?? '', /can hold only 42 B$/);
 });
 
 test('failed jobs: the finding has the failure of the job, and not that of the file at which it has shown', (t) => {

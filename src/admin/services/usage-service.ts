@@ -19,13 +19,12 @@ import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
-import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
+import { type CacheRoomFigures, exceedsCapacity } from '../../base/model/cache-room.ts';
 import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { ReadDates } from '../../retention/usage/read-dates.ts';
 import { largestSnapshotsOf, unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
 import type { WireError } from '../../base/errors.ts';
-import { exceedsCapacity } from '../../load/job/leader/feasibility.ts';
 import { MORE_CAPACITY } from '../../findings/check.ts';
 import { loadRemedyOf, type LackingLoad } from '../../findings/room-checks.ts';
 

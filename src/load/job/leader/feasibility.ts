@@ -1,4 +1,5 @@
 /** Whether a load can succeed at all in the cluster as it is. */
+import { HOLDS_ONLY } from '../../../base/model/cache-room.ts';
 import { selectionText } from '../../../base/model/copies.ts';
 import type { WireError } from '../../../base/errors.ts';
 import { formatSize } from '../../../base/units.ts';
@@ -8,8 +9,6 @@ import type { Placement } from '../../../base/model/placement.ts';
 import type { JobCounters } from '../report/job-status.ts';
 import { noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
-
-const HOLDS_ONLY = 'can hold only';
 
 /** Undefined when there are enough peers for all replicas. */
 export function lackOfPeers(
@@ -56,11 +55,6 @@ export function lackOfCapacity(
   const copies = replicaCount > 1 ? ` for ${String(replicaCount)} copies` : '';
   const message = `the load needs at least ${formatSize(neededBytes)}${copies}, but the whole cluster ${HOLDS_ONLY} ${formatSize(capacityBytes)}`;
   return lackOfRoom(message, advisesFit);
-}
-
-/** Whether the failure is one of {@link lackOfCapacity}, so that it would not help to remove other data. */
-export function exceedsCapacity({ message }: Pick<WireError, 'message'>): boolean {
-  return message.includes(HOLDS_ONLY);
 }
 
 /** What follows the reason why a peer has no room, if its cache is too small for its share of the ring. */
