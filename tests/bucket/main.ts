@@ -1,7 +1,7 @@
 /**
  * `npm run test:bucket -- PREFIX[,SETTING…]`: tests Ringload with a real bucket, as docs/operate/stores/real-bucket.md
  * describes. The tests run in a process group of their own. This process outlives them, also after a signal,
- * and removes what they have made.
+ * and removes what they have made. If it is killed, they end too.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { withoutSecrets } from '../../src/admin/obs/redact.ts';
+import { plural } from '../../src/cli/text/format.ts';
 import type { WriteResponse } from '../../src/stores/store-writer.ts';
 import { leftUntouched } from '../../src/stores/write-outcome.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -21,6 +22,8 @@ const USAGE = `usage: npm run test:bucket -- PREFIX[,SETTING…] [--match 'TITLE
 const SECRET_VARIABLE = /KEY|SECRET|TOKEN$|PASSWORD|CONNECTION_STRING|IDENTITY_HEADER/;
 /** The store may still carry out a request of a process that was killed. */
 const LATE_WRITE_MS = 2000;
+/** When its input closes, it ends the process group `$1`, and removes the directory `$2`. */
+const KEEPER = 'read -r _; kill -s KILL -- "-$1"; rm -rf -- "$2"';
 const EXIT = { passed: 0, failed: 1, usage: 2, interrupted: 130 };
 
 const secrets = Object.entries(environment()).flatMap(([name, value]) =>
@@ -36,6 +39,10 @@ process.stdout.on('error', () => undefined);
 process.exit(await main());
 
 async function main(): Promise<number> {
+  if (process.argv.includes('--help')) {
+    say(USAGE);
+    return EXIT.passed;
+  }
   let given: Awaited<ReturnType<typeof open>>;
   try {
     given = await open();
@@ -123,19 +130,17 @@ async function runTests(place: Place, match: string | undefined): Promise<boolea
     },
   );
   await once(tests, 'spawn');
-  const endGroup = (): void => {
-    try {
-      process.kill(-tests.pid!, 'SIGKILL');
-    } catch {
-      // All its processes have ended.
-    }
-  };
+  const keeper = spawn('sh', ['-c', KEEPER, 'sh', String(tests.pid), folder.path], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  const endGroup = (): void => void keeper.stdin.destroy();
   for (const input of [tests.stdout, tests.stderr]) createInterface({ input }).on('line', say);
   interruption.signal.addEventListener('abort', endGroup);
   tests.once('exit', endGroup);
-  const [code] = (await once(tests, 'close')) as [number | null];
+  await Promise.all([once(tests, 'close'), once(keeper, 'close')]);
   interruption.signal.removeEventListener('abort', endGroup);
-  return code === 0;
+  return tests.exitCode === 0;
 }
 
 async function cleanUp({ root, mount }: Place, remains: Remains): Promise<boolean> {
@@ -146,8 +151,16 @@ async function cleanUp({ root, mount }: Place, remains: Remains): Promise<boolea
     say(`To try again: npm run test:bucket -- '${mount}' --remove`);
     return false;
   }
-  say(`Removed the directory, with ${remains.removedCount} objects, versions and uploads.`);
-  for (const what of remains.unlisted)
+  const { removedCount, unlisted } = remains;
+  const removed = plural(
+    removedCount,
+    'object, version or upload',
+    'objects, versions and uploads',
+  );
+  if (unlisted.size > 0) say(`Removed only what the store lists: ${removed}.`);
+  else if (removedCount > 0) say(`Removed the directory, with ${removed}.`);
+  else say('The directory has nothing to remove.');
+  for (const what of unlisted)
     say(`The store does not list ${what}. If it has any there, they stay.`);
   return true;
 }

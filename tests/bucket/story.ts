@@ -111,7 +111,8 @@ export function testStory(place: Place, open: () => Promise<UnderStoreFixture>):
     await writeFile(lockFile, lock);
     await peer.run('load', data, '--from', lockFile, '--snapshot');
     const imported = (await peer.api.newestJobOf(data))!;
-    t.is(imported.counters.ufsBytes, counters.ufsBytes, 'all bytes come from the bucket again');
+    // Responses with errors and repeated requests count too.
+    t.true(imported.counters.ufsBytes >= counters.listedBytes, 'all bytes come from the bucket');
     await expectFiles();
     const again = await peer.run('snapshot', 'export', data);
     t.is(again.trimEnd().split('\n').at(-1), lock.trimEnd().split('\n').at(-1));

@@ -1,6 +1,7 @@
 /** `npm run test:bucket` against MinIO, Azurite and the fake of Google: what it reports, and what it leaves. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdir } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -19,6 +20,8 @@ import { startEntra } from '../support/stores/entra.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { openMount } from '../support/stores/open-mount.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { waitFor } from '../support/wait-for.ts';
 import { minioMissing, startMinio } from './support/minio.ts';
 
 const withMinio = requires(minioMissing());
@@ -40,6 +43,7 @@ function start(env: Readonly<Record<string, string>>, ...args: string[]) {
   const ended = Promise.all([text(command.stdout), once(command, 'close')]);
   return {
     pressCtrlC: () => process.kill(-command.pid!, 'SIGINT'),
+    kill: () => process.kill(-command.pid!, 'SIGKILL'),
     ended: ended.then(([report, [code]]) => ({ report, code: code as number | null })),
   };
 }
@@ -128,6 +132,36 @@ withMinio(
   },
 );
 
+withMinio('real bucket: its tests end when it is killed, so --remove leaves nothing', async (t) => {
+  let isCut = false;
+  const minio = await openMinio(t, (request) => {
+    if (!isCompletion(request)) return undefined;
+    request.socket.once('close', () => (isCut = true));
+    request.resume();
+    command.kill();
+    return new Promise<never>(() => undefined);
+  });
+  await using temporary = await tempFolder();
+  const command = start({ ...minio.env, TMPDIR: temporary.path }, minio.prefix, ...IN_PARTS);
+  const { report } = await command.ended;
+  const isGone = async () =>
+    isCut && !(await readdir(temporary.path)).some((name) => name.startsWith('ringload-'));
+  await waitFor(isGone, { what: 'the tests and their files to be gone' });
+  const root = /^directory: (.*)/m.exec(report)?.[1] ?? '';
+  t.is((await start(minio.env, root + minio.settings, '--remove').ended).code, 0);
+  await minio.expectUntouched(report);
+  const again = await start(minio.env, root + minio.settings, '--remove').ended;
+  t.is(again.report, 'The directory has nothing to remove.\n');
+});
+
+withMinio('real bucket: the story passes although the store refuses checksum mode', async (t) => {
+  const minio = await openMinio(t, ({ headers }) =>
+    headers['x-amz-checksum-mode'] ? Promise.resolve(501) : undefined,
+  );
+  const { report, code } = await start(minio.env, minio.prefix, '--match', 'story*').ended;
+  t.is(code, 0, report);
+});
+
 withMinio(
   'real bucket: keys that cannot delete stop it early, and --remove takes only its directory',
   async (t) => {
@@ -196,7 +230,7 @@ requires(azuriteMissing())(
     );
     await store.upload('put a block', { ...block, body: Buffer.from('x') }, signal);
     const removal = await start(server.env, prefixOf({ ...server, root }), '--remove').ended;
-    t.regex(removal.report, /with 1 objects/);
+    t.regex(removal.report, /with 1 object,/);
     const query = queryOf({ restype: 'container', comp: 'list', include: 'uncommittedblobs' });
     const listing = await store.document('list', protocol.to(MOUNT, 'GET', {}, query), signal);
     t.deepEqual(listing.text.match(/(?<=<Name>use-1\/)[^<]*/g), [NEIGHBOUR]);
