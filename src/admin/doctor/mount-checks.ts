@@ -171,7 +171,7 @@ async function tryStore(
   progress.step = 'ask for a checksum of';
   const checksum = await store.checksum(object, signal);
   if (checksum) return [...notes, ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
-  const lack = `${path}: the store has no checksum of ${object.path}, so damage in transit is not noticed`;
+  const lack = `${path}: the store gives no checksum of ${object.path}, so damage in transit is not noticed`;
   return [...notes, note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
 }
 

@@ -256,7 +256,9 @@ export function repeatedText({ counters }: JobStatus): string | undefined {
 function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): Field | false {
   const { checkedFiles = 0, uncheckedFiles = 0, missedCheckFiles = 0 } = counters;
   if (checkedFiles + missedCheckFiles === 0 && !hasLostPeer)
-    return uncheckedFiles > 0 && ['checksums', 'not compared: the store has none for these files'];
+    return (
+      uncheckedFiles > 0 && ['checksums', 'not compared: the store gives none for these files']
+    );
   const have = (count: number): string => plural(count, 'file has', 'files have');
   const lost = hasLostPeer ? ', or a result that was lost with a peer' : '';
   const parts = [

@@ -80,7 +80,7 @@ export const S3: StoreKind<typeof settings> = {
     ufs_forbidden: 'allow these keys to list the bucket and to read its objects',
   },
   checksumAdvice:
-    'upload with a checksum, such as --checksum-algorithm CRC32C, which costs a load the least CPU time',
+    'if the store supports checksums, upload with one, such as --checksum-algorithm CRC32C, which costs a load the least CPU time',
 };
 
 const S3_SCHEME = /^s3[an]?:\/\//i;

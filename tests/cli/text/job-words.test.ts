@@ -22,7 +22,7 @@ test('job words: neither a count of no matches nor a default looks like a findin
     counters: { ...counters, uncheckedFiles: 9 },
     spec: { ...RUNNING.spec, skipIfExists: true },
   });
-  t.regex(report, /^checksums +not compared: the store has none for these files$/m);
+  t.regex(report, /^checksums +not compared: the store gives none for these files$/m);
   t.notRegex(report, /skip if exists/);
 });
 
