@@ -2,14 +2,14 @@
  * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
  * a leader, this peer responds from the replicated checkpoint and marks the response as `stale`.
  */
-import { sleep, type Clock } from '../../base/clock.ts';
+import { sleep } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../../cluster/state/commands.ts';
-import { refText, type JobRecord, isActiveState } from '../../cluster/state/records/job-record.ts';
+import { refText, type JobRecord } from '../../cluster/state/records/job-record.ts';
 import type { JobRef, Submitted } from '../../contract/values.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { viewJob } from '../../load/job/leader/progress/job-view.ts';
@@ -20,7 +20,6 @@ import { answerOf } from './load-answer.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
-import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
 import { IfMissing, type IfMissingOptions } from './if-missing.ts';
 import type { VerifyService } from './verify-service.ts';
@@ -429,59 +428,4 @@ function unknownJobError(): RingloadError {
     'no_leader',
     'no leader could be asked, and this peer does not know the job',
   );
-}
-
-export interface JobWaitsOptions {
-  readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
-  readonly clock: Clock;
-}
-
-/** Waits for the ends of jobs, which this peer learns when it applies their verdicts. */
-export class JobWaits {
-  readonly #options: JobWaitsOptions;
-  readonly #unsubscribe: () => void;
-  readonly #waiting = new Map<JobId, Set<() => void>>();
-  #isClosed = false;
-
-  constructor(options: JobWaitsOptions) {
-    this.#options = options;
-    this.#unsubscribe = options.state.onChange(() => {
-      for (const [jobId, wakes] of this.#waiting) if (this.#isOver(jobId)) wakeAll(wakes);
-    });
-  }
-
-  /** Also resolves after `maxMs`, on the signal, and when the peer closes. An unknown job counts as running. */
-  async untilEnded(jobId: JobId, maxMs: number, signal: AbortSignal): Promise<void> {
-    if (this.#isOver(jobId) || signal.aborted) return;
-    const wakes = this.#waiting.get(jobId) ?? new Set();
-    this.#waiting.set(jobId, wakes);
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        signal.removeEventListener('abort', wake);
-        wakes.delete(wake);
-        if (wakes.size === 0) this.#waiting.delete(jobId);
-        resolve();
-      };
-      const timer = this.#options.clock.setTimer(maxMs, wake);
-      signal.addEventListener('abort', wake);
-      wakes.add(wake);
-    });
-  }
-
-  /** Ends all waits, so that their requests are served before the REST port closes. */
-  close(): void {
-    this.#isClosed = true;
-    this.#unsubscribe();
-    for (const wakes of this.#waiting.values()) wakeAll(wakes);
-  }
-
-  #isOver(jobId: JobId): boolean {
-    const job = this.#options.state.current.jobs.get(jobId);
-    return this.#isClosed || (job !== undefined && !isActiveState(job.state));
-  }
-}
-
-function wakeAll(wakes: ReadonlySet<() => void>): void {
-  for (const wake of [...wakes]) wake();
 }

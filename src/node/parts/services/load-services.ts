@@ -1,7 +1,8 @@
 /** Opens the services that start loads, plan them and repeat them. */
 import { jobId } from '../../../base/ids.ts';
 import type { CacheService } from '../../../admin/services/cache-service.ts';
-import { JobService, JobWaits } from '../../../admin/services/job-service.ts';
+import { JobService } from '../../../admin/services/job-service.ts';
+import { JobWaits } from '../../../admin/services/job-waits.ts';
 import { PlanService } from '../../../admin/services/plan-service.ts';
 import { ScheduleService } from '../../../admin/services/schedule-service.ts';
 import { SnapshotService } from '../../../admin/services/snapshot-service.ts';
