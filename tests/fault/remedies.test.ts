@@ -129,7 +129,9 @@ test.serial(
 
     const { exitCode, stdout } = await cli(stage, 'load', next.path, '--snapshot');
     t.is(exitCode, 1);
-    t.regex(stdout, /cache_full.*\nto do .*ringload snapshot remove '[^']*un used[^']*' --all/);
+    // A peer that is too slow to tell its room lets the load begin, which then fails in some of its files.
+    t.regex(stdout, /^state +FAILED \(cache_full/);
+    t.regex(stdout, /^to do .*ringload snapshot remove '[^']*un used[^']*' --all/m);
     t.false(stdout.includes(used.path), stdout);
     const { room } = await usageOf();
     t.true(room!.protectedBytes > 44 * 256 * KIB && room!.protectedBytes < 48 * 256 * KIB);

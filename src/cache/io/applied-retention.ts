@@ -21,7 +21,6 @@ import { PathSorting } from './path-sorting.ts';
 
 export class AppliedRetention {
   readonly quotas = new QuotaRoom(NO_RETENTION);
-  /** Set until segments whose protection the index logs may lack have it again. */
   protecting: Promise<void> | undefined;
   readonly #sorting = new PathSorting();
   #pending = 0;

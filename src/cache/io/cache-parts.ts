@@ -47,8 +47,16 @@ export interface CacheParts {
 export interface RetentionView {
   /** True when every segment is in the group of its path. Nothing is evicted before that. */
   readonly isKnown: boolean;
+  /** Set until segments whose protection the index logs may lack have it again. */
+  readonly protecting: Promise<void> | undefined;
   readonly pinnedPaths: readonly string[];
   groupOf(path: string): string;
+}
+
+/** Resolves when the index has every segment and every lease, as it does not right after a start. */
+export async function whenLeasesKnown({ reading, retention }: CacheParts): Promise<void> {
+  await reading.done;
+  await retention.protecting;
 }
 
 /** The reading of the index logs after the cache was opened, as far as the cache needs it. */

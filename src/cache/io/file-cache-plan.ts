@@ -15,7 +15,7 @@ import { paddedBytesOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-cache.ts';
 import { listRegion } from './list-segments.ts';
-import { placeOf, type CacheParts } from './cache-parts.ts';
+import { placeOf, whenLeasesKnown, type CacheParts } from './cache-parts.ts';
 
 /** Regions whose names are read. What is evicted from others is told without a path. */
 const NAMED_REGION_MAX_COUNT = 1000;
@@ -42,9 +42,7 @@ export class FileCachePlan extends CachePlan implements SegmentPlan {
     reload: boolean,
     isSparing = false,
   ): Promise<PlannedSegment> {
-    const { reading } = this.#options.parts;
-    // Before that it is not known what a region holds.
-    if (!reading.isDone) await reading.done;
+    await whenLeasesKnown(this.#options.parts);
     return this.takeEntry(await this.#options.find(key), key.path, lengthBytes, {
       reload,
       isSparing,

@@ -17,7 +17,7 @@ import { paddedBytesOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-cache.ts';
 import { listEntries } from './list-segments.ts';
-import type { CacheParts } from './cache-parts.ts';
+import { whenLeasesKnown, type CacheParts } from './cache-parts.ts';
 
 /** Enough that one sync covers many. */
 const DROPS_AT_ONCE = 1024;
@@ -45,11 +45,12 @@ export class FileCacheRoom {
    * @param mayBeOwn whether the files of a group of paths may be of the load
    * @param isLasting whether a lease is of other data, and outlasts the load
    */
-  limit(
+  async limit(
     paths: readonly string[],
     mayBeOwn: (group: string) => boolean,
     isLasting: (lease: JobId) => boolean,
-  ): { readonly bytes: number; readonly reason: string } {
+  ): Promise<{ readonly bytes: number; readonly reason: string }> {
+    await whenLeasesKnown(this.#parts);
     const { table, retention, directories } = this.#parts;
     // A disk that is short of room may have it again at any moment.
     const capacityBytes = directories.reduce((sum, each) => sum + each.configuredBytes, 0);
@@ -140,7 +141,7 @@ export class FileCacheRoom {
         bySlot[slot],
         ...table.policyOf(id).quotas.map(({ path }) => quotas.get(path)?.contents),
       ].filter((contents) => contents !== undefined);
-    await this.#parts.reading.done;
+    await whenLeasesKnown(this.#parts);
     for (const { slot } of regions) {
       for (const [{ first }, space] of table.cohorts.inRegion(slot)) {
         if (!this.#isLoaded(first)) continue;

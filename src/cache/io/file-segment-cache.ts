@@ -36,6 +36,7 @@ import {
   placeOf,
   recordName,
   residentOf,
+  whenLeasesKnown,
   type CacheParts,
 } from './cache-parts.ts';
 import type { FilePool } from '../../base/limits/file-pool.ts';
@@ -259,9 +260,8 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   async free(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
-    // Before that a lease may be unknown.
-    if (!this.#parts.reading.isDone) await this.#parts.reading.done;
-    if (this.#wiring.retention.protecting) await this.#wiring.retention.protecting;
+    const { reading, retention } = this.#parts;
+    if (!reading.isDone || retention.protecting) await whenLeasesKnown(this.#parts);
     const id = this.#find(key);
     if (id !== NO_ENTRY && this.#parts.table.isLeased(id)) return 'leased';
     this.#checkOpen();
@@ -271,8 +271,8 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   async retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
-    const { table, reading } = this.#parts;
-    await Promise.all([reading.done, this.#wiring.retention.protecting]);
+    const { table } = this.#parts;
+    await whenLeasesKnown(this.#parts);
     const id = this.#find(key);
     if (id === NO_ENTRY || table.isRetired(id)) return 'missing';
     if (table.isLeased(id)) return 'leased';

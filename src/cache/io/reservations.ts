@@ -19,7 +19,7 @@ import {
 } from '../segment-cache.ts';
 import type { PlaceFinder, FoundPlace } from '../regions/place-finder.ts';
 import type { Admissions, AdmissionParts } from './admissions.ts';
-import type { CacheParts } from './cache-parts.ts';
+import { whenLeasesKnown, type CacheParts } from './cache-parts.ts';
 import { cacheIoError } from './regions/disk.ts';
 import {
   FileReservation,
@@ -82,7 +82,7 @@ export class Reservations {
     const awaitDeleted = this.#deletedWaitOf(admission, loadedBy);
     // Before that the bytes below a quota are not known.
     if (this.#wiring.retention.hasQuota(key.path)) {
-      await Promise.all([this.#parts.reading.done, this.#wiring.retention.protecting]);
+      await whenLeasesKnown(this.#parts);
       await this.#beforeQuotaEvicts(key, lengthBytes);
       for (let wait; this.#exceedsQuota(key, lengthBytes) && (wait = awaitDeleted());) await wait;
     }

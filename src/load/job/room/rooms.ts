@@ -38,7 +38,11 @@ type IsOwn = (path: string) => boolean;
 
 /** See `cache/io/file-cache-room.ts`. */
 interface CacheRoom {
-  limit(paths: readonly string[], mayBeOwn: IsOwn, isLasting: (lease: JobId) => boolean): RoomLimit;
+  limit(
+    paths: readonly string[],
+    mayBeOwn: IsOwn,
+    isLasting: (lease: JobId) => boolean,
+  ): Promise<RoomLimit>;
   largestParts(paths: readonly string[], isOwn: IsOwn, demand: PartDemand): Promise<LargestParts>;
   extraSteps(
     paths: readonly string[],
