@@ -259,16 +259,15 @@ function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): F
     return (
       uncheckedFiles > 0 && ['checksums', 'not compared: the store gives none for these files']
     );
-  const have = (count: number): string => plural(count, 'file has', 'files have');
-  const lost = hasLostPeer ? ', or a result that was lost with a peer' : '';
+  const lost = hasLostPeer ? ', or the result was lost with a peer' : '';
   const parts = [
     checkedFiles > 0
       ? `${plural(checkedFiles, 'file matches', 'files match')} the object's checksum`
       : [],
-    uncheckedFiles > 0 ? `${have(uncheckedFiles)} no checksum in the store${lost}` : [],
-    missedCheckFiles > 0 ? `${have(missedCheckFiles)} one that could not be compared` : [],
+    uncheckedFiles > 0 ? `the store gives none for ${plural(uncheckedFiles, 'file')}${lost}` : [],
+    missedCheckFiles > 0 ? `${plural(missedCheckFiles, 'file')} could not be compared` : [],
   ].flat();
-  return checkedFiles + uncheckedFiles + missedCheckFiles > 0 && ['checksums', parts.join(', ')];
+  return parts.length > 0 && ['checksums', parts.join('; ')];
 }
 
 export function caveatFields({ caveats = [] }: Pick<JobStatus, 'caveats'>): Field[] {

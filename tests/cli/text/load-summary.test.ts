@@ -119,7 +119,7 @@ test('load: the report tells which files were compared, and what the store canno
   const report = await printed(['load', 's3://b/p', '--details'], { end });
   t.regex(
     report,
-    /checksums +7 files match .*, 2 files have no checksum .*, 1 file has one that could not/,
+    /checksums +7 files match .*; the store gives none for 2 files.*; 1 file could not be compared/,
   );
   for (const text of [report, await printed(['load', 's3://b/p'], { end })]) {
     t.regex(text, /note +the index may leave out files/);
