@@ -124,7 +124,9 @@ withTools('release: helm renders the chart, and lists it in an index', async (t)
 withTools('release: actionlint passes the workflows, and their scripts exist', async (t) => {
   await sh('cd "$CHECKOUT"; actionlint .github/workflows/*.yml >&2');
   const { scripts } = await jsonOf<{ scripts: object }>('package.json');
-  const named = await sh(`grep -ohP 'npm run \\K\\S+' "$CHECKOUT"/.github/workflows/*`);
+  const named = await sh(
+    `grep -ohP 'npm run (--silent )?+\\K\\S+' "$CHECKOUT"/.github/workflows/*`,
+  );
   for (const name of named.split('\n')) t.true(name in scripts, name);
 });
 
