@@ -64,7 +64,10 @@ def objects():
     yield "RingloadError", ringload.RingloadError("text", "internal")
     yield "LoadError", ringload.LoadError("text", "internal", {"state": "FAILED"})
     for kind in DATA_SETS:
-        yield f"{kind.__name__} of a directory", kind(DIRECTORY)
+        of_directory = kind(DIRECTORY)
+        # The first releases take only a list of files, and keep whatever they are given.
+        if of_directory.paths is not DIRECTORY:
+            yield f"{kind.__name__} of a directory", of_directory
         yield f"{kind.__name__} of files", kind(files.find(DIRECTORY))
     if has_snapshots:
         yield "Snapshot", ringload.snapshots(DIRECTORY)[-1]
