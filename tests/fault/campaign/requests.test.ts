@@ -7,15 +7,21 @@ import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 
-/** A store whose responses begin late, and that refuses what comes beyond so many requests at once. */
+interface Store {
+  readonly count: number;
+  /** It refuses what comes beyond so many requests at once. */
+  readonly takenCount?: number;
+  /** Its responses begin so late. */
+  readonly delayMs?: number;
+}
+
 async function loadFrom(
-  { count, takenCount = Infinity }: { count: number; takenCount?: number },
+  { count, takenCount = Infinity, delayMs = 300 }: Store,
   env: Record<string, number> = {},
 ) {
   const sizes = Array.from({ length: count }, (_, at) => [`set/${at}`, 4 * KIB] as const);
   await using origin = await FaultyOrigin.start(new ObjectSet(sizes));
   const seen = { runningCount: 0, mostCount: 0, refusedCount: 0 };
-  const delayMs = 300;
   const isTaken = (): boolean => {
     if (seen.runningCount >= takenCount) return false;
     seen.mostCount = Math.max(seen.mostCount, ++seen.runningCount);
@@ -44,7 +50,8 @@ async function loadFrom(
 const withLanes = requires(WITHOUT_LANES ? 'lanes, since streams end at 128' : undefined);
 
 withLanes('requests: a store that responds late gets many at once', async (t) => {
-  const { mostCount } = await loadFrom({ count: 2500 });
+  // The store has to be the limit on a busy host too, since the number grows only while that helps.
+  const { mostCount } = await loadFrom({ count: 2500, delayMs: 1000 });
   t.true(mostCount > 128, `${mostCount} at once`);
 });
 
