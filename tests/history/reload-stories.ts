@@ -181,11 +181,13 @@ export const RELOAD_STORIES = {
     const absent = await cutAfterLoad(it);
     it.change({ written: 1 });
     await it.load({ copies: 2 });
-    // The repair of the stand-ins backs off.
+    // The repair of the stand-ins backs off, but it may still come before the stop.
     await it.scene.sleep(8_000);
+    const resumeRepair = it.scene.holdRepair?.();
     await it.bringBack(absent);
     await stopLoad(it);
     await loseOwner(it, absent);
+    await resumeRepair?.();
   },
   'a load with fewer copies is stopped': async (it) => {
     await it.load({ copies: 2 });

@@ -92,6 +92,8 @@ export interface Scene {
   /** The store lists the file, and refuses its bytes with that status. */
   refuse(key: string, status: 403 | 503): Undo;
   takeStoreAway(): Undo | Promise<Undo>;
+  /** Repair rests, as it does during a long rescue of last copies. Only the simulator can do that. */
+  holdRepair?(): Undo;
 
   /** Whether the peer takes reads. */
   isListening(peer: number): Promise<boolean>;

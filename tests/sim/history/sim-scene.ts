@@ -341,6 +341,14 @@ export class SimScene extends SimCluster implements Scene {
     return (peer) => (this.#hosts[peer] = host);
   }
 
+  holdRepair(): Undo {
+    let release = (): void => undefined;
+    const released = new Promise<boolean>((resolve) => (release = () => resolve(true)));
+    for (const { services } of this.peers)
+      services?.repair.loop.add({ isUrgent: true, round: () => released }).request();
+    return release;
+  }
+
   takeStoreAway(): () => void {
     this.world.ufs.isDead = true;
     return () => (this.world.ufs.isDead = false);

@@ -38,6 +38,7 @@ interface Context extends CareContext {
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
+  readonly loop: RepairLoop;
   readonly news: LossNews;
   readonly paths: PathWatch;
   readonly repairer: Repairer;
@@ -239,6 +240,7 @@ export function openRepairParts(context: Context): RepairParts {
   calls.repairKept.handle((request) => rescue.vouch(() => judge.kept(request)));
   calls.repairCopy.handle((orders) => rescue.take(() => copySegments(copying, orders)));
   return {
+    loop,
     repairer,
     sums,
     witnesses,
