@@ -21,7 +21,10 @@ import type { Holding, NameLoss } from '../../cluster/state/records/holding-reco
 
 export interface NameFacts {
   readonly held: Holding;
-  /** The members that have gone, or have repaired their catalogues, since the last finished repair. */
+  /**
+   * The members that have gone, or have repaired their catalogues, since the last finished repair. Empty if
+   * the count is outdated, and all of them have left after a drain (`ended-drains.ts`).
+   */
   readonly gone: readonly PeerId[];
   /**
    * How many names fewer there are than the holding says. Undefined if its count is outdated, or the names

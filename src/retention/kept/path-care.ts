@@ -37,6 +37,7 @@ import {
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { GivenUpFile } from '../../cluster/state/records/holding-record.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import type { EndedDrains } from './ended-drains.ts';
 import { isListedAfter } from './later-passes.ts';
 import {
   lossOf,
@@ -66,6 +67,7 @@ export interface PathCareOptions
   readonly state: { readonly current: ClusterState };
   readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly placement: () => RepairPlacement;
+  readonly drains: Pick<EndedDrains, 'hasLeftAll'>;
   readonly calls: LostNamesOptions['calls'] & {
     readonly pathMend: Call<MendRequest, MendReply>;
     readonly lostUpTo: Pick<Call<null, number>, 'askAll'>;
@@ -294,17 +296,20 @@ export class PathCare {
   }
 
   async #factsOf(load: PathRecord, fileCount?: number) {
-    const { state, calls } = this.#options;
+    const { state, calls, drains } = this.#options;
     const { responses, failed } = await calls.lostUpTo.askAll(this.#peers, null);
     if (failed.length > 0) throw silence();
     const held = holdingOf(load, state.current);
     const since = Math.max(1, load.number, (held.repairedUpTo ?? 0) + 1);
     const repaired = this.#peers.filter((peer) => (responses.get(peer) ?? 0) >= since);
     const wanted = currentCountOf(load, held, state.current);
+    const gone = [...held.gone, ...repaired];
+    // Beside a loss, a drained member counts too, because it may have been the witness of the lost one.
+    const areDrained = !held.loss && gone.every((id) => drains.hasLeftAll(id, since));
     const isAll = takesAllFiles(load) || load.wasSnapshot === true || wanted === load.fileCount;
     const facts: NameFacts = {
       held,
-      gone: [...held.gone, ...repaired],
+      gone: areDrained && wanted === undefined ? [] : gone,
       lackingCount:
         wanted === undefined || fileCount === undefined ? undefined : wanted - fileCount,
       foundCount: fileCount,

@@ -203,6 +203,23 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       { ...admin, kind: 'drain' },
     ],
   },
+  'a drain right after the last snapshot has gone leaves its path whole': {
+    hostCount: 3,
+    steps: [
+      load({ snapshot: true }),
+      { ...admin, kind: 'remove', which: 'all', force: false },
+      { ...admin, kind: 'drain' },
+    ],
+  },
+  'a drain right after a snapshot leaves the load of a lone member whole': {
+    hostCount: 1,
+    steps: [
+      load(),
+      { kind: 'join' },
+      load({ path: `${BUCKET}/d`, snapshot: true }),
+      { ...admin, kind: 'drain' },
+    ],
+  },
   'the first look after an outage finds the store in order': {
     hostCount: 1,
     steps: [

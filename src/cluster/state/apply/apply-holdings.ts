@@ -172,8 +172,8 @@ export function afterLostVersions(
 
 /**
  * The files stay loaded when the last snapshot of their directory goes. Their record has no count and no sure witnesses
- * until the leader has counted them, some seconds later. If a member goes before that, even by a drain, the path is
- * `unproved` until it is loaded again.
+ * until the leader has counted them, some seconds later. If a member is lost before that, the path is `unproved` until
+ * it is loaded again.
  */
 export function withFormerSnapshots(
   records: Records,

@@ -23,6 +23,7 @@ import { unfolded } from '../../../repair/ring-moves.ts';
 import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { mendPath } from '../../../retention/kept/path-mender.ts';
+import { EndedDrains } from '../../../retention/kept/ended-drains.ts';
 import { PathWatch } from '../../../retention/kept/path-watch.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { replacedVersionsAt, versionsAt } from '../../../stores/store-versions.ts';
@@ -41,6 +42,7 @@ export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'r
   readonly loop: RepairLoop;
   readonly news: LossNews;
   readonly paths: PathWatch;
+  readonly drains: EndedDrains;
   readonly repairer: Repairer;
   readonly sums: OwnSums;
   readonly witnesses: Witnesses;
@@ -186,7 +188,9 @@ export function openRepairParts(context: Context): RepairParts {
     loop,
     compileFilters,
   };
+  const drains = new EndedDrains({ calls, state });
   const paths = new PathWatch({
+    drains,
     leader: cluster.leader,
     proposer: cluster.proposer,
     calls,
@@ -249,6 +253,7 @@ export function openRepairParts(context: Context): RepairParts {
     proofs,
     news,
     paths,
+    drains,
     report,
     offered,
     keeper,
