@@ -24,7 +24,7 @@ test.serial(
   'crowd: a thousand readers of a cold object of 1 GiB have it fetched once',
   async (t) => {
     await using stage = await Stage.open({
-      timers: 'quick',
+      timers: 'steady',
       cacheCapacity: '1GiB',
       env: {
         RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
