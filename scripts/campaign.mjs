@@ -160,7 +160,7 @@ const OTHER_PROGRAMS = {
     files: ['bench-scenes'],
   },
   'planted defects and known faults, in the model of a shared cluster': {
-    seconds: 4000,
+    seconds: 200,
     programs: [],
     files: ['model-defects'],
   },
