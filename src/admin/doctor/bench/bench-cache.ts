@@ -16,6 +16,7 @@ import {
 } from '../../../cache/segment-cache.ts';
 import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
+import type { LoadRequest } from '../../../load/fill/load-request.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
 
 export interface PeerBenchCacheOptions {
@@ -105,9 +106,9 @@ export class PeerBenchCache implements BenchCache {
     await forEachAtOnce(wanted, atOnce, async ({ path, version, sizeBytes, offset, length }) => {
       const key = { path, version, segmentSizeBytes, index: offset / segmentSizeBytes };
       const isWhole = length === Math.min(segmentSizeBytes, sizeBytes - offset);
+      const wasCached = cache.entryOf(key) > 0;
       const hasRoom =
-        cache.entryOf(key) > 0 ||
-        cache.reservations.unusedBytes(path) >= 2 * atOnce * paddedBytesOf(length);
+        wasCached || cache.reservations.unusedBytes(path) >= 2 * atOnce * paddedBytesOf(length);
       if (!isWhole || !hasRoom || isSkipped(path) || ended.aborted || clock.nowMs() > endMs) return;
       const request = {
         key,
@@ -122,9 +123,17 @@ export class PeerBenchCache implements BenchCache {
       const outcome = await withTimeout(clock, 10_000, load).catch(() => undefined);
       if (outcome) kept.pieces.push({ path, version, offset, length });
       if (outcome?.filled && outcome.own) filled.push(key);
+      if (!outcome && !wasCached) void this.#dropAfterFill(ended, request);
     });
     this.#dropAt(ended, filled);
     return kept;
+  }
+
+  /** A fill that has all its bytes is committed even if it was given up. A request without a source waits for it. */
+  async #dropAfterFill(ended: AbortSignal, request: LoadRequest): Promise<void> {
+    const { signal } = new AbortController();
+    await this.#options.loader.load({ ...request, allowUfs: false }, signal).catch(() => undefined);
+    this.#dropAt(ended, [request.key]);
   }
 
   #dropAt(ended: AbortSignal, keys: readonly SegmentKey[]): void {
