@@ -55,6 +55,10 @@ function readFiles(
   }
 }
 
+/**
+ * It ends in a body or between two requests. A peer that began a request only after the run would find the
+ * sample gone, and would fetch it into its cache again.
+ */
 async function readHttp(endpoint: Endpoint, heads: Iterable<string>, meter: Meter): Promise<void> {
   const open = () =>
     new HttpConnection(
@@ -64,10 +68,15 @@ async function readHttp(endpoint: Endpoint, heads: Iterable<string>, meter: Mete
       () => undefined,
     );
   let connection = open();
-  const timer = setInterval(() => meter.isOver() && connection.close('the time is over'), 50);
+  let isInBody = false;
+  const timer = setInterval(() => {
+    if (isInBody && meter.isOver()) connection.close('the time is over');
+  }, 50);
   try {
     for (const head of heads) {
-      await get(connection, head, meter);
+      if (meter.isOver()) return;
+      isInBody = false;
+      await get(connection, head, meter, () => (isInBody = true));
       if (connection.mayReuse) connection.rest();
       else {
         connection.close('the peer ends it');
@@ -82,12 +91,18 @@ async function readHttp(endpoint: Endpoint, heads: Iterable<string>, meter: Mete
   }
 }
 
-function get(connection: HttpConnection, request: string, meter: Meter): Promise<void> {
+function get(
+  connection: HttpConnection,
+  request: string,
+  meter: Meter,
+  onHead: () => void,
+): Promise<void> {
   return new Promise((done, reject) => {
     connection.begin(request, {
       streams: ({ status }) => status === 206,
       reject,
       resolve: ({ head, bodyBytes, rest }) => {
+        onHead();
         let missingBytes = bodyBytes;
         const took = ({ length }: Buffer): boolean => {
           meter.add(length);
