@@ -56,8 +56,8 @@ function readFiles(
 }
 
 /**
- * It ends in a body or between two requests. A peer that began a request only after the run would find the
- * sample gone, and would fetch it into its cache again.
+ * Reads until the time is over, but never hangs up before a response has begun. A busy peer might otherwise
+ * handle that request after the run has dropped its sample, and would fetch the segment into its cache again.
  */
 async function readHttp(endpoint: Endpoint, heads: Iterable<string>, meter: Meter): Promise<void> {
   const open = () =>
