@@ -43,12 +43,12 @@ runs=(
   'directories --seconds 5'
   'day --aged --counts 12800 --names nested'
   'lock-files --objects 1000000'
+  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
 
   # From here on nothing is timed, so the host may do other work.
   'epochs --rounds 3 --ways s3'
   'upkeep'
   'guests --rows joins'
-  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
 )
 
 # A benchmark leaves out a contender that is not installed, so a whole run checks for all of them first.
