@@ -62,6 +62,11 @@ export const RELEASES: readonly Release[] = [
     commit: 'c4d087d1a3b42b62d6c8d70773a6c74a9ff6c349',
     version: '0.7.0',
   },
+  // Cluster state 11, lock file 1, `locks/`.
+  {
+    commit: 'b2670db9a7cf787c01628b52c248426773c7c84c',
+    version: '0.8.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */

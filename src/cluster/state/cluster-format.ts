@@ -32,10 +32,10 @@ import { GUESTS_FORMAT } from './records/guests.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 11;
+export const CLUSTER_FORMAT = 12;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
-export const PREVIOUS_RELEASE = { version: '0.7.0', format: 10 } as const;
+export const PREVIOUS_RELEASE = { version: '0.8.0', format: 11 } as const;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
