@@ -78,7 +78,7 @@ const FOR_NODE = {
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   plugins: [withRequire, withoutChildProcess],
   banner: { js: BANNER },
   logLevel: 'warning',
@@ -144,13 +144,9 @@ async function build() {
 }
 
 function writeDeclarations() {
-  const tsc = spawnSync(
-    'node',
-    ['node_modules/typescript-7/bin/tsc', '-p', 'tsconfig.build.json'],
-    {
-      stdio: 'inherit',
-    },
-  );
+  const tsc = spawnSync('node', ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json'], {
+    stdio: 'inherit',
+  });
   process.exitCode = tsc.status ?? 1;
 }
 
@@ -169,7 +165,7 @@ async function translateFiles() {
     const { code } = await transform(readFileSync(path), {
       loader: 'ts',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       tsconfigRaw,
       sourcefile: relative(dirname(output), path),
       sourcemap,

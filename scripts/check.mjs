@@ -2,7 +2,6 @@
  * `npm run check`: types, lint, format, layers, dead code; each counts as one test. With `lint` it
  * is lint and format alone.
  */
-import { isMain } from './is-main.mjs';
 import { close, FRUGAL_V8, runSteps } from './steps.mjs';
 
 const bin = (name) => ['node', ...FRUGAL_V8, `node_modules/${name}`];
@@ -11,7 +10,7 @@ const bin = (name) => ['node', ...FRUGAL_V8, `node_modules/${name}`];
 export const TYPECHECK = {
   name: 'check: types',
   command: [
-    ...bin('typescript-7/bin/tsc'),
+    ...bin('typescript/bin/tsc'),
     ...[
       '-p',
       'tsconfig.json',
@@ -30,19 +29,19 @@ const LOOKS = [
 const STRUCTURE_CHECKS = [
   ...['web', 'tests/console'].map((folder) => ({
     name: `check: types in ${folder}`,
-    command: [...bin('typescript-7/bin/tsc'), '-p', `${folder}/tsconfig.json`],
+    command: [...bin('typescript/bin/tsc'), '-p', `${folder}/tsconfig.json`],
   })),
   {
     name: 'check: layers',
     command: [
-      ...bin('dependency-cruiser/bin/dependency-cruise.mjs'),
+      ...bin('dependency-cruiser/bin/dependency-cruiser.mjs'),
       ...['--config', '.dependency-cruiser.cjs', '--output-type', 'err-long', 'src', 'tests/sim'],
     ],
   },
   { name: 'check: dead code', command: [...bin('knip/bin/knip.js'), '--no-progress'] },
 ];
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   const others = process.argv[2] === 'lint' ? [] : [TYPECHECK, ...STRUCTURE_CHECKS];
   close(await runSteps([...LOOKS, ...others]));
 }

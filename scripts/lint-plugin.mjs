@@ -6,7 +6,7 @@ export default {
       create: (context) => ({
         'ObjectExpression > SpreadElement > ObjectExpression': (node) => {
           const message =
-            'name the properties themselves: on Node 20 an object that begins with a spread is forty times slower to make';
+            'name the properties themselves: an object that begins with a spread is many times slower to make';
           context.report({ node, message });
         },
       }),

@@ -17,17 +17,15 @@ import { spawnSync } from 'node:child_process';
 import { relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { globby, isDynamicPattern } from 'globby';
-import { isMain } from './is-main.mjs';
 import { joinFiles } from './joined-files.mjs';
+import { matchingFiles } from './matching-files.mjs';
 import { startGroup } from './process-group.mjs';
 import { addTally, close, closingLine, emptyTally, FRUGAL_V8 } from './steps.mjs';
 
 /** Longest time for one file; ava's own timeout only sees that nothing happens. */
 const FILE_DEADLINE_MS = Number(process.env.TEST_FILE_DEADLINE_MS ?? 30 * 60_000);
-const REPAIR = new URL('repair-ava-tap.mjs', import.meta.url).href;
 const ONE_FILE = fileURLToPath(new URL('one-file.js', import.meta.url));
-const AVA = 'node_modules/ava/entrypoints/cli.mjs';
+const AVA = 'node_modules/ava/entrypoints/cli.js';
 const KEPT_STDERR_LINES = 200;
 /**
  * A new mount namespace copies every mount, and a FUSE mount lives until its last copy is gone. So where
@@ -59,14 +57,13 @@ export async function runSuite(suite, untilMs = Infinity) {
     groupOf = () => undefined,
   } = await import(pathToFileURL(suite.config).href);
   const { sortTestFiles, concurrency = 1, ...settings } = config;
-  const all = await globby(config.files);
-  const chosen = suite.files && new Set(await globby(suite.files));
+  const all = matchingFiles(config.files);
+  const chosen = suite.files && new Set(matchingFiles(suite.files));
   const wanted = all.filter((file) => chosen?.has(file) ?? true).sort();
   const files = joinFiles(wanted, groupOf, suite.config).sort(sortTestFiles);
   let cpuS = 0;
   const tally = emptyTally();
-  const missing =
-    suite.files?.filter((file) => !isDynamicPattern(file) && !all.includes(file)) ?? [];
+  const missing = suite.files?.filter((file) => !/[*{(]/.test(file) && !all.includes(file)) ?? [];
   if (files.length === 0 || missing.length > 0) {
     tally.failed++;
     tally.failures.push(`${suite.config} has no file ${missing.join(', ')}`.trimEnd());
@@ -90,7 +87,7 @@ async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs 
   const startMs = performance.now();
   const timeIsOver = { ...emptyTally(), skipped: 1, skips: [`${name}: the time was over`] };
   if (startMs >= untilMs) return { tally: timeIsOver, cpuS: 0 };
-  const command = [...OWN_MOUNTS, process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
+  const command = [...OWN_MOUNTS, process.execPath, ...FRUGAL_V8, AVA];
   const { child, ended } = startGroup([...command, '--tap', '--config', ONE_FILE, ...avaArgs], {
     deadlineMs: Math.min(deadlineMs, untilMs - startMs),
     env: {
@@ -182,7 +179,7 @@ class TapReader {
   }
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   const args = process.argv.slice(2);
   const cut = args.includes('--') ? args.indexOf('--') : args.length;
   const rest = args

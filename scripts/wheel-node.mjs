@@ -5,7 +5,6 @@
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join, resolve } from 'node:path';
-import { isMain } from './is-main.mjs';
 import { npmPack, unpack } from './release/tools.mjs';
 
 /** With long-term support until April 2028. */
@@ -46,4 +45,4 @@ function install() {
   return program;
 }
 
-if (isMain(import.meta.url)) console.log(install());
+if (import.meta.main) console.log(install());

@@ -115,7 +115,7 @@ async function runTests(place: Place, match: string | undefined): Promise<boolea
   await using folder = await tempFolder('bucket');
   if (interruption.signal.aborted) return false;
   const args = [
-    'node_modules/ava/entrypoints/cli.mjs',
+    'node_modules/ava/entrypoints/cli.js',
     '--config',
     'tests/configs/bucket.js',
     '--no-color',

@@ -9,12 +9,12 @@ import { existsSync } from 'node:fs';
 import { link, mkdir, readFile, readdir, rm, unlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import ts from 'typescript';
+import { transform } from 'esbuild';
 import { PLANTED_DEFECTS, type PlantedDefect } from './planted-defects.ts';
 
 const BUILD = 'build';
 const COPIES = 'build-planted';
-const AVA = join(process.cwd(), 'node_modules/ava/entrypoints/cli.mjs');
+const AVA = join(process.cwd(), 'node_modules/ava/entrypoints/cli.js');
 const PARALLEL_COUNT = 2;
 const DEADLINE_MS = 240_000;
 
@@ -100,17 +100,13 @@ async function plant(root: string, { name, file, find, replace }: PlantedDefect)
   if (parts.length !== 2) {
     throw new Error(`${name}: its place is ${parts.length - 1} times in src/${file}, not once`);
   }
-  const { outputText } = ts.transpileModule(parts.join(replace), {
-    compilerOptions: {
-      target: ts.ScriptTarget.ES2023,
-      module: ts.ModuleKind.ESNext,
-      verbatimModuleSyntax: true,
-      rewriteRelativeImportExtensions: true,
-    },
+  const { code } = await transform(parts.join(replace), {
+    loader: 'ts',
+    tsconfigRaw: await readFile('tsconfig.json', 'utf8'),
   });
   const target = join(root, 'src', file.replace(/\.ts$/, '.js'));
   await unlink(target);
-  await writeFile(target, outputText);
+  await writeFile(target, code.replace(/("\.[^"\n]*)\.ts"/g, '$1.js"'));
 }
 
 async function runTests(root: string, tests: readonly string[], match = '*'): Promise<TestRun> {

@@ -1,7 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { globby } from 'globby';
 import { PLANTED_DEFECTS } from './planted-defects.ts';
 
 test('planted defects: each names one place of the source, and tests that exist', (t) => {
@@ -17,10 +16,11 @@ test('planted defects: each names one place of the source, and tests that exist'
 });
 
 test('planted defects: their tests are among the unit tests of .ci/run', async (t) => {
+  const { matchingFiles } = await import(pathToFileURL('scripts/matching-files.mjs').href);
   const files = new Set<string>();
   for (const name of ['unit-core', 'unit-more']) {
     const config = await import(pathToFileURL(`tests/configs/${name}.js`).href);
-    for (const file of await globby(config.default.files as string[])) files.add(file);
+    for (const file of matchingFiles(config.default.files)) files.add(file);
   }
   const isLeftOut = (path: string): boolean => !files.has(`build/tests/${path}`);
   t.true(isLeftOut('ring/balance.test.js'));

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RaftId } from '../../src/base/ids.ts';
 import { logIndex, raftId, term } from '../../src/base/ids.ts';
 import type { MembershipChange, RaftStatus } from '../../src/raft/consensus.ts';
@@ -337,8 +337,8 @@ function liveMajority(world: World): boolean {
   return world.voters.length > 0 && live.length >= quorumOf(world.voters.length);
 }
 
-test('membership policy: every step keeps a live majority and the leader, and steps end', (t) => {
-  fc.assert(
+test('membership policy: every step keeps a live majority and the leader, and steps end', async (t) => {
+  await fc.assert(
     fc.property(arbitraryWorld, (start) => {
       let world = start;
       const hadMajority = liveMajority(world);
@@ -356,11 +356,11 @@ test('membership policy: every step keeps a live majority and the leader, and st
   );
 });
 
-test('membership policy: while nobody leaves, no step lowers what the quorum survives below one, or the voters below three', (t) => {
+test('membership policy: while nobody leaves, no step lowers what the quorum survives below one, or the voters below three', async (t) => {
   const spareOf = ({ voters, members }: World): number =>
     members.filter(({ raftId: id, alive }) => alive && voters.includes(id)).length -
     quorumOf(voters.length);
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryWorld, (start) => {
       const members = start.members.map((member) => ({ ...member, leaving: false }));
       const voters = start.voters.filter((id) => members.some((member) => member.raftId === id));
@@ -376,8 +376,8 @@ test('membership policy: while nobody leaves, no step lowers what the quorum sur
   );
 });
 
-test('membership policy: with everybody well it ends at the target, whatever it starts from', (t) => {
-  fc.assert(
+test('membership policy: with everybody well it ends at the target, whatever it starts from', async (t) => {
+  await fc.assert(
     fc.property(arbitraryWorld, (start) => {
       const members = start.members.map((member) => ({
         ...member,
@@ -398,8 +398,8 @@ test('membership policy: with everybody well it ends at the target, whatever it 
   );
 });
 
-test('membership policy: nobody who leaves is left, unless it leads', (t) => {
-  fc.assert(
+test('membership policy: nobody who leaves is left, unless it leads', async (t) => {
+  await fc.assert(
     fc.property(arbitraryWorld, (start) => {
       const members = start.members.map((each) => ({ ...each, alive: true, goneForMs: 0 }));
       t.false(members[0]?.leaving);

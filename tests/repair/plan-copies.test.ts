@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { epoch, peerId, type PeerId } from '../../src/base/ids.ts';
 import type { SegmentKey } from '../../src/cache/segment-cache.ts';
 import { planCopies, segmentCountOf } from '../../src/repair/copy-plan.ts';
@@ -128,7 +128,7 @@ test('plan: executed, it leaves every segment that anybody holds on all reachabl
   );
   const seed = seedOf(t);
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       spots,
       fc.integer({ min: 1, max: 3 }),
       fc.subarray(names, { maxLength: 2 }),

@@ -1,13 +1,13 @@
 /** Runs a property and prints its seed. */
 import type { ExecutionContext } from 'ava';
-import fc, { type IProperty } from 'fast-check';
+import * as fc from 'fast-check';
 import { sampleOf } from '../support/depth.ts';
 import { seedOf } from '../support/seed.ts';
 
-export function checkProperty<T>(
+export async function checkProperty<T>(
   t: ExecutionContext,
-  property: IProperty<T>,
+  property: fc.Property<T>,
   numRuns = sampleOf(60),
-): void {
-  fc.assert(property, { seed: seedOf(t), numRuns });
+): Promise<void> {
+  await fc.assert(property, { seed: seedOf(t), numRuns });
 }

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import HashRing from 'hashring';
 import { epoch, peerId } from '../../src/base/ids.ts';
 import { InvariantError } from '../../src/base/invariant.ts';
@@ -44,11 +44,11 @@ test('ring: answers equal those of the package, for one and for many members', (
   }
 });
 
-test('ring: answers equal those of the package for keys of any characters', (t) => {
+test('ring: answers equal those of the package for keys of any characters', async (t) => {
   const members = membersOf(7);
   const ring = ringOf(members);
   const reference = packageRing(members);
-  checkProperty(
+  await checkProperty(
     t,
     fc.property(anyKey, (key) => {
       t.deepEqual(ring.ownersOf(key, 3), reference.range(key, 3));
@@ -56,8 +56,8 @@ test('ring: answers equal those of the package for keys of any characters', (t) 
   );
 });
 
-test('ring: owners do not depend on the order of the members nor on the previous ring', (t) => {
-  checkProperty(
+test('ring: owners do not depend on the order of the members nor on the previous ring', async (t) => {
+  await checkProperty(
     t,
     fc.property(
       anyMembers,
@@ -77,8 +77,8 @@ test('ring: owners do not depend on the order of the members nor on the previous
   );
 });
 
-test('ring: owners are distinct members, as many as asked for or as there are', (t) => {
-  checkProperty(
+test('ring: owners are distinct members, as many as asked for or as there are', async (t) => {
+  await checkProperty(
     t,
     fc.property(anyMembers, anyKey, fc.nat({ max: 12 }), (members, key, count) => {
       const ring = ringOf(members);
@@ -91,8 +91,8 @@ test('ring: owners are distinct members, as many as asked for or as there are', 
   );
 });
 
-test('ring: a member that joins takes keys and moves none between the others', (t) => {
-  checkProperty(
+test('ring: a member that joins takes keys and moves none between the others', async (t) => {
+  await checkProperty(
     t,
     fc.property(
       anyMembers,

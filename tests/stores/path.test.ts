@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { RingloadError } from '../../src/base/errors.ts';
 import {
@@ -87,10 +87,10 @@ test('path: of two paths the last is found by their UTF-8 bytes', (t) => {
   t.is(lastOf(undefined, 's3://b/a'), 's3://b/a');
 });
 
-test(`path: order is that of the UTF-8 bytes (seed ${SEED})`, (t) => {
+test(`path: order is that of the UTF-8 bytes (seed ${SEED})`, async (t) => {
   const text = fc.string({ unit: 'binary', maxLength: 12 });
-  t.notThrows(() => {
-    fc.assert(
+  await t.notThrowsAsync(async () => {
+    await fc.assert(
       fc.property(text, text, (left, right) => {
         const expected = Buffer.compare(Buffer.from(left), Buffer.from(right));
         return Math.sign(comparePaths(left, right)) === expected;

@@ -19,7 +19,7 @@ async function echoServer(t: ExecutionContext): Promise<Echo> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on('error', () => {});
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       chunkSizes.push(chunk.length);
       socket.write(chunk);
     });
@@ -45,7 +45,7 @@ async function connectTo(t: ExecutionContext, port: number): Promise<Client> {
   const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true });
   t.teardown(() => socket.destroy());
   const chunks: Buffer[] = [];
-  socket.on('data', (chunk) => chunks.push(chunk));
+  socket.on('data', (chunk: Buffer) => chunks.push(chunk));
   const ended = new Promise<'end' | 'ECONNRESET' | 'closed'>((resolve) => {
     socket.on('end', () => {
       resolve('end');

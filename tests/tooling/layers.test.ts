@@ -158,7 +158,7 @@ const placeOf = (entry: string): string => entry.replace(/^types:/, '');
 
 /** What dependency-cruiser says of `src` and the simulators in a folder. */
 async function cruise(cwd: string): Promise<Cruise> {
-  const cruiser = join(process.cwd(), 'node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
+  const cruiser = join(process.cwd(), 'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs');
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [cruiser, '--config', '.dependency-cruiser.cjs', '--output-type', 'json', 'src', 'tests/sim'],

@@ -46,6 +46,11 @@ const ANYWHERE: readonly (readonly [line: string, rule: string | undefined])[] =
 
 const IN_A_TEST: readonly (readonly [line: string, rule: string | undefined])[] = [
   ["import test from 'ava';", undefined],
+  ["import * as fc from 'fast-check';", undefined],
+  [
+    "test('unchecked', (t) => { fc.assert(fc.property(fc.nat(), () => false)); t.pass(); });",
+    'no-floating-promises',
+  ],
   ["test.only('alone', (t) => { t.pass(); });", 'no-only-test'],
   ["test('loose', (t) => { t.is(JSON.parse('{}').a, [1][0]!); });", undefined],
 ];

@@ -1,6 +1,6 @@
 /** The merge of two listings, and what a plan makes of it. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FileChange } from '../../src/base/model/file-changes.ts';
 import { PlannedChanges } from '../../src/load/job/plan/planned-changes.ts';
 import { JOB_DEFAULTS } from '../../src/load/job/spec/spec.ts';
@@ -36,7 +36,7 @@ const pages = fc
   });
 
 test('file comparison: it names what two maps differ in, however the listings are paged', async (t) => {
-  const property = fc.asyncProperty(pages, pages, async (earlier, later) => {
+  const property = fc.property(pages, pages, async (earlier, later) => {
     const comparison = new FileComparison(streamOf(earlier));
     const found: FileChange[] = [];
     for (const page of later) for await (const it of comparison.passOver(page)) found.push(...it);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { jobId } from '../../src/base/ids.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import { mergeRecords } from '../../src/versions/record-order.ts';
@@ -65,7 +65,7 @@ test('records: of the same content what is known besides is kept from both', (t)
   );
 });
 
-test('records: in whatever order they are offered, the same content comes out', (t) => {
+test('records: in whatever order they are offered, the same content comes out', async (t) => {
   const record = fc.record({
     version: fc.constantFrom('v1', 'v2', 'v3'),
     mtimeMs: fc.integer({ min: 0, max: 3 }),
@@ -76,7 +76,7 @@ test('records: in whatever order they are offered, the same content comes out', 
     job: fc.constantFrom('first', 'second', 'third', 'gone', undefined),
   });
   const seed = seedOf(t);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record, { minLength: 2, maxLength: 5 }), fc.nat(), (drawn, turn) => {
       // A version of a file has one size and time, and the job of its first load.
       const known = new Map<string, (typeof drawn)[number]>();

@@ -1,18 +1,9 @@
-import { createRequire } from 'node:module';
-
-interface CFunction {
-  (...args: unknown[]): number;
-  async(...argsAndCallback: unknown[]): void;
-}
-
-interface Koffi {
-  load(path: null): { func(prototype: string): CFunction };
-}
+import { loadKoffi, type CFunction } from './koffi.ts';
 
 /** A function of the C library. Undefined if the library lacks it, or the optional package `koffi` is missing. */
 export function cFunction(prototype: string): CFunction | undefined {
   try {
-    return (createRequire(import.meta.url)('koffi') as Koffi).load(null).func(prototype);
+    return loadKoffi().load(null).func(prototype);
   } catch {
     return undefined;
   }

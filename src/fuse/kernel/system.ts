@@ -1,10 +1,10 @@
 /** Mounting and unmounting, and the system calls for `/dev/fuse` that Node lacks (through `koffi`). */
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, writeFileSync, writevSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { RingloadError } from '../../base/errors.ts';
+import { loadKoffi, pollReadable, type Koffi } from '../../base/io/koffi.ts';
 import { listMounts } from '../../base/io/mount-table.ts';
 import {
   modeOf,
@@ -14,13 +14,6 @@ import {
   WITHOUT_RESPONSE,
 } from './protocol.ts';
 import type { FuseSettings } from '../settings.ts';
-
-interface Koffi {
-  load(path: null): { func(prototype: string): (...args: unknown[]) => number };
-  address(bytes: Buffer): bigint;
-  errno(): number;
-  node: { poll(fd: number, options: { readable: true }, callback: () => void): { close(): void } };
-}
 
 const TYPE = 'fuse.ringload';
 const DEVICE = '/dev/fuse';
@@ -50,7 +43,7 @@ export function system(): ReturnType<typeof declare> {
     );
   }
   try {
-    return (loaded = declare(createRequire(import.meta.url)('koffi') as Koffi));
+    return (loaded = declare(loadKoffi()));
   } catch (thrown) {
     const reason = (thrown as Error).message.split('\n')[0] ?? '';
     throw unfit(`a mount needs the package koffi: install without --omit=optional (${reason})`);
@@ -97,8 +90,7 @@ function declare(koffi: Koffi) {
     memoryFile: optional('int memfd_create(const char *, unsigned int)'),
     recvmsg: call('long recvmsg(int, void *, int)'),
     address: (bytes: Buffer) => koffi.address(bytes),
-    poll: (fd: number, onReadable: () => void) =>
-      koffi.node.poll(fd, { readable: true }, onReadable),
+    poll: pollReadable,
   };
 }
 

@@ -1,10 +1,10 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SortedMap } from '../../../src/base/collections/sorted-map.ts';
 
 const byNumber = (a: number, b: number): number => a - b;
 
-test('sorted map: it agrees with a Map through changes that split and empty its chunks', (t) => {
+test('sorted map: it agrees with a Map through changes that split and empty its chunks', async (t) => {
   const key = fc.integer({ min: 0, max: 700 });
   const range = fc.record({ from: key, count: fc.nat(300), isRemoval: fc.boolean() });
   const sumOf = SortedMap.summing<number>((value) => value);
@@ -40,5 +40,5 @@ test('sorted map: it agrees with a Map through changes that split and empty its 
       );
     }
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });

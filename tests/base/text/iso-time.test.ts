@@ -1,10 +1,10 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatIsoTime, parseIsoTimeMs } from '../../../src/base/text/iso-time.ts';
 import { SEED } from '../../support/seed.ts';
 
-test('iso time: as the calendar of the platform says, for every day and zone', (t) => {
-  fc.assert(
+test('iso time: as the calendar of the platform says, for every day and zone', async (t) => {
+  await fc.assert(
     fc.property(
       fc.date({ min: new Date('0001-01-01'), max: new Date('9999-12-31'), noInvalidDate: true }),
       fc.integer({ min: -1439, max: 1439 }),

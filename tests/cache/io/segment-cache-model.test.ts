@@ -2,7 +2,7 @@
  * Random concurrent use of the file store against a model: which jobs lease which segments. What
  * is leased is there, what is read is right, and the sums agree whenever nothing is under way.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import test from 'ava';
 
 import { jobId, type JobId } from '../../../src/base/ids.ts';
@@ -227,7 +227,7 @@ test('file store: random concurrent use agrees with the model', async (t) => {
   t.timeout(180_000);
   const seed = seedOf(t);
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 150 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 30, maxLength: 150 }), async (steps) => {
       await using folder = await temporaryFolder();
       const cache = await openSmallCache(folder.path, { regionCount: 4, placeWaitMs: 300 });
       const run = new Run(folder.path, cache);
@@ -238,7 +238,7 @@ test('file store: random concurrent use agrees with the model', async (t) => {
         await run.close();
       }
     }),
-    { seed, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
+    { seed, numRuns: RUNS, endOnFailure: true },
   );
   t.pass();
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeFrame, encodeFrame } from '../../../src/cluster/links/frames/frame.ts';
 import type { Frame } from '../../../src/cluster/links/frames/frame.ts';
 import { MIB } from '../../../src/base/units.ts';
@@ -31,8 +31,8 @@ const frame: fc.Arbitrary<Frame> = fc.oneof(
   }),
 );
 
-test(`frame: every frame survives the wire (SEED=${SEED})`, (t) => {
-  fc.assert(
+test(`frame: every frame survives the wire (SEED=${SEED})`, async (t) => {
+  await fc.assert(
     fc.property(frame, (sent) => {
       // JSON knows one zero; the comparison must not care.
       t.deepEqual(decode(encodeFrame(sent)), JSON.parse(JSON.stringify(sent)) as Frame);
@@ -41,8 +41,8 @@ test(`frame: every frame survives the wire (SEED=${SEED})`, (t) => {
   );
 });
 
-test(`frame: no part of a frame is a frame (SEED=${SEED})`, (t) => {
-  fc.assert(
+test(`frame: no part of a frame is a frame (SEED=${SEED})`, async (t) => {
+  await fc.assert(
     fc.property(frame, fc.double({ min: 0, max: 0.999, noNaN: true }), (sent, share) => {
       const text = encodeFrame(sent);
       t.throws(() => decode(text.slice(0, Math.floor(text.length * share))));
@@ -51,8 +51,8 @@ test(`frame: no part of a frame is a frame (SEED=${SEED})`, (t) => {
   );
 });
 
-test(`frame: garbage throws an invalid_argument and nothing else (SEED=${SEED})`, (t) => {
-  fc.assert(
+test(`frame: garbage throws an invalid_argument and nothing else (SEED=${SEED})`, async (t) => {
+  await fc.assert(
     fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
       t.throws(() => decode(text), { code: 'invalid_argument' });
     }),

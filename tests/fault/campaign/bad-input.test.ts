@@ -1,6 +1,6 @@
 /** Drawn requests to real peers: none causes a fault, and the peers stay up. */
 import { Agent } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import test from 'ava';
 import { faultOf, type OpenApi, requestsOf, send } from '../../http/rest/request-arbitrary.ts';
 import { sharedByTests } from '../../support/shared.ts';
@@ -32,7 +32,7 @@ test.serial('bad input: 250 drawn requests leave real peers up and without a fau
     method !== 'delete' &&
     !target.endsWith('/transfer') &&
     (method === 'get' || !['/v1/mounts', '/v1/schedules', '/v1/cluster/setup'].includes(target));
-  const requests = fc.sample(requestsOf(document ?? { paths: {} }, isHarmless), {
+  const requests = await fc.sample(requestsOf(document ?? { paths: {} }, isHarmless), {
     seed,
     numRuns: 250,
   });

@@ -44,7 +44,7 @@ async function buildByRecipe(folder: string): Promise<string> {
   }
   const types = { extends: './tsconfig.json', include: ['src/stores/toy'] };
   await writeFile(join(folder, 'toy.json'), JSON.stringify(types));
-  await run('node', ['node_modules/typescript-7/bin/tsc', '-p', 'toy.json'], { cwd: folder });
+  await run('node', ['node_modules/typescript/bin/tsc', '-p', 'toy.json'], { cwd: folder });
   await run('node', ['scripts/build.mjs'], { cwd: folder });
   return join(folder, 'dist/cli/main.js');
 }

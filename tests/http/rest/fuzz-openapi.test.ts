@@ -4,7 +4,7 @@
  */
 import { Agent } from 'node:http';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { openApiDocument } from '../../../src/http/rest/api/openapi.ts';
 import { TestServer } from './fake-services.ts';
 import { faultOf, type OpenApi, requestsOf, send } from './request-arbitrary.ts';
@@ -23,7 +23,7 @@ test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed $
   const document = openApiDocument('1') as unknown as OpenApi;
   const statuses = new Map<number, number>();
   await fc.assert(
-    fc.asyncProperty(requestsOf(document), async (request) => {
+    fc.property(requestsOf(document), async (request) => {
       const response = await send(server.url, request, agent);
       statuses.set(response.status, (statuses.get(response.status) ?? 0) + 1);
       const fault = faultOf(request, response);

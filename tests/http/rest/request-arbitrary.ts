@@ -3,7 +3,7 @@
  * out, doubled and filled with odd text, bodies of every shape. And what no answer may look like.
  */
 import { type Agent, request as httpRequest } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
 import { SUITE_HEADERS } from '../../support/suite-token.ts';
 

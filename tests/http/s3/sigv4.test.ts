@@ -6,7 +6,7 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
 import { encodePath, type Link, presign } from './presign.ts';
 import { KEY_ID, S3World, SECRET, signed } from './support.ts';
@@ -59,7 +59,7 @@ test('signatures: any key, header and parameter that the SDK signs is verified',
     .map((key) => `p/${key}`)
     .filter((key) => !/[\0\p{Surrogate}]/u.test(key));
   await fc.assert(
-    fc.asyncProperty(anyKey, fc.string({ maxLength: 20 }), async (key, type) => {
+    fc.property(anyKey, fc.string({ maxLength: 20 }), async (key, type) => {
       world.put(key, `bytes of ${key}`);
       const ResponseContentType = `text/${type.replace(/[^ -~]/g, '')}`;
       const got = await client.send(

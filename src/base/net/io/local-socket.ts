@@ -2,8 +2,8 @@
  * What Node cannot do with a Unix socket on Linux: tell who is at its other end, and pass descriptors.
  * It needs the optional package `koffi`. No call waits.
  */
-import { createRequire } from 'node:module';
 import { constants } from 'node:os';
+import { loadKoffi, pollReadable, type Koffi, type Polling } from '../../io/koffi.ts';
 import { SOCKET_PATH_BYTES, socketPathOf } from '../places.ts';
 
 export interface LocalSockets {
@@ -17,16 +17,9 @@ export interface LocalSockets {
   receive(fd: number, target: Buffer, fds: number[]): number | undefined;
   /** Whether the other end is still there, also if bytes of it are unread. */
   isOpen(fd: number): boolean;
-  onReadable(fd: number, listener: () => void): { close(): void };
+  onReadable(fd: number, listener: () => void): Polling;
   /** For the descriptors of these calls. In a thread, Node warns of closing one that it has not opened. */
   close(fd: number): void;
-}
-
-interface Koffi {
-  load(path: null): { func(prototype: string): (...args: unknown[]) => number };
-  address(bytes: Buffer): bigint;
-  errno(): number;
-  node: { poll(fd: number, options: { readable: true }, callback: () => void): { close(): void } };
 }
 
 const [AF_UNIX, SOCK_STREAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [1, 1, 0x800, 0x80000];
@@ -45,7 +38,7 @@ export function localSockets(): LocalSockets | undefined {
     loaded ??=
       process.platform === 'linux' &&
       ['x64', 'arm64'].includes(process.arch) &&
-      declare(createRequire(import.meta.url)('koffi') as Koffi);
+      declare(loadKoffi());
   } catch {
     loaded = false;
   }
@@ -107,7 +100,7 @@ function declare(koffi: Koffi): LocalSockets {
       polled[1] = POLLRDHUP;
       return poll(polled, 1, 0) === 0;
     },
-    onReadable: (fd, listener) => koffi.node.poll(fd, { readable: true }, listener),
+    onReadable: pollReadable,
     close: (fd) => void close(fd),
   };
 }

@@ -6,8 +6,8 @@
  * exception would cost more than the call.
  */
 import { constants, openSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { loadKoffi, type CFunction, type Koffi } from '../../../base/io/koffi.ts';
 import { pageCacheCheck } from '../../../base/io/page-cache.ts';
 
 /** The calls with which Linux sends bytes. */
@@ -37,18 +37,6 @@ export interface Kernel {
   lacksPages(fd: number, position: number, length: number): boolean;
   /** Starts to read a range into the page cache. That may wait for a disk, so the thread pool does it. */
   readAhead(fd: number, position: number, length: number): Promise<void>;
-}
-
-/** The part of `koffi` that is used here. The package may be missing, and its types with it. */
-interface Koffi {
-  load(path: null): { func(prototype: string): SystemCall };
-  address(bytes: Buffer): bigint;
-  errno(): number;
-}
-
-interface SystemCall {
-  (...args: unknown[]): number;
-  async(...argsAndCallback: unknown[]): void;
 }
 
 /** The constants below have these values on these processors, and `long` has 64 bits. */
@@ -109,7 +97,7 @@ export function descriptorCopier(): ((fd: number) => number) | undefined {
   if (copy === undefined && command !== undefined) {
     try {
       // Declared as variadic, because macOS on arm64 passes such arguments in another way.
-      const fcntl = requireKoffi().load(null).func('int fcntl(int, int, ...)');
+      const fcntl = loadKoffi().load(null).func('int fcntl(int, int, ...)');
       copy = (fd) => fcntl(fd, command, 'int', COPY_MIN_FD);
     } catch {
       // `whyNoKernel` has the reason.
@@ -119,17 +107,13 @@ export function descriptorCopier(): ((fd: number) => number) | undefined {
   return copy === false ? undefined : copy;
 }
 
-function requireKoffi(): Koffi {
-  return createRequire(import.meta.url)('koffi') as Koffi;
-}
-
 function load(): Kernel | string {
   if (getEnvironmentData(SWITCHED_OFF) === true) return 'cache.sendfile is off';
   if (process.platform !== 'linux' || !ARCHITECTURES.includes(process.arch)) {
     return `sendfile is not used on ${process.platform} ${process.arch}`;
   }
   try {
-    return declare(requireKoffi());
+    return declare(loadKoffi());
   } catch (thrown) {
     return `the package koffi does not load: ${(thrown as Error).message.split('\n')[0] ?? ''}`;
   }
@@ -199,7 +183,7 @@ function declare(koffi: Koffi): Kernel {
 }
 
 /** Makes a call in the thread pool. 0 stands for a failure, also that `koffi` has too many calls under way. */
-function later(call: SystemCall, ...args: unknown[]): Promise<number> {
+function later(call: CFunction, ...args: unknown[]): Promise<number> {
   return new Promise<number>((resolve) => {
     call.async(...args, (error: unknown, result: number) =>
       resolve(error ? 0 : Math.max(0, result)),

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { crc32c } from '@node-rs/crc32';
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32cOf, foldingMemory } from '../../../../src/cache/io/checksums/folding-memory.ts';
 import { SEED } from '../../../support/seed.ts';
 
@@ -18,10 +18,10 @@ function fill(bytes: Buffer, seed: number): void {
   }
 }
 
-test('folding memory: a block has the checksum of the native function', (t) => {
+test('folding memory: a block has the checksum of the native function', async (t) => {
   const memory = foldingMemory(4 * BLOCK_BYTES);
   t.is(memory.byteOffset % 4096, 0);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 0, max: 3 }), (seed, index) => {
       const block = memory.subarray(index * BLOCK_BYTES, (index + 1) * BLOCK_BYTES);
       fill(block, seed);
@@ -66,12 +66,12 @@ test('folding memory: two of them know nothing of each other', (t) => {
   for (const memory of memories) t.is(crc32cOf(memory), crc32c(Buffer.from(memory)));
 });
 
-test('folding memory: short blocks have the native checksum, in it and elsewhere, one after another', (t) => {
+test('folding memory: short blocks have the native checksum, in it and elsewhere, one after another', async (t) => {
   const memory = foldingMemory(2 * BLOCK_BYTES);
   fill(memory, 11);
   const other = Buffer.from(memory);
   const length = fc.oneof(fc.nat(BLOCK_BYTES), fc.integer({ min: 16_300, max: 16_500 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(BLOCK_BYTES), length, (from, byteCount) => {
       const expected = crc32c(other.subarray(from, from + byteCount));
       for (const each of [memory, other])
@@ -90,11 +90,11 @@ test('folding memory: without WebAssembly a block has its checksum, too', (t) =>
   t.is(Number(printed.toString()), crc32c(Buffer.alloc(BLOCK_BYTES, 7)));
 });
 
-test('folding memory: shared, with whole and short blocks in any order', (t) => {
+test('folding memory: shared, with whole and short blocks in any order', async (t) => {
   const memory = foldingMemory(2 * BLOCK_BYTES, true);
   t.true(memory.buffer instanceof SharedArrayBuffer);
   const lengths = fc.array(fc.constantFrom(BLOCK_BYTES, 20_000, 40_001, BLOCK_BYTES - 64));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), lengths, (seed, each) => {
       fill(memory, seed);
       const blocks = each.map((length, at) => memory.subarray(at, at + length));

@@ -23,14 +23,14 @@ export class FrameProxy {
       const far = connect(Number(port), host);
       for (const socket of [near, far]) this.#watch(socket);
       const frames = new FrameCutter();
-      near.on('data', (chunk) => {
+      near.on('data', (chunk: Buffer) => {
         for (const piece of frames.add(chunk)) {
           if (piece.kind === 'frame') this.seen.push(piece.bytes);
           const passed = piece.kind === 'frame' ? this.fate(piece.bytes) : [piece.bytes];
           for (const bytes of passed) this.#write(far, bytes);
         }
       });
-      far.on('data', (chunk) => this.#write(near, chunk));
+      far.on('data', (chunk: Buffer) => this.#write(near, chunk));
       near.on('close', () => far.destroy());
       far.on('close', () => near.destroy());
     });

@@ -57,7 +57,7 @@ export class TcpProxy {
   #join(from: Socket, to: Socket, pass: (chunk: Buffer) => Buffer | undefined): void {
     this.#sockets.add(from);
     from.setNoDelay(true);
-    from.on('data', (chunk) => {
+    from.on('data', (chunk: Buffer) => {
       const passed = this.#frozen ? undefined : pass(chunk);
       if (passed) to.write(passed);
     });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PathRule } from '../../../../src/base/model/path-rule.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import { RULE_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-rule.ts';
@@ -84,7 +84,7 @@ test('rule book: each field comes from the longest path that has it, quotas from
   t.is(book.groupOf('file:///data/1'), '');
 });
 
-test('rule book: agrees with the rules looked through one by one', (t) => {
+test('rule book: agrees with the rules looked through one by one', async (t) => {
   const part = fc.constantFrom('a', 'b', 'ab', '', '..', 'é');
   const path = fc.array(part, { maxLength: 4 }).map((parts) => ['s3://b', ...parts].join('/'));
   const root = path.map((text) => text.replace(/\/$/, '')).filter((text) => text !== 's3:/');
@@ -92,7 +92,7 @@ test('rule book: agrees with the rules looked through one by one', (t) => {
     path: root,
     priority: fc.constantFrom('high' as const, 'low' as const),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(rule, { selector: (r) => r.path, maxLength: 6 }),
       path,

@@ -1,6 +1,6 @@
 /** The indexes of the cluster state find what a search through the whole list finds. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   changesAt,
   changesWithin,
@@ -28,7 +28,7 @@ const step = fc.record({
   after: fc.nat(8),
 });
 
-test('change search: every state of the log gets its own changes', (t) => {
+test('change search: every state of the log gets its own changes', async (t) => {
   const property = fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
     const logs: (readonly Change[])[] = [[]];
     for (const { from, paths, foldedCount, roots, after } of steps) {
@@ -60,5 +60,5 @@ test('change search: every state of the log gets its own changes', (t) => {
       }
     }
   });
-  fc.assert(property, { seed: SEED, numRuns: 100 });
+  await fc.assert(property, { seed: SEED, numRuns: 100 });
 });

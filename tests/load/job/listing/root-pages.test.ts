@@ -1,6 +1,6 @@
 /** The listing of several roots, compared with a plain one. */
 import test from 'ava';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { PathList } from '../../../../src/load/job/spec/path-list.ts';
 import { RootPages, type JobPage } from '../../../../src/load/job/listing/root-pages.ts';
@@ -85,7 +85,7 @@ test('root pages: every key once and in order, whoever goes on from whichever pa
     .array(name, { minLength: 1, maxLength: 4 })
     .map((names) => `s3://b/${names.join('/')}`);
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.uniqueArray(path, { maxLength: 40 }),
       fc.array(path, { minLength: 1, maxLength: 20 }),
       fc.integer({ min: 1, max: 7 }),

@@ -233,7 +233,7 @@ class Client {
   constructor(port: number) {
     this.socket = connect(port, '127.0.0.1');
     this.socket.on('error', () => undefined);
-    this.socket.on('data', (bytes) => this.received.push(bytes));
+    this.socket.on('data', (bytes: Buffer) => this.received.push(bytes));
     this.ended = once(this.socket, 'close');
     const path = formatSegmentRequest({ key: KEY, offset: 0, follows: true });
     const lines = ['host: x', 'authorization: Bearer cluster', 'connection: close'];
@@ -383,7 +383,7 @@ test('follow: bytes that are spoilt on the way are no copy', async (t) => {
     let passed = 0;
     for (const socket of [near, far]) socket.on('error', () => undefined);
     near.on('data', () => (passed = 0)).pipe(far);
-    far.on('data', (bytes) => {
+    far.on('data', (bytes: Buffer) => {
       const at = HALF - passed;
       if (at >= 0 && at < bytes.length) bytes[at] = (bytes[at] ?? 0) ^ 1;
       passed += bytes.length;

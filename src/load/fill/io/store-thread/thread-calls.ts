@@ -277,7 +277,7 @@ export class PortCalls extends ThreadCalls {
   }
 
   protected post(message: CallMessage, transfer: readonly Transferable[] = []): void {
-    this.#port.postMessage(message, transfer);
+    this.#port.postMessage(message, transfer as Transferable[]);
   }
 }
 
