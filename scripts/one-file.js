@@ -6,11 +6,11 @@ const FOREIGN_FRAME = /node_modules\/ava\/|\(?node:internal\//;
 
 // Of a stack the reporter prints one frame. It finds the test's only where no source map or joined file
 // gives that another name, so it gets all frames that are not ava's as one.
-const { consumeStateChange } = Object.getOwnPropertyDescriptors(TapReporter.prototype);
-TapReporter.prototype.consumeStateChange = function (event) {
+const { consumeEvent } = Object.getOwnPropertyDescriptors(TapReporter.prototype);
+TapReporter.prototype.consumeEvent = function (event) {
   if (event.err?.stack)
     Object.assign(event.err, { stack: ownFrames(event.err.stack), source: null });
-  consumeStateChange.value.call(this, event);
+  consumeEvent.value.call(this, event);
 };
 
 function ownFrames(stack) {

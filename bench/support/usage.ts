@@ -41,7 +41,7 @@ export async function ownCpuSeconds(pids: readonly number[]): Promise<number> {
   return times.reduce((sum, { ownSeconds }) => sum + ownSeconds, 0);
 }
 
-/** CPU seconds of the threads with such a name. Node 20 gives its threads no names. */
+/** CPU seconds of the threads with such a name. */
 export async function secondsOfNamed(pid: number, name: RegExp): Promise<number> {
   let seconds = 0;
   for (const id of await readdir(`/proc/${pid}/task`)) {

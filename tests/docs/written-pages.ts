@@ -82,7 +82,7 @@ export function citationsOf(text: string): Citation[] {
 
 /** The parts of a quoted title, between marks of omission, stand in the source in this order. */
 export function quotes(source: string, title: string): boolean {
-  const parts = title.split('…').map((part) => part.trim().replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
+  const parts = title.split('…').map((part) => RegExp.escape(part.trim()));
   return new RegExp(parts.join('[^\\n]*')).test(source);
 }
 

@@ -40,7 +40,7 @@ export class CertificateAuthority {
     const from = notBefore ?? new Date(Date.now() - DAY_MS);
     const extensions = [extension(ALTERNATIVE_NAMES, sequence(...names.map(alternativeName)))];
     return {
-      key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+      key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
       cert: this.#certify(keys.publicKey, names[0] ?? 'nobody', from, extensions, notAfter),
     };
   }

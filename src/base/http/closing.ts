@@ -12,7 +12,7 @@ export const KEEP_ALIVE_S = 65;
  */
 export const KEPT_OPEN_MS = 1000 * (KEEP_ALIVE_S + 30);
 
-/** The same for `node:http`. Node 20 does not know the buffer, and adds one second. */
+/** The same for `node:http`. */
 export const KEEP_ALIVE_OPTIONS = {
   keepAliveTimeout: 1000 * KEEP_ALIVE_S,
   keepAliveTimeoutBuffer: KEPT_OPEN_MS - 1000 * KEEP_ALIVE_S,

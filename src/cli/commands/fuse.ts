@@ -1,5 +1,4 @@
 /** `fuse mount`, `fuse status` and `fuse unmount`, and the other ways in which a mount starts the program. */
-import { once } from 'node:events';
 import { readerTable } from '../text/reader-text.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { mkdir } from 'node:fs/promises';
@@ -282,7 +281,7 @@ export async function runUnmount(context: CliContext, input: CommandInput): Prom
 export async function runRole(role: string | undefined): Promise<void> {
   if (role === 'watchdog') return (await control()).runWatchdog();
   if (!process.send) throw new RingloadError('invalid_argument', 'use ringload fuse mount');
-  const [order] = (await once(process, 'message')) as [unknown];
+  const order = await new Promise((resolve) => process.once('message', resolve));
   if (role === 'keeper') await (await control()).runKeeper(order as KeeperOrder);
   else {
     const { runDaemon } = await import('../../fuse/daemon.ts');

@@ -1,5 +1,5 @@
 /** Three peers before a store of generated objects, and what clients of S3 are run with. */
-import { type ExecFileException, execFile, spawn } from 'node:child_process';
+import { type ExecException, execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -135,7 +135,7 @@ export class ClientStage implements AsyncDisposable {
       encoding: 'buffer',
     } as const;
     return new Promise((settle, fail) => {
-      const ended = (error: ExecFileException | null, stdout: Buffer, stderr: Buffer): void => {
+      const ended = (error: ExecException | null, stdout: Buffer, stderr: Buffer): void => {
         const told = `${program} ${args.join(' ')}: ${String(stdout.subarray(0, 2000))}${String(stderr)}`;
         if (error?.killed) fail(new Error(`${told}it has not ended within ${STEP_DEADLINE_MS} ms`));
         else if (error) fail(new Error(`${told}${error.message}`));

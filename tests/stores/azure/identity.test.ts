@@ -140,8 +140,7 @@ test.serial(
   async (t) => {
     await using fake = await start();
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
-    const pem =
-      privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() + entra.identity.cert;
+    const pem = privateKey.export({ type: 'pkcs8', format: 'pem' }) + entra.identity.cert;
     const cases: [string, Record<string, string>, Record<string, string>][] = [
       ['', { AZURE_CLIENT_SECRET: 's1' }, { client_id: 'app', client_secret: 's1' }],
       [

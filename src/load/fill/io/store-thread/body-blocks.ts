@@ -47,8 +47,8 @@ export class BodySender extends ChunkSender {
       if (this.#usedBytes === BLOCK_BYTES) this.#flush();
       else this.#timer ??= setTimeout(() => this.#flush(), GATHER_MAX_MS);
     }
-    // From Node 21 on this frees the memory at once, so the next read finds it in the processor's cache.
-    if (isOwn) (bytes.buffer as { transfer?(length: number): unknown }).transfer?.(0);
+    // This frees the memory at once, so the next read finds it in the processor's cache.
+    if (isOwn) (bytes.buffer as ArrayBuffer).transfer(0);
   }
 
   override end(error?: unknown): void {
