@@ -7,7 +7,6 @@
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 import { runParts } from './parts.mjs';
@@ -176,11 +175,6 @@ const inFull = (config, env, ...paths) => ({
   ...suite(config, ...paths),
   env: { TEST_DEPTH: 'all', ...env },
 });
-/** Tests of FUSE on the Node in that folder. */
-const fuseOn = (folder, ...words) => [
-  ...['env', 'TEST_DEPTH=all', `PATH=${resolve(folder)}:${process.env.PATH}`],
-  ...npm('test:fuse', '--', ...words),
-];
 const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
 const modelCount = Math.ceil(minutes * 2);
@@ -243,29 +237,9 @@ const ALONE = [
 ].map((part) => ({ ...part, isAlone: true }));
 
 // Two at a time, the longest first.
-const WITH_PROGRAMS = [
-  {
-    name: 'a peer and a folder on the newest Node',
-    programs: ['newest-node'],
-    command: fuseOn('.cache/newest-node', 'build/tests/fuse/first-mount.test.js'),
-    seconds: 15,
-  },
-  {
-    name: 'the local socket on the Node of Debian 13',
-    programs: ['debian-node'],
-    command: fuseOn(
-      '.cache/debian-node/bin',
-      'build/tests/fuse/campaign/places.test.js',
-      '--match=*at a guest*',
-    ),
-    seconds: 30,
-  },
-  ...Object.entries(OTHER_PROGRAMS).map(([name, { files, ...part }]) => ({
-    ...part,
-    name,
-    suite: extended(...files),
-  })),
-].sort((a, b) => b.seconds - a.seconds);
+const WITH_PROGRAMS = Object.entries(OTHER_PROGRAMS)
+  .map(([name, { files, ...part }]) => ({ ...part, name, suite: extended(...files) }))
+  .sort((a, b) => b.seconds - a.seconds);
 
 // Their seconds are those of a core of their own.
 const SIMULATED = [

@@ -19,8 +19,8 @@ export const inTurn = (parts) =>
   parts.map((part, place) => (place === 0 ? part : behind(parts[place - 1].name, part)));
 
 /**
- * The parts, with one more that installs their `programs`, each once. An installer
- * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
+ * The parts, with one more that installs their `programs`, each once. That part
+ * fails if an installer cannot do its work.
  *
  * @param {readonly (import('./parts.mjs').Part & { programs?: string[] })[]} parts
  * @param {Partial<import('./parts.mjs').Part>} [how] the installers run

@@ -1,17 +1,7 @@
 #!/usr/bin/env bash
-# Installs version 2 of the AWS CLI from conda-forge into .cache/aws-cli. Prints SKIPPED with the reason, and
-# still exits 0, where that is impossible: its tests are then declared skipped.
+# Installs version 2 of the AWS CLI from conda-forge into .cache/aws-cli.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-# shellcheck source=support/from-debian.sh
-source tests/extended/support/from-debian.sh
+# shellcheck source=support/from-conda.sh
+source "$(dirname "${BASH_SOURCE[0]}")/support/from-conda.sh"
 
-version=2.36.47
-home=$PWD/.cache/aws-cli
-
-if ! compgen -G "$home/conda-meta/awscli-$version-*" >/dev/null; then
-  all_there micromamba || skip 'AWS CLI 2' 'micromamba is not installed'
-  log=$(micromamba create --yes --quiet --prefix "$home" --channel conda-forge "awscli=$version" 2>&1) ||
-    skip 'AWS CLI 2' "micromamba failed: $(tail -n 1 <<<"$log")"
-fi
-printf 'AWS CLI %s is installed\n' "$version"
+from_conda "$cache/aws-cli" awscli=2.36.47

@@ -11,9 +11,9 @@ version() { java -version 2>&1 | head -n 1; }
 from_debian 'java and kerberos' default-jdk-headless maven openssl krb5-kdc krb5-admin-server
 
 hadoop=3.5.0
-home=.cache/hadoop
+home=$cache/hadoop
 
-if [ "$(cat "$home/.version" 2>/dev/null)" = "$hadoop" ]; then
+if has_version "$home" "$hadoop"; then
   printf 'hadoop %s is installed\n' "$hadoop"
   exit 0
 fi
@@ -29,12 +29,11 @@ cat >"$home/pom.xml" <<POM
   <groupId>test</groupId><artifactId>hadoop</artifactId><version>1</version>
   <dependencies>
     $(for part in api runtime minicluster; do dependency org.apache.hadoop "hadoop-client-$part" "$hadoop"; done)
-    $(dependency org.junit.jupiter junit-jupiter-api 5.13.3)
-    $(dependency org.mockito mockito-core 4.11.0)
+    $(dependency org.junit.jupiter junit-jupiter-api 6.1.3)
+    $(dependency org.mockito mockito-core 5.25.0)
   </dependencies>
 </project>
 POM
-log=$(mvn -q -B -f "$home/pom.xml" dependency:copy-dependencies -DoutputDirectory=lib 2>&1) ||
-  skip hadoop "mvn failed: $(head -n 1 <<<"$log")"
-printf '%s' "$hadoop" >"$home/.version"
+quietly hadoop mvn -q -B -f "$home/pom.xml" dependency:copy-dependencies -DoutputDirectory=lib
+set_version "$home" "$hadoop"
 printf 'installed hadoop %s\n' "$hadoop"

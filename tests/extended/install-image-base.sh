@@ -1,7 +1,5 @@
 #!/usr/bin/env bash
-# Installs the files of Debian 13, on which the container image is built, into .cache/debian-13. Prints
-# SKIPPED with the reason, and still exits 0, where that is impossible: the tests that need them are then
-# declared skipped.
+# Installs the files of Debian 13, on which the container image is built, into .cache/debian-13.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=support/from-debian.sh
@@ -11,13 +9,12 @@ is_installed() { all_there debootstrap unshare; }
 version() { debootstrap --version; }
 from_debian debootstrap debootstrap util-linux
 
-debian=$PWD/.cache/debian-13
+debian=$cache/debian-13
 if [ -e "$debian/.complete" ]; then
   printf 'Debian %s is there\n' "$(cat "$debian/etc/debian_version")"
 else
   rm -rf "$debian"
-  log=$(debootstrap --variant=minbase trixie "$debian" 2>&1) ||
-    skip 'Debian 13' "debootstrap failed: $(tail -n 1 <<<"$log")"
+  quietly 'Debian 13' debootstrap --variant=minbase trixie "$debian"
   touch "$debian/.complete"
   printf 'installed Debian %s\n' "$(cat "$debian/etc/debian_version")"
 fi

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Installs QEMU, and makes two guests in .cache/kernels: Debian's Linux 6.1 for x64, and its 6.12 for
 # arm64 with pages of 16 KiB. Each is a kernel and an archive with modules, a shell, Node and the native
-# packages. Prints SKIPPED with the reason, and still exits 0, where that is impossible: their tests are
-# then declared skipped.
+# packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=support/from-debian.sh
@@ -16,31 +15,30 @@ from_debian qemu qemu-system-x86 qemu-system-arm mmdebstrap cpio xz-utils
 modules=(virtio virtio_ring virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci failover
   net_failover dimlib virtio_net fuse autofs4)
 version_of() { node --print "require('./node_modules/$1/package.json').version"; }
-node=20.19.5
+node=26.15.1
 koffi=$(version_of koffi)
 crc32=$(version_of @node-rs/crc32)
 
 # unpack PACKAGE FOLDER
 unpack() {
   local archive
-  archive=$(npm pack --silent --pack-destination "$work" "$1") || skip "$1" 'npm pack failed'
+  archive=$(npm pack --silent --pack-destination "$work" "$1") || fail "$1" 'npm pack failed'
   mkdir -p "$2"
   tar -xzf "$work/$archive" -C "$2" --strip-components 1
 }
 
 # make_guest ARCH_OF_NODE ARCH_OF_DEBIAN SUITE KERNEL_PACKAGE
 make_guest() {
-  local home=$PWD/.cache/kernels/$1 versions="$4 $3 $node $koffi $crc32" log name file
-  [ "$(cat "$home/.version" 2>/dev/null)" != "$versions" ] || return 0
+  local home=$cache/kernels/$1 versions="$4 $3 $node $koffi $crc32" name file
+  if has_version "$home" "$versions"; then return; fi
   local work=$home/work
   local root=$work/root
   rm -rf "$home"
   mkdir -p "$work"
   # The proxies and mirrors of this host.
   apt-config dump Acquire >"$work/apt.conf"
-  log=$(mmdebstrap --variant=extract --architectures="$2" --skip=check/qemu \
-    --aptopt="$work/apt.conf" --include="base-files,busybox,coreutils,libstdc++6,$4" "$3" "$root" 2>&1) ||
-    skip "$4" "mmdebstrap failed: $(tail -n 3 <<<"$log")"
+  quietly "$4" mmdebstrap --variant=extract --architectures="$2" --skip=check/qemu \
+    --aptopt="$work/apt.conf" --include="base-files,busybox,coreutils,libatomic1,libstdc++6,$4" "$3" "$root"
   mv "$root"/boot/vmlinuz-* "$home/kernel"
   mkdir "$root/modules"
   for name in "${!modules[@]}"; do
@@ -54,7 +52,7 @@ make_guest() {
   unpack "@node-rs/crc32-linux-$1-gnu@$crc32" "$root/node_modules/@node-rs/crc32-linux-$1-gnu"
   (cd "$root" && find . | cpio --quiet --create --format newc) >"$home/root.cpio"
   rm -rf "$work"
-  printf '%s' "$versions" >"$home/.version"
+  set_version "$home" "$versions"
 }
 
 make_guest x64 amd64 bookworm linux-image-cloud-amd64

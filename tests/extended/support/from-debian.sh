@@ -1,11 +1,6 @@
-# Sourced by the installers: packages of Debian, or SKIPPED with the reason and a good exit, where
-# that is impossible. The tests that need them are then declared skipped.
-
-# skip NAME REASON
-skip() {
-  printf 'SKIPPED %s: %s\n' "$1" "$2"
-  exit 0
-}
+# Sourced by the installers: packages of Debian.
+# shellcheck source=installer.sh
+source "$(dirname "${BASH_SOURCE[0]}")/installer.sh"
 
 # in_turn COMMAND…: apt-get fails beside another apt-get, and parts of the checks run side by side.
 in_turn() { flock --close /var/lib/apt "$@"; }
@@ -19,17 +14,11 @@ from_debian() {
     printf '%s is installed: %s\n' "$name" "$(version)"
     return
   fi
-  [ "$(id -u)" -eq 0 ] || skip "$name" 'apt-get needs root'
-  command -v apt-get >/dev/null || skip "$name" 'this is not Debian: there is no apt-get'
+  [ "$(id -u)" -eq 0 ] || fail "$name" 'apt-get needs root'
+  all_there apt-get || fail "$name" 'this is not Debian: there is no apt-get'
   export DEBIAN_FRONTEND=noninteractive
-  { in_turn apt-get update && in_turn apt-get install -y --no-install-recommends "$@"; } >/dev/null 2>&1 ||
-    skip "$name" "apt-get install $* failed"
-  is_installed || skip "$name" 'the packages do not bring what is needed'
+  quietly "$name" in_turn apt-get update
+  quietly "$name" in_turn apt-get install -y --no-install-recommends "$@"
+  is_installed || fail "$name" 'the packages do not bring what is needed'
   printf 'installed %s: %s\n' "$name" "$(version)"
-}
-
-# all_there PROGRAM…
-all_there() {
-  local program
-  for program in "$@"; do command -v "$program" >/dev/null || return 1; done
 }

@@ -1,28 +1,48 @@
 # Sourced by the installers: packages of PyPI. uv installs them, with a fifth of pip's CPU time.
+# shellcheck source=from-conda.sh
+source "$(dirname "${BASH_SOURCE[0]}")/from-conda.sh"
 
-uv_version=0.14.0
+uv_version=0.14.1
+# The Python of new environments. An installer may set another.
+python=$(<"$checkout/.python-version")
 
-# from_pypi FOLDER PACKAGE…: installs into that environment, and creates it if there is none. Where
-# that is impossible, it says SKIPPED with the reason and fails. The tests that need the packages are
-# then declared skipped.
+# from_pypi FOLDER PACKAGE…: installs into that environment, in the versions of constraints.txt. It takes
+# built wheels only, because a library without one would compile for an hour.
 from_pypi() {
-  local log
-  if log=$(uv_install "$@" 2>&1); then
-    printf 'installed %s\n' "${*:2}"
-  else
-    printf 'SKIPPED %s: %s\n' "${*:2}" "$(tail -n 1 <<<"$log")"
-    return 1
-  fi
+  uv_install "$@"
+  printf 'installed %s\n' "${*:2}"
 }
 
+# from_checkout FOLDER: builds the package ringload as a wheel, and installs it.
+from_checkout() {
+  uv_install "$1" --no-binary ringload --reinstall-package ringload "$checkout/python"
+  printf 'installed the package ringload\n'
+}
+
+# uv_install FOLDER ARGUMENT…
 uv_install() {
-  local folder=$1 home=.cache/uv-$uv_version index
+  local folder=$1 home=$cache/uv-$uv_version index
   shift
   if [ ! -x "$home/bin/uv" ]; then
-    python3 -m venv "$home" && "$home/bin/pip" install --quiet --no-input "uv==$uv_version" || return
+    # Any Python will do. Within the checkout, pyenv would insist on that of .python-version.
+    quietly uv env --chdir / python3 -m venv "$home"
+    quietly uv "$home/bin/pip" install --quiet --no-input --only-binary :all: "uv==$uv_version"
   fi
-  [ -x "$folder/bin/python" ] || python3 -m venv --without-pip "$folder" || return
+  [[ "$("$folder/bin/python" --version 2>/dev/null)" = "Python $python."* ]] || make_environment "$home/bin/uv" "$folder"
   # uv does not read the settings of pip.
   index=${PIP_INDEX_URL:-$("$home/bin/pip" config get global.index-url 2>/dev/null || true)}
-  "$home/bin/uv" pip install --quiet --python "$folder/bin/python" ${index:+--default-index "$index"} "$@"
+  quietly "$*" "$home/bin/uv" pip install --quiet --python "$folder/bin/python" --only-binary :all: \
+    --constraints "$checkout/tests/extended/support/constraints.txt" ${index:+--default-index "$index"} "$@"
+}
+
+# make_environment UV FOLDER: with the host's Python of that version, or else with conda-forge's. Without
+# micromamba, uv downloads one.
+make_environment() {
+  local found
+  if ! found=$("$1" python find --system --no-project "$python" 2>/dev/null) && all_there micromamba; then
+    from_conda "$cache/python-$python" "python=$python"
+    found=$cache/python-$python/bin/python
+  fi
+  rm -rf "$2"
+  quietly "Python $python" "$1" venv --quiet --no-project --python "${found:-$python}" "$2"
 }
