@@ -34,7 +34,6 @@ const STRICT = [
   'no-explicit-any',
   'no-extraneous-class',
   'no-generated-empty-object-type',
-  'no-invalid-void-type',
   'no-misused-promises',
   'no-mixed-enums',
   'no-namespace',

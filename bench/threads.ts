@@ -5,7 +5,6 @@
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { groupBy } from '../src/base/collections/group-by.ts';
 import { threadSeconds } from '../src/base/io/thread-times.ts';
 import { MIB } from '../src/base/units.ts';
 import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
@@ -127,7 +126,7 @@ async function smallLinesOf(
   const lines = [
     ['', 'main thread', 'allows files/s', 'all threads', 'requests to the store', 'files/s'],
   ];
-  for (const [title, costs] of groupBy(all, (cost) => [cost.title])) {
+  for (const [title, costs] of Map.groupBy(all, (cost) => cost.title)) {
     const cell = (figure: (cost: FileCost) => number, digits = 0): string =>
       spread(costs.map(figure), digits);
     lines.push([

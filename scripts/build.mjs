@@ -233,7 +233,7 @@ async function bundleConsole() {
     assetNames: '[name]-[hash]',
     bundle: true,
     format: 'esm',
-    target: ['es2023', 'chrome111', 'firefox113', 'safari16.4'],
+    target: ['es2024', 'chrome119', 'firefox121', 'safari17.4'],
     tsconfig: 'web/tsconfig.json',
     loader: { '.svg': 'copy', '.woff2': 'file' },
     sourcemap: true,

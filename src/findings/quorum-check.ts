@@ -1,5 +1,4 @@
 /** Whether the loss of one machine would take the quorum. */
-import { groupBy } from '../base/collections/group-by.ts';
 import { quorumOf } from '../base/model/quorum.ts';
 import type { CheckResult, ClusterView } from '../contract/values.ts';
 import { note } from './check.ts';
@@ -13,7 +12,7 @@ export function checkQuorum(
   const spareCount = voters.length - quorumOf(voters.length);
   // Too few voters have a finding of their own.
   if (spareCount === 0) return [];
-  return [...groupBy(voters, (address) => [machines.get(address) ?? ''])].flatMap(
+  return [...Map.groupBy(voters, (address) => machines.get(address) ?? '')].flatMap(
     ([machine, peers]) => {
       if (machine === '' || peers.length <= spareCount) return [];
       const text = `${peers.length} of ${voters.length} voters run on ${machine} (${peers.join(', ')}): without it there is no quorum`;

@@ -96,8 +96,7 @@ export class CopyTurns {
     // no sources.
     const sum = (await cache.lookup(key))?.crc32c;
     const name = `${String(count)} ${String(sum)} ${segmentName(key)}`;
-    const unit = this.#units.get(name) ?? { hops: [], waiting: [] };
-    this.#units.set(name, unit);
+    const unit = this.#units.getOrInsertComputed(name, () => ({ hops: [], waiting: [] }));
     drop(unit, (each) => each.id === id);
     const place = { source: undefined, receiverCount: 0, hasServed: false };
     const hop: Hop = { id, endpoint, zone, stage: 'starting', ...place };

@@ -3,7 +3,6 @@
  * listing of that path asks no member. After a start, the records are counted once and compared with the
  * saved totals, because the catalogue may have lost some.
  */
-import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId, JobId } from '../base/ids.ts';
 import { isSelected, sortedSet } from '../base/model/copies.ts';
 import {
@@ -157,7 +156,7 @@ export class KeptNames implements GuestNames {
 
   /** Stamps the records of each span with its `loadNumber`, without rewriting them. */
   async confirm(numbered: Differences['numbered']): Promise<void> {
-    for (const [loadNumber, all] of groupBy(numbered, (span) => [span.loadNumber])) {
+    for (const [loadNumber, all] of Map.groupBy(numbered, (span) => span.loadNumber)) {
       const spans: Span[] = [];
       for (const span of all) appendSpan(spans, span);
       await this.#options.catalog.confirm({
@@ -189,8 +188,9 @@ export class KeptNames implements GuestNames {
     const { damageCount } = this.#options.catalog;
     if (damageCount !== this.#damageCount) this.#counts.clear();
     this.#damageCount = damageCount;
-    const count = this.#counts.get(name) ?? this.#total(tree, (it) => it.recordCount);
-    this.#counts.set(name, count);
+    const count = this.#counts.getOrInsertComputed(name, () =>
+      this.#total(tree, (it) => it.recordCount),
+    );
     count.catch(() => this.#counts.delete(name));
     return count;
   }

@@ -188,8 +188,7 @@ export class SelectionKeeper {
     const job = this.#options.state.current.jobs.get(jobId);
     const paths = job && isActiveState(job.state) && selectionOf(job.spec)?.paths;
     if (!paths) return undefined;
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => (end = resolve));
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const scope: Scope = {
       paths,
       space: spaceOfPass(job, pass),

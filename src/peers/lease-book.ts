@@ -123,9 +123,7 @@ export class LeaseBook {
   }
 
   #holderOf(peer: PeerId): Holder {
-    let holder = this.#holders.get(peer);
-    if (!holder) this.#holders.set(peer, (holder = { demandBps: 0, given: [] }));
-    return holder;
+    return this.#holders.getOrInsertComputed(peer, () => ({ demandBps: 0, given: [] }));
   }
 
   #forget(nowMs: number): void {

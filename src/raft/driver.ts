@@ -65,7 +65,7 @@ export class RaftDriver implements Consensus {
   #loop: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #ticksSinceRemoval = 0;
-  #reportFailure: (error: Error) => void = () => undefined;
+  readonly #reportFailure: (error: Error) => void;
 
   constructor({ options, tuning, core, tail, hardState }: DriverParts) {
     this.#options = options;
@@ -89,9 +89,7 @@ export class RaftDriver implements Consensus {
       this.#inbox.addSnapshotOutcome(outcome);
       this.#wake();
     });
-    this.failed = new Promise((resolve) => {
-      this.#reportFailure = resolve;
-    });
+    ({ promise: this.failed, resolve: this.#reportFailure } = Promise.withResolvers<Error>());
     this.#applier = new Applier({
       stateMachine: options.stateMachine,
       tuning,

@@ -1,6 +1,5 @@
 /** Finds the segments that owners lack and the peers that have them, for many files at once. */
 import { ownersOfCopies } from '../base/model/copies.ts';
-import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { holdersOf, STAND_IN_MAX_COUNT } from '../base/model/stand-ins.ts';
 import { isInPart } from '../base/model/part.ts';
@@ -58,7 +57,7 @@ export function* batchesOf(records: readonly FileRecord[]): Generator<RecordSegm
 }
 
 export function byFile(segments: readonly RecordSegment[]): FileSegments<FileRecord>[] {
-  return [...groupBy(segments, ({ record }) => [record])].map(([record, ofFile]) => ({
+  return [...Map.groupBy(segments, ({ record }) => record)].map(([record, ofFile]) => ({
     record,
     indexes: ofFile.map(({ index }) => index),
   }));

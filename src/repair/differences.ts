@@ -1,5 +1,4 @@
 /** Finds by the sums of the members which names of this peer repair has to read. */
-import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import {
   type FileCatalog,
@@ -55,8 +54,10 @@ const FEW_MEMBERS_COUNT = 8;
 
 /** Those of one root that share their records are one group. */
 export function groupsOf(all: readonly KeptSnapshot[]): SnapshotGroup[] {
-  return [...groupBy(all, ({ root }) => [root])].flatMap(([root, ofRoot]) => {
-    const bySpace = groupBy(ofRoot, ({ space }) => [isSharedSpace(space) ? JOINT_SPACE : space]);
+  return [...Map.groupBy(all, ({ root }) => root)].flatMap(([root, ofRoot]) => {
+    const bySpace = Map.groupBy(ofRoot, ({ space }) =>
+      isSharedSpace(space) ? JOINT_SPACE : space,
+    );
     return Array.from(bySpace, ([space, snapshots]) => ({
       root,
       space,

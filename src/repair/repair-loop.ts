@@ -130,8 +130,7 @@ export class RepairLoop {
 }
 
 function nextEnd(): NonNullable<Entry['next']> {
-  let end = (): void => undefined;
-  const ended = new Promise<void>((resolve) => (end = resolve));
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   return { ended, end };
 }
 

@@ -275,9 +275,9 @@ export class PageRepair {
       });
     };
     steps.sort((a, b) => a.wave - b.wave);
-    for (const wave of groupBy(steps, (step) => [step.wave]).values())
+    for (const wave of Map.groupBy(steps, (step) => step.wave).values())
       await this.#askEach(
-        groupBy(wave, ({ to }) => [to]),
+        Map.groupBy(wave, ({ to }) => to),
         send,
       );
     return leftOutCount;

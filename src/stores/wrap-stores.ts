@@ -44,9 +44,7 @@ export function wrapStores(
     },
     storeOf(path) {
       const store = stores.storeOf(path);
-      let known = wrapped.get(store);
-      if (!known) wrapped.set(store, (known = wrap(store)));
-      return known;
+      return wrapped.getOrInsertComputed(store, () => wrap(store));
     },
   };
 }

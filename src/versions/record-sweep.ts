@@ -17,7 +17,6 @@ import type { Logger } from '../base/logger.ts';
 import { nameOf, WITNESS_SPACE, type FileRecord } from '../cache/file-catalog.ts';
 import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
-import { groupBy } from '../base/collections/group-by.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
 import { activeJobsIn } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
@@ -120,7 +119,7 @@ export class RecordSweep {
   async #sweepFiles(files: LaterChanges['files']): Promise<void> {
     const { catalog, state } = this.#options;
     for (let at = 0; at < files.length; at += PAGE_MAX_COUNT) {
-      const byPath = groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => [path]);
+      const byPath = Map.groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => path);
       // After a start, changes are swept again, so some may be older than the record.
       const isKept = ({ path, version, afterChange = 0 }: FileRecord): boolean =>
         byPath

@@ -60,8 +60,7 @@ requires(missing)(
       objects.put(`slow/${n}`, 1000);
     }
     await using origin = await FaultyOrigin.start(objects);
-    let release: () => void = () => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     origin.script({ operation: 'get', key: /^slow\//, action: { kind: 'hold', until } });
     await using cluster = await Cluster.start({
       peers: HOSTS.length,

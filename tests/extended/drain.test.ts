@@ -80,10 +80,7 @@ test('drain: SIGTERM with a thousand reads under way: whole or cut, the lead han
   const large = stage.addFiles({ count: 1, sizeBytes: 16 * MIB });
   const cold = stage.addFiles({ count: 1, sizeBytes: 20_000 });
   for (const data of [known, large]) await (await stage.load(data, { replicas: 3 })).succeeds();
-  let letFetch: () => void = () => undefined;
-  const until = new Promise<void>((resolve) => {
-    letFetch = resolve;
-  });
+  const { promise: until, resolve: letFetch } = Promise.withResolvers<void>();
   stage.script({ operation: 'get', action: { kind: 'hold', until } });
   const leader = await stage.cluster.waitForLeader();
   const { term: termBefore } = await leader.api.cluster();

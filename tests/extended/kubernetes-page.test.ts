@@ -119,8 +119,7 @@ requires(missing)('page: 3, 5, 3, 5 peers with the old claims, and a slow drain'
   // A load that waits for its store holds the drain up.
   await using slow = await FaultyOrigin.start();
   slow.objects.put('held/file', KIB);
-  let release = (): void => undefined;
-  const until = new Promise<void>((done) => (release = done));
+  const { promise: until, resolve: release } = Promise.withResolvers<void>();
   slow.script({ operation: 'get', action: { kind: 'hold', until } });
   await sh(`RINGLOAD_TOKEN=${token} ringload --peer ${pods.addressOf('ringload-0')} \\
     mount add s3://origin endpoint=${slow.endpoint} credentials=anonymous`);

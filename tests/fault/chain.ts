@@ -23,8 +23,7 @@ export class Chain {
     const { cluster, origin } = stage;
     const key = `${name}/file`;
     origin.objects.put(key, CHAINED_BYTES);
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     const type = { 'content-type': 'text/x-chained' };
     stage.script({ operation: 'get', action: { kind: 'drip', until, set: type } });
     cluster.forgetDataClients();

@@ -308,8 +308,7 @@ inCampaign(
     const data = stage.addFiles({ count: 40, sizeBytes: 1_000 });
     stage.origin.pageMaxKeys = 10;
     const refused = { kind: 'status', status: 403, code: 'AccessDenied' } as const;
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     const isFurther: FaultRule['when'] = ({ query }) =>
       (query.get('start-after') ?? '') >= data.prefix;
     stage.script(
@@ -384,8 +383,7 @@ inCampaign(
   async (t) => {
     const data = stage.addFiles({ count: 16, below: SIGNED });
     let getCount = 0;
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     // What was valid is refused from one moment on, as when a role's session ends.
     stage.script(
       {

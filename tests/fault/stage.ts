@@ -126,8 +126,7 @@ export class Stage implements AsyncDisposable {
    * function is called. So a load stays under way for as long as a story needs, on any host.
    */
   holdReadsAfter(passCount: number): () => void {
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     let count = 0;
     this.script({
       operation: 'get',

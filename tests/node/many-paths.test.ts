@@ -23,8 +23,7 @@ test('many paths: twelve loads of 1,000 paths are not compared path by path', as
   t.timeout(120_000);
   await using folder = await tempFolder('many-paths');
   await using origin = await FaultyOrigin.start();
-  let open = (): void => undefined;
-  const until = new Promise<void>((resolve) => (open = resolve));
+  const { promise: until, resolve: open } = Promise.withResolvers<void>();
   origin.script({ action: { kind: 'hold', until } });
   const root = `s3://${FaultyOrigin.BUCKET}`;
   await using node = await startNode({

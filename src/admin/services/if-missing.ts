@@ -254,9 +254,9 @@ export class IfMissing {
     const asked = new Map<string, Promise<readonly PathCondition[]>>();
     return (jobIds) => {
       const name = jobIds.join();
-      const answer = asked.get(name) ?? (isCurrent ? this.#ask(jobIds) : Promise.resolve([]));
-      asked.set(name, answer);
-      return answer;
+      return asked.getOrInsertComputed(name, () =>
+        isCurrent ? this.#ask(jobIds) : Promise.resolve([]),
+      );
     };
   }
 

@@ -25,8 +25,7 @@ export class JobWaits {
   /** Also resolves after `maxMs`, on the signal, and when the peer closes. An unknown job counts as running. */
   async untilEnded(jobId: JobId, maxMs: number, signal: AbortSignal): Promise<void> {
     if (this.#isOver(jobId) || signal.aborted) return;
-    const wakes = this.#waiting.get(jobId) ?? new Set();
-    this.#waiting.set(jobId, wakes);
+    const wakes = this.#waiting.getOrInsertComputed(jobId, () => new Set());
     await new Promise<void>((resolve) => {
       const wake = (): void => {
         timer.cancel();

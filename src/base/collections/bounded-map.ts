@@ -50,6 +50,18 @@ export class BoundedMap<K, V> extends Map<K, V> {
     return this;
   }
 
+  // Map's own two would insert past `set`, and so past the limit.
+  override getOrInsertComputed(key: K, compute: (key: K) => V): V {
+    if (this.has(key)) return this.get(key) as V;
+    const value = compute(key);
+    this.set(key, value);
+    return value;
+  }
+
+  override getOrInsert(key: K, value: V): V {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
   override delete(key: K): boolean {
     const { weightOf } = this.#options;
     if (weightOf && this.has(key)) this.#weight -= weightOf(this.get(key) as V);

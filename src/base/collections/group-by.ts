@@ -1,4 +1,4 @@
-/** As `Map.groupBy`, which Node 20 lacks, but an item may belong to several groups or to none. */
+/** As `Map.groupBy`, but an item may belong to several groups or to none. */
 export function groupBy<Item, Key>(
   items: Iterable<Item>,
   keysOf: (item: Item) => Iterable<Key>,

@@ -45,7 +45,7 @@ export function usableCpuCount(): number {
   return Math.max(1, Math.min(availableParallelism(), cgroupCpuLimit(), affordable));
 }
 
-/** The CPU quota in whole CPUs, rounded up; Infinity if there is none. Node 20 does not look at it. */
+/** The CPU quota in whole CPUs, rounded up; Infinity if there is none. Node misses that of cgroups 1. */
 export function cgroupCpuLimit(root = '/'): number {
   return cgroupLimit(root, 'cpu', (read) => {
     const [quota, period] = (

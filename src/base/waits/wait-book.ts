@@ -92,7 +92,7 @@ export class WaitBook {
       new Set(entries.flatMap(({ ticks }) => [...ticks].filter((tick) => tick < endTick)));
     const reads = groupBy(this.#reported, ({ kind, path }) => (kind === 'read' ? [path, ''] : []));
     const waited = new Map([...reads].map(([path, entries]) => [path, ticksOf(entries)]));
-    const alike = [...groupBy(this.#reported, (entry) => [keyOf(entry)]).values()];
+    const alike = [...Map.groupBy(this.#reported, (entry) => keyOf(entry)).values()];
     const entries = alike.flatMap((ofThreads) =>
       ofThreads.map(({ ticks: _, holdsAllBelow: _all, ...entry }, at): Entry => {
         // The first entry has the time of all, and `joined` adds up the rest.

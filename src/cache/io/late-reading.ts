@@ -24,10 +24,10 @@ import {
 const SLICE_COUNT = 256;
 
 export class LateReading implements IndexReading {
-  readonly done: Promise<void>;
-  #finish: () => void = () => undefined;
-  readonly #begun: Promise<void>;
-  readonly begin: () => void;
+  readonly #end = Promise.withResolvers<void>();
+  readonly done: Promise<void> = this.#end.promise;
+  readonly #beginning = Promise.withResolvers<void>();
+  readonly begin: () => void = this.#beginning.resolve;
   #isDone = false;
   #isStopped = false;
   /** Of each directory the newest one first. */
@@ -36,17 +36,6 @@ export class LateReading implements IndexReading {
   /** Short hashes. If two segments have the same one, the other one may be loaded again. */
   readonly #dropped = new Set<number>();
   readonly #released = new Set<JobId>();
-
-  constructor() {
-    this.done = new Promise((resolve) => {
-      this.#finish = resolve;
-    });
-    let begin = (): void => undefined;
-    this.#begun = new Promise((resolve) => {
-      begin = resolve;
-    });
-    this.begin = begin;
-  }
 
   get isDone(): boolean {
     return this.#isDone;
@@ -71,7 +60,7 @@ export class LateReading implements IndexReading {
       this.#isDone = true;
       for (const region of this.#unread) region.end();
       this.#unread.length = 0;
-      this.#finish();
+      this.#end.resolve();
     });
   }
 
@@ -121,7 +110,7 @@ export class LateReading implements IndexReading {
 
   async #readRest(directory: CacheDirectory, found: RecoveredDirectory | undefined): Promise<void> {
     if (!found) return;
-    await this.#begun;
+    await this.#beginning.promise;
     let segmentCount = 0;
     let { damagedCount } = found;
     const count = (content: RegionContent): void => {

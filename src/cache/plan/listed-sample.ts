@@ -24,8 +24,7 @@ export class Sampler {
 
   add(step: number, key: SegmentKey): void {
     if (step < this.#fromStep) return;
-    const hashes = this.#byStep.get(step) ?? [];
-    this.#byStep.set(step, hashes);
+    const hashes = this.#byStep.getOrInsertComputed(step, () => []);
     hashes.push(hashOf(key));
     for (this.#count++; this.#count > SAMPLE_MAX_COUNT && this.#byStep.size > 1; this.#fromStep++) {
       this.#count -= this.#byStep.get(this.#fromStep)?.length ?? 0;

@@ -105,8 +105,6 @@ export class FoundSegments {
   }
 
   #numberOf(name: string, jobs: Jobs): number {
-    let number = this.#numbers.get(name);
-    if (number === undefined) this.#numbers.set(name, (number = this.#jobs.push(jobs) - 1));
-    return number;
+    return this.#numbers.getOrInsertComputed(name, () => this.#jobs.push(jobs) - 1);
   }
 }

@@ -1,5 +1,4 @@
 /** The freezes of a peer at one moment, and the snapshots to which they assign what is stored of a file. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import { isSameCopies, type Copies } from '../../base/model/copies.ts';
 import { JOINT_SPACE, type FileRecord } from '../file-catalog.ts';
 import {
@@ -46,8 +45,8 @@ export class Freezes {
     const counted = all.map((freeze) => [freeze.counter, freeze] as const);
     return new Freezes({
       byCounter: SortedMap.of((a, b) => a - b, counted),
-      byRoot: SortedMap.of(compareTexts, [...groupBy(all, ({ root }) => [root])]),
-      bySpace: SortedMap.of(compareTexts, [...groupBy(all, ({ space }) => [space])]),
+      byRoot: SortedMap.of(compareTexts, [...Map.groupBy(all, ({ root }) => root)]),
+      bySpace: SortedMap.of(compareTexts, [...Map.groupBy(all, ({ space }) => space)]),
     });
   }
 

@@ -42,9 +42,7 @@ export class SnapshotView {
   }
 
   readonly isLive: IsMeant = (space) => {
-    const isLive = this.#lives.get(space) ?? !this.#isDead(space);
-    this.#lives.set(space, isLive);
-    return isLive;
+    return this.#lives.getOrInsertComputed(space, () => !this.#isDead(space));
   };
 
   async filesAt(given: readonly string[]): Promise<Map<string, StoredFile>> {

@@ -1,5 +1,4 @@
 /** The output of `ringload bench`: plain text that says by itself where it was measured. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import type { BenchPlan, BenchReport } from '../../contract/schemas/bench.ts';
 import {
   formatCount,
@@ -53,9 +52,10 @@ export function benchLines({
   failures,
   limit,
 }: BenchResult): string[] {
-  const kinds = groupBy(plan.hosts, (it) => [
-    `${plural(it.cpuCount, 'CPU')}, ${formatSize(it.memoryBytes)}, ${it.software}`,
-  ]);
+  const kinds = Map.groupBy(
+    plan.hosts,
+    (it) => `${plural(it.cpuCount, 'CPU')}, ${formatSize(it.memoryBytes)}, ${it.software}`,
+  );
   return [
     `${path}: a sample of ${plural(plan.sampleFiles, 'file')} with ${formatSize(plan.sampleBytes)}; ${formatSize(fetchedBytes)} fetched`,
     ...[...kinds].map(([kind, hosts]) => `${plural(hosts.length, 'peer')}: ${kind}`),
@@ -69,7 +69,7 @@ export function benchLines({
 }
 
 function byDirectory(row: Row): Row[] {
-  const groups = [...groupBy(row.figures, ({ directory = '' }) => [directory])].sort(([a], [b]) =>
+  const groups = [...Map.groupBy(row.figures, ({ directory = '' }) => directory)].sort(([a], [b]) =>
     a.localeCompare(b),
   );
   return groups.length > DISK_ROW_MAX_COUNT

@@ -84,8 +84,7 @@ export class FileDownloader {
     let end = 0;
     const wanted = batch.map((copy) => {
       const bytes = buffer.subarray(end, (end += copy.node.sizeBytes));
-      let done!: (isFilled: boolean) => void;
-      const arrival = new Promise<boolean>((resolve) => (done = resolve));
+      const { promise: arrival, resolve: done } = Promise.withResolvers<boolean>();
       return { ...copy, bytes, done, arrival };
     });
     peers.readFiles(wanted);

@@ -169,8 +169,7 @@ export class Meeting {
       this.#silentSinceMs.delete(index);
       return state === 'gone';
     }
-    const sinceMs = this.#silentSinceMs.get(index) ?? performance.now();
-    this.#silentSinceMs.set(index, sinceMs);
+    const sinceMs = this.#silentSinceMs.getOrInsertComputed(index, () => performance.now());
     return performance.now() - sinceMs > SILENCE_MAX_MS;
   }
 }

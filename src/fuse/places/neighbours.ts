@@ -62,8 +62,7 @@ export class Neighbours {
 
   /** Undefined: it is not connected. It may be soon. */
   connect(peer: Peer): PlaceSource | undefined {
-    let neighbour = this.#neighbours.get(peer.origin);
-    if (!neighbour) this.#neighbours.set(peer.origin, (neighbour = { retryAtMs: 0 }));
+    const neighbour = this.#neighbours.getOrInsertComputed(peer.origin, () => ({ retryAtMs: 0 }));
     if (!neighbour.source && performance.now() >= neighbour.retryAtMs)
       void this.#open(peer, neighbour);
     return neighbour.source;

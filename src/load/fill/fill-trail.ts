@@ -47,18 +47,12 @@ export class FillTrail {
   #isOver = false;
   #segment: OpenSegment | undefined;
   #followerCount = 0;
-  readonly #judged: Promise<number>;
-  #resolve!: (crc32c: number) => void;
-  #reject!: (error: RingloadError) => void;
+  readonly #judged = Promise.withResolvers<number>();
 
   constructor(lengthBytes: number, onBegun: () => void) {
     this.#lengthBytes = lengthBytes;
     this.#onBegun = onBegun;
-    this.#judged = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
-    this.#judged.catch(() => undefined);
+    this.#judged.promise.catch(() => undefined);
   }
 
   /** Shared memory for the blocks; undefined: no peer follows yet. */
@@ -76,7 +70,7 @@ export class FillTrail {
       ...this.#place,
       lengthBytes: this.#lengthBytes,
       memory,
-      judged: this.#judged,
+      judged: this.#judged.promise,
       close: () => {
         if (isClosed) return;
         isClosed = true;
@@ -129,7 +123,7 @@ export class FillTrail {
   judge(checksums: SegmentChecksums): void {
     this.#checksums = checksums;
     this.#trail?.complete(checksums.blockCrc32c);
-    this.#resolve(checksums.crc32c);
+    this.#judged.resolve(checksums.crc32c);
   }
 
   /**
@@ -147,7 +141,9 @@ export class FillTrail {
   fail(): void {
     this.#isOver = true;
     this.#trail?.cut();
-    this.#reject(new RingloadError('not_found', 'the transfer that this copy followed has failed'));
+    this.#judged.reject(
+      new RingloadError('not_found', 'the transfer that this copy followed has failed'),
+    );
   }
 
   #letGo(): void {

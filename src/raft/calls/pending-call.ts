@@ -12,13 +12,12 @@ import { formatSize } from '../../base/units.ts';
 export class PendingCall<Result> {
   readonly promise: Promise<Result>;
   readonly deadlineAtMs: number;
-  #settle: { resolve(result: Result): void; reject(error: Error): void } | undefined;
+  #settle: PromiseWithResolvers<Result> | undefined;
 
   constructor(deadlineAtMs: number) {
     this.deadlineAtMs = deadlineAtMs;
-    this.promise = new Promise((resolve, reject) => {
-      this.#settle = { resolve, reject };
-    });
+    this.#settle = Promise.withResolvers();
+    this.promise = this.#settle.promise;
   }
 
   get isSettled(): boolean {

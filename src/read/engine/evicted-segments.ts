@@ -35,7 +35,7 @@ export async function withEvictions(
   const found = [...responses].flatMap(([peer, all]) =>
     all.flatMap((it, at) => (it ? { ...it, peer, segment: byOwner.get(peer)?.[at] } : [])),
   );
-  const bySegment = groupBy(found, ({ segment }) => [segment]);
+  const bySegment = Map.groupBy(found, ({ segment }) => segment);
   return segments.map((segment) => {
     const evictions = bySegment
       .get(segment)

@@ -207,8 +207,12 @@ export class FirstTry {
     this.#tally.count(reader, record.path, 'peer', length);
     this.#options.choice.noteAlive(endpoint);
     const name = `${record.path}\0${index}`;
-    let read = this.#reads.get(name);
-    if (!read) this.#reads.set(name, (read = { record, index, count: 0, bytes: 0 }));
+    const read = this.#reads.getOrInsertComputed(name, () => ({
+      record,
+      index,
+      count: 0,
+      bytes: 0,
+    }));
     if (this.#options.choice.isFar(endpoint)) this.#crossZoneBytes += length;
     read.count++;
     read.bytes += length;

@@ -120,8 +120,9 @@ export class SnapshotNames {
       const name = [snapshot.space, starts, ...unanswered].join(' ');
       if (name === failed || attempt > ATTEMPT_MAX_COUNT)
         throw this.#notWhole(snapshot, unanswered, request.root);
-      const counted = this.#proofs.get(name) ?? this.#prove(snapshot, request.root, unanswered);
-      this.#proofs.set(name, counted);
+      const counted = this.#proofs.getOrInsertComputed(name, () =>
+        this.#prove(snapshot, request.root, unanswered),
+      );
       const proof = await counted.catch(() => undefined);
       if (proof !== undefined && proof <= proofCount) return page;
       if (proof !== undefined) continue;

@@ -347,7 +347,7 @@ export class LastCopies {
   async #copy(targets: ReadonlyMap<Held, PeerId>, fullPeers: Set<PeerId>): Promise<void> {
     const { self, network } = this.#options;
     const { copying } = this.#manner;
-    const byPeer = groupBy(targets.keys(), (held) => [targets.get(held) as PeerId]);
+    const byPeer = Map.groupBy(targets.keys(), (held) => targets.get(held) as PeerId);
     await this.#askEach(byPeer, async (to, segments) => {
       const orders = segments.map((held): CopyOrder => {
         const order = { record: held.record, index: held.index, sources: [self] };

@@ -129,7 +129,7 @@ export class SpareJudge {
     ];
     const withRecords = (cases: Case[], records: readonly (FileRecord | undefined)[]): Case[] => {
       const known = records.filter((record) => record !== undefined);
-      const byPath = groupBy(known, ({ path }) => [path]);
+      const byPath = Map.groupBy(known, ({ path }) => path);
       for (const { suspect, ownerships } of cases)
         for (const record of byPath.get(suspect.key.path) ?? [])
           if (isRecordOf(suspect.key, record)) ownerships.push(ownership(suspect, record));

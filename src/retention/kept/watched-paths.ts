@@ -46,9 +46,7 @@ export type WatchedPath = {
 const knownRoots = new WeakMap<readonly string[], readonly string[]>();
 
 function rootsOf(paths: readonly string[]): readonly string[] {
-  const roots = knownRoots.get(paths) ?? fewPathsAbove(paths);
-  knownRoots.set(paths, roots);
-  return roots;
+  return knownRoots.getOrInsertComputed(paths, () => fewPathsAbove(paths));
 }
 
 /** All files of the load, whether or not they are pinned. */

@@ -200,7 +200,7 @@ async function newestAmong(
   const all = await Promise.all(
     members.filter(isReachable).map((it) => calls.records.ask(it, names)),
   );
-  const byPath = groupBy(all.flat(), ({ path }) => [path]);
+  const byPath = Map.groupBy(all.flat(), ({ path }) => path);
   return records.filter(({ path, loadNumber = 0 }) =>
     byPath.get(path)?.every((other) => (other.loadNumber ?? 0) <= loadNumber),
   );

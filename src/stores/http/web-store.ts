@@ -180,8 +180,7 @@ export class WebStore extends TreeStore {
     const { path } = range;
     if (this.spools.has(range)) return false;
     const key = `${range.version} ${path}`;
-    const probe = this.#probes.get(key) ?? this.#hasRanges(path);
-    this.#probes.set(key, probe);
+    const probe = this.#probes.getOrInsertComputed(key, () => this.#hasRanges(path));
     void probe.then((hasRanges) => hasRanges && this.#probes.delete(key));
     return new Scope(`read ${path}`, [signal]).last(probe);
   }

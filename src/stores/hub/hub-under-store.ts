@@ -212,8 +212,7 @@ export class HubUnderStore extends HttpStore {
       const isFirst = after === undefined && provesAbsence !== true;
       return this.#view(place, isFirst ? 0 : BRANCH_KEPT_MS);
     }
-    const heads = this.#loads.get(listing) ?? new Map<string, Head>();
-    this.#loads.set(listing, heads);
+    const heads = this.#loads.getOrInsertComputed(listing, () => new Map<string, Head>());
     const view = await this.#view(place, 0, heads.get(place.root));
     heads.set(place.root, { commit: view.commit, info: view.info, siblings: view.siblings });
     return view;

@@ -1,5 +1,4 @@
 /** What the log of changes says about the names that were written since a load has listed them. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import {
   isOfFiles,
   isWrittenAfter,
@@ -42,7 +41,7 @@ function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
   const isLater = (change: ChangeMark): boolean => isWrittenAfter(change, proof);
   const changes = changesWithin(log, paths).filter(isOfFiles);
   const marks = marksAround(log, paths);
-  const writes = [...groupBy(changes.filter(isLater), ({ path }) => [path])];
+  const writes = [...Map.groupBy(changes.filter(isLater), ({ path }) => path)];
   const written = new Map(writes.map(([path, ofPath]) => [path, objectAfter(path, ofPath)]));
   const unrecorded = [
     ...(proof.leftOut ?? []).filter(({ path }) => !written.has(path)),

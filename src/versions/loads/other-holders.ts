@@ -45,7 +45,7 @@ export async function updateOtherHolders(
     record.loadedBy === undefined ? [] : [record.path],
   );
   const near = await recordsNear(calls.records, placement, [...byPath.keys()]);
-  const nearByPath = groupBy(near.found, ({ record }) => [record.path]);
+  const nearByPath = Map.groupBy(near.found, ({ record }) => record.path);
   const unlisted = new Set<string>();
   const offers: RecordAt[] = [];
   for (const [path, unheld] of byPath) {
@@ -75,7 +75,7 @@ export async function updateNear(
   const { calls, placement } = options;
   const { found, failed } = await recordsNear(calls.records, placement, paths);
   const offers: RecordAt[] = [];
-  for (const all of groupBy(found, ({ record }) => [record.path]).values())
+  for (const all of Map.groupBy(found, ({ record }) => record.path).values())
     offers.push(...(await offersAmong(options, all, number)));
   return [...failed, ...(await offer(calls, offers))];
 }
@@ -98,7 +98,7 @@ async function offer(
   calls: OtherHoldersOptions['calls'],
   offers: readonly RecordAt[],
 ): Promise<readonly PeerId[]> {
-  const byPeer = groupBy(offers, ({ peer }) => [peer]);
+  const byPeer = Map.groupBy(offers, ({ peer }) => peer);
   const { failed } = await gather([...byPeer.keys()], (peer) =>
     calls.repairHandOver.ask(
       peer,

@@ -75,8 +75,7 @@ export class SnapshotShelf {
       for (const [at, { file, of }] of versions.entries()) {
         const { version, sizeBytes, segmentSizeBytes, segmented } = file;
         const name = `${of.spaces.join()} ${of.afterFreeze} ${of.isNote}`;
-        const number = numbers.get(name) ?? this.#memberships.push(of) - 1;
-        numbers.set(name, number);
+        const number = numbers.getOrInsertComputed(name, () => this.#memberships.push(of) - 1);
         const flags = BEGINS_VERSION | (at === 0 ? BEGINS_FILE : 0) | (sizeBytes ? 0 : IS_EMPTY);
         for (let index = 0; index === 0 || index * segmentSizeBytes < sizeBytes; index++) {
           for (const word of hashSegmentKey({ path, version, segmentSizeBytes, index }))

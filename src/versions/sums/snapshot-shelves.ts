@@ -125,9 +125,7 @@ export class SnapshotShelves {
   readonly #placeOf = (segment: FileSegment): number => {
     const peers = this.#options.ring.readPlacement().ownersOf(segment, this.#peerCount);
     const name = peers.join();
-    const place = this.#places.get(name) ?? this.#peersAt.push(peers) - 1;
-    this.#places.set(name, place);
-    return place;
+    return this.#places.getOrInsertComputed(name, () => this.#peersAt.push(peers) - 1);
   };
 
   /** Returns the path in a catalogue name, and remembers the name's space. */

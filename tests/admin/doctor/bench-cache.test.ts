@@ -12,8 +12,7 @@ import { PATH, ReadWorld, SEGMENT } from '../../read/engine/support.ts';
 async function keepOnSlowDisk() {
   const world = new ReadWorld(['me']);
   const { cache, loader } = world.peer('me');
-  let finishCommit = (): void => undefined;
-  const disk = new Promise<void>((resolve) => (finishCommit = resolve));
+  const { promise: disk, resolve: finishCommit } = Promise.withResolvers<void>();
   const reserveNow = cache.reserveNow.bind(cache);
   cache.reserveNow = (...given) => {
     const reserved = reserveNow(...given)!;

@@ -349,8 +349,7 @@ test('if missing: a plain load that joins a start gets the versions of the store
   for (const joinsOnly of [true, undefined] as const) {
     const { story, fleet, evict, start } = await openModels(t);
     await evict([PATHS[0]!]);
-    let release = (): void => undefined;
-    const joined = new Promise<void>((resolve) => (release = resolve));
+    const { promise: joined, resolve: release } = Promise.withResolvers<void>();
     story.aroundPage = async (_root, list, isEarly) => {
       if (isEarly || story.state.jobs.size > 1) await joined;
       return list();

@@ -41,3 +41,15 @@ for (const isWeighed of [false, true]) {
     t.deepEqual(dropped, expected);
   });
 }
+
+test('bounded map: what getOrInsert adds counts toward the limit', (t) => {
+  const map = new BoundedMap<string, number>(2);
+  t.is(map.getOrInsert('a', 1), 1);
+  t.is(map.getOrInsert('a', 2), 1);
+  t.is(
+    map.getOrInsertComputed('bb', (key) => key.length),
+    2,
+  );
+  map.getOrInsert('c', 3);
+  t.deepEqual([...map.keys()], ['bb', 'c']);
+});

@@ -36,10 +36,7 @@ interface HeldDisk extends Disk {
 
 /** Only headers, single records, and the log of the newest region can be read before the release. */
 function heldDisk(newest: string): HeldDisk {
-  let release = (): void => undefined;
-  const released = new Promise<void>((resolve) => {
-    release = resolve;
-  });
+  const { promise: released, resolve: release } = Promise.withResolvers<void>();
   return {
     ...nodeDisk,
     release: () => {

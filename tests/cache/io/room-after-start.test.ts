@@ -47,8 +47,7 @@ for (const [name, ask] of Object.entries(QUESTIONS)) {
     for (const at of numbers) await storeBytes(cache, keyOf(at), bytesOf(at, SIZE));
     const withoutLeases = await ask(cache);
 
-    let goOn = (): void => undefined;
-    const gate = new Promise<void>((resolve) => (goOn = resolve));
+    const { promise: gate, resolve: goOn } = Promise.withResolvers<void>();
     cache.awaitProtection(async () => {
       await gate;
       for (const at of numbers) cache.lease(keyOf(at), jobId('snapshot'));

@@ -53,8 +53,7 @@ withFuse(
     await using trainer = await Folder.mount(peer(), 's3://demo/slow/a', WRITER);
     await using other = await Folder.mount(cluster.peers[1]!.restUrl, 's3://demo/slow', WRITER);
     await using writer = await Folder.mount(peer(), 's3://demo/slow/a/tmp', WRITER);
-    let release = (): void => undefined;
-    const released = new Promise<void>((resolve) => (release = resolve));
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
     const held = new Set<string>();
     meddling.intercept = async ({ url = '', headers }) => {
       if (!headers['x-amz-copy-source'] || held.has(url)) return undefined;

@@ -183,8 +183,7 @@ inCampaign(
       return false;
     };
     const getCount = origin.countOf('get');
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     origin.script(
       { operation: 'list', when: count, action: { kind: 'delay', delayMs: 0 } },
       { operation: 'get', action: { kind: 'hold', until } },

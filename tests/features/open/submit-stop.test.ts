@@ -52,8 +52,7 @@ test.serial('submit: a path without objects fails, also when the store was away'
 test.serial('stop: a resume fetches nothing that was loaded before it', async (t) => {
   const data = stage.addFiles({ count: 4 });
   const [held = '', ...others] = data.keys;
-  let release = (): void => undefined;
-  const until = new Promise<void>((resolve) => (release = resolve));
+  const { promise: until, resolve: release } = Promise.withResolvers<void>();
   stage.script({ operation: 'get', key: held, action: { kind: 'hold', until } });
   const load = await stage.load(data);
   await load.reaches(({ counters }) => counters.loadedFiles === others.length, 'all files but one');

@@ -122,10 +122,7 @@ test.serial(
       t.is((await readOverS3(peer, stage.addFiles({ count: 1 }).keys[0] ?? '')).status, 403);
       t.is((await fetch(`${peer.s3Url}/origin/${key}`)).status, 403);
     }
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => {
-      release = resolve;
-    });
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     stage.script({ operation: 'get', action: { kind: 'hold', until } });
     const { jobId } = await as('trainer', first).submit({ path: own.path });
     const [unread = ''] = stage.addFiles({ count: 1, below: 'train/' }).keys;

@@ -16,8 +16,7 @@ function put(directory: string, count: number): string {
 test.serial('room turns: a load waits for an older one with which it does not fit', async (t) => {
   const { api } = somePeer(stage);
   const [older, younger] = [put('turn-a', 60), put('turn-b', 60)];
-  let release = (): void => undefined;
-  const until = new Promise<void>((resolve) => (release = resolve));
+  const { promise: until, resolve: release } = Promise.withResolvers<void>();
   stage.script({
     operation: 'get',
     when: ({ key }) => key === 'turn-a/9',

@@ -171,8 +171,7 @@ inCampaign(
   'teams: a load that crawls gives up its room beyond maxKept, and succeeds',
   async (t) => {
     const large = filesOf('g', 27 * MIB);
-    let release = (): void => undefined;
-    const until = new Promise<void>((resolve) => (release = resolve));
+    const { promise: until, resolve: release } = Promise.withResolvers<void>();
     stage.script({ operation: 'get', key: `${large.prefix}odd`, action: { kind: 'hold', until } });
     const { jobId } = await as('greedy').submit({ path: large.path });
     const isNearlyLoaded = async (): Promise<boolean> =>

@@ -148,8 +148,7 @@ test.serial(
     const { fleet, leader, third } = await loaded(t, 20);
     const sentWith = async (recordCount: number) => {
       const hashed = third.cache.hashed.bind(third.cache);
-      let finish = (): void => undefined;
-      const read = new Promise<void>((resolve) => (finish = resolve));
+      const { promise: read, resolve: finish } = Promise.withResolvers<void>();
       third.cache.hashed = () => read.then(hashed);
       leader.catalog.count = () => Promise.resolve(recordCount);
       const { sent } = await costsOf(fleet, async () => {

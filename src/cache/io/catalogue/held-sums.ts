@@ -78,8 +78,12 @@ function kindsOf(entries: readonly Entry[]): Kind[] {
   for (const entry of entries) {
     const { heldBy = [], stampCount = 0 } = entry;
     const name = `${stampCount} ${heldBy.join()}`;
-    const kind = kinds.get(name) ?? { heldBy, stampCount, recordCount: 0, digest: new DigestSum() };
-    kinds.set(name, kind);
+    const kind = kinds.getOrInsertComputed(name, () => ({
+      heldBy,
+      stampCount,
+      recordCount: 0,
+      digest: new DigestSum(),
+    }));
     kind.recordCount += 1;
     kind.digest.add(recordDigestText(entry));
   }

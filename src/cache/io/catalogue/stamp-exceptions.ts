@@ -27,8 +27,11 @@ export async function exceptionsOf(
   for (const span of spans) {
     for await (const { records } of pagesIn(scan, '', span)) {
       for (const { path, stampCount: count = 0 } of records) {
-        const group = byCount.get(count) ?? { count, excepted: [], confirmed: [] };
-        byCount.set(count, group);
+        const group = byCount.getOrInsertComputed(count, () => ({
+          count,
+          excepted: [],
+          confirmed: [],
+        }));
         (exceptions.has(path) ? group.excepted : group.confirmed).push(path);
       }
     }

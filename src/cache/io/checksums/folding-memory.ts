@@ -83,8 +83,7 @@ export function foldingMemory(byteCount: number, isShared = false): Buffer {
     return Buffer.from(new Memory(byteCount, { maxByteLength: byteCount }), 0, byteCount);
   }
   const pageCount = (SCRATCH_BYTES + byteCount) / WASM_PAGE_BYTES;
-  const module = modules.get(isShared) ?? compile(foldCode(), isShared);
-  modules.set(isShared, module);
+  const module = modules.getOrInsertComputed(isShared, () => compile(foldCode(), isShared));
   const { buffer, run: fold } = instantiate(module, pageCount, isShared);
   const scratch = new Uint32Array(buffer, 0, SCRATCH_BYTES / 4);
   const scratchBytes = new Uint8Array(buffer, 0, SCRATCH_BYTES);

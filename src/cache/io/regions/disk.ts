@@ -189,8 +189,10 @@ const unqueued: Required<Omit<Disk, 'open'>> = {
   },
 
   async preallocate(path, lengthBytes) {
-    const preallocator = preallocators.get(diskQueueOf(path)) ?? new Preallocator();
-    preallocators.set(diskQueueOf(path), preallocator);
+    const preallocator = preallocators.getOrInsertComputed(
+      diskQueueOf(path),
+      () => new Preallocator(),
+    );
     await keepsCopying(path);
     const errorText = await preallocator.allocate(path, lengthBytes);
     const full = FULL_DISK.find((each) => each.errorText.test(errorText));

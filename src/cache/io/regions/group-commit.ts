@@ -18,7 +18,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { Region } from '../../regions/region.ts';
 import { isDiskFull } from './disk.ts';
 import type { RegionFiles } from './region-files.ts';
@@ -181,7 +180,7 @@ export class GroupCommit {
       const group = this.#pending.splice(0, GROUP_MAX_COUNT);
       const count = group.reduce((sum, { awaited }) => sum + awaited.length, 0);
       this.#pendingCount -= count;
-      const byRegion = groupBy(group, ({ region }) => [region]);
+      const byRegion = Map.groupBy(group, ({ region }) => region);
       await Promise.all([...byRegion].map(([region, runs]) => this.#writeRegion(region, runs)));
       const areFew = count > 0 && count < FEW_COUNT && this.#pendingCount < FEW_COUNT;
       if (areFew && this.#areAllAhead()) await this.#pause(GATHER_MS, FEW_COUNT);

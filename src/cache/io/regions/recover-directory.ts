@@ -116,7 +116,7 @@ export class UnreadRegion {
   /** Resolves when its segments are in the index, or when the reading has ended early. */
   readonly added: Promise<void>;
   isAdded = false;
-  #resolve: () => void = () => undefined;
+  readonly #resolve: () => void;
   #summary: RegionSummary | undefined;
   /** What was written after the summary. */
   #later: NewSegment[] = [];
@@ -127,9 +127,7 @@ export class UnreadRegion {
     this.region = region;
     // Its segments are not in the index, from which summaries are made.
     region.isSummarized = true;
-    this.added = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
+    ({ promise: this.added, resolve: this.#resolve } = Promise.withResolvers<void>());
   }
 
   get hasSummary(): boolean {

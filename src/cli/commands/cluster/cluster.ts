@@ -1,6 +1,5 @@
 /** `cluster status|peers|leader|transfer|remove|placement|audit`. */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { ClusterView, MemberView, RepairView } from '../../../contract/values.ts';
 import {
   formatTime,
@@ -168,7 +167,7 @@ function zoneName(zone: string): string {
 function placementText({ placement, members }: ClusterView): string {
   if (placement !== 'zones') return 'ring';
   const owners = members.filter(({ share }) => share > 0);
-  const zones = [...groupBy(owners, ({ zone }) => [zone])].map(
+  const zones = [...Map.groupBy(owners, ({ zone }) => zone)].map(
     ([zone, peers]) => `${zoneName(zone)} (${plural(peers.length, 'peer')})`,
   );
   return `zones: ${zones.sort().join(', ')}`;

@@ -37,8 +37,10 @@ export class DeletedWaits {
     const job = jobs.get(parseLease(holder).jobId);
     const removesDeleted = job && !job.spec.keepDeleted && !job.spec.from;
     if (!removesDeleted || !isActiveState(job.state) || !leader) return undefined;
-    const search = this.#searches.get(job.id) ?? { run: job.run, isOver: false };
-    this.#searches.set(job.id, search);
+    const search = this.#searches.getOrInsertComputed(job.id, () => ({
+      run: job.run,
+      isOver: false,
+    }));
     if (search.isOver) return undefined;
     return (search.asking ??= calls.deletedSearch
       .ask(leader, job.id)

@@ -160,8 +160,10 @@ export class PlannedOwners {
   }
 
   #sumOf(peer: PeerId): PeerSum {
-    let sum = this.sums.get(peer);
-    if (!sum) this.sums.set(peer, (sum = { storedBytes: 0, heldBytes: 0, lackingBytes: 0 }));
-    return sum;
+    return this.sums.getOrInsertComputed(peer, () => ({
+      storedBytes: 0,
+      heldBytes: 0,
+      lackingBytes: 0,
+    }));
   }
 }

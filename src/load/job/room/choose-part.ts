@@ -132,8 +132,7 @@ async function demandsOf({ spec, placement, list, rest }: PartOptions) {
     sampler.add(step, { path, version, segmentSizeBytes, index });
     demands.one.add(step, length);
     for (const owner of ownersOfCopies(placement, { path, index, segmented }, spec)) {
-      const demand = demands.byOwner.get(owner) ?? new Demand();
-      demands.byOwner.set(owner, demand);
+      const demand = demands.byOwner.getOrInsertComputed(owner, () => new Demand());
       demand.add(step, paddedBytesOf(length));
       demands.all.add(step, length);
     }

@@ -182,9 +182,7 @@ export class LaneReads {
         );
         if (!request) return undefined;
         latest.set(range, { request, redirectCount: redirectCount + 1 });
-        const hop = hops.get(request.origin) ?? hopTo(request.origin);
-        hops.set(request.origin, hop);
-        return hop;
+        return hops.getOrInsertComputed(request.origin, () => hopTo(request.origin));
       },
       resume: (range, listeners, mover, until) =>
         this.move({ ...listeners, ...range }, mover, until, latest.get(range)),

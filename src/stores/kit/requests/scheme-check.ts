@@ -61,9 +61,7 @@ export class SchemeCheck {
 
   #speaksTls(url: URL): Promise<boolean> {
     if (url.protocol !== 'http:' || this.#network.proxies.of(url)) return NO;
-    const hasTls = this.#hasTls.get(url.host) ?? this.#acceptsHandshake(url);
-    this.#hasTls.set(url.host, hasTls);
-    return hasTls;
+    return this.#hasTls.getOrInsertComputed(url.host, () => this.#acceptsHandshake(url));
   }
 
   #acceptsHandshake(url: URL): Promise<boolean> {

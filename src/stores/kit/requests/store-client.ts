@@ -310,9 +310,7 @@ export class StoreClient {
   }
 
   #urlOf(origin: string): URL {
-    let url = this.#urls.get(origin);
-    if (!url) this.#urls.set(origin, (url = new URL(origin)));
-    return url;
+    return this.#urls.getOrInsertComputed(origin, () => new URL(origin));
   }
 
   async #sendHead(

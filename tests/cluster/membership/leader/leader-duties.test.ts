@@ -259,8 +259,7 @@ test('duties: who is removed by force loses the vote first, the next one only af
   const w = world(stateOf(members()));
   w.alive = new Set(['b', 'c']);
   const order: string[] = [];
-  let openGate: () => void = () => undefined;
-  const gate = new Promise<void>((resolve) => (openGate = resolve));
+  const { promise: gate, resolve: openGate } = Promise.withResolvers<void>();
   w.consensus.onChange = async ({ kind, id }) => {
     order.push(`${kind} ${id}`);
     if (order.length === 1) await gate;

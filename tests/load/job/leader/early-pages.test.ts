@@ -14,8 +14,7 @@ async function open(t: ExecutionContext) {
   /** What the store was asked, in order. Reads in a row count once. */
   const asked: string[] = [];
   let pageCount = 0;
-  let endChecks = (): void => undefined;
-  const checked = new Promise<void>((resolve) => (endChecks = resolve));
+  const { promise: checked, resolve: endChecks } = Promise.withResolvers<void>();
   story.aroundCheck = async (list) => {
     asked.push('check');
     const page = await list();

@@ -280,8 +280,7 @@ test('follow: copies that wait for a slow store leave lanes and connections to r
 
 test('follow: bytes are given on as they come, and nothing counts before the fill was judged', async (t) => {
   const { origin, source, copier, fetched } = await begin(t);
-  let judged: () => void = () => undefined;
-  const isJudged = new Promise<void>((resolve) => (judged = resolve));
+  const { promise: isJudged, resolve: judged } = Promise.withResolvers<void>();
   let isAsked = false;
   origin.judge = () => {
     isAsked = true;

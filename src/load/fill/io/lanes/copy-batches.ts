@@ -88,8 +88,12 @@ export class CopyBatches {
     const endpoint = command.source.kind === 'peer' ? command.source.endpoint : '';
     const slots = command.admission?.buckets.charged;
     const name = slots ? `${endpoint} ${slots.join()}` : endpoint;
-    const queue = this.#queues.get(name) ?? { name, endpoint, waiting: new Set(), runningCount: 0 };
-    this.#queues.set(name, queue);
+    const queue = this.#queues.getOrInsertComputed(name, () => ({
+      name,
+      endpoint,
+      waiting: new Set(),
+      runningCount: 0,
+    }));
     return new Promise((resolve, reject) => {
       const copy = { command, target, signal, resolve, reject };
       queue.waiting.add(copy);

@@ -172,8 +172,7 @@ function setOf(endpoint: DirectEndpoint, limit: number): LaneSet {
     sampling = setInterval(sample, SAMPLE_MS).unref();
   }
   const name = nameOf(endpoint);
-  const set = sets.get(name) ?? new LaneSet(name, endpoint, limit, parts);
-  sets.set(name, set);
+  const set = sets.getOrInsertComputed(name, () => new LaneSet(name, endpoint, limit, parts));
   set.setLimit(limit);
   return set;
 }

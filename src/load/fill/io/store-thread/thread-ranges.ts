@@ -70,8 +70,7 @@ export function startRead(
     const { result } = calls.call(READ_SMALL, range, { ...options, isGrouped: true });
     return { ended: result, piece: result.then((body) => smallPiece(length, body)) };
   }
-  let onEvent!: (told: Told) => void;
-  const begun = new Promise<Told>((resolve) => (onEvent = resolve));
+  const { promise: begun, resolve: onEvent } = Promise.withResolvers<Told>();
   const call = calls.call(READ, range, { ...options, onEvent });
   const chunks = new RemoteChunks((port) => {
     if (!call.reply(port, [port])) port.close();

@@ -220,9 +220,11 @@ export class HashChecks {
   }
 
   #hasherOf(peer: PeerId): Hasher {
-    let hasher = this.#hashers.get(peer);
-    if (!hasher) this.#hashers.set(peer, (hasher = { waiting: new Fifo(), outCount: 0, bytes: 0 }));
-    return hasher;
+    return this.#hashers.getOrInsertComputed(peer, () => ({
+      waiting: new Fifo(),
+      outCount: 0,
+      bytes: 0,
+    }));
   }
 }
 

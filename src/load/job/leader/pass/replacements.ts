@@ -68,8 +68,11 @@ export class Replacements {
     const { file, index } = task.unit;
     const isHomeHeard = index <= 0 || file.acknowledged.some(({ sum }) => sum.hasRecords);
     if (isHomeHeard && !this.#mayGainRoom && file.switching === 'none') return false;
-    const wait = this.#waits.get(file) ?? { file, refused: [], aloneCount: 0 };
-    this.#waits.set(file, wait);
+    const wait = this.#waits.getOrInsertComputed(file, () => ({
+      file,
+      refused: [],
+      aloneCount: 0,
+    }));
     wait.refused.push({ task, error });
     this.#options.assigner.park(task.unit);
     return true;

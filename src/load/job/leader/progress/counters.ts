@@ -154,9 +154,7 @@ export class InventorySum {
 
 /** The sum for `peer`, created on first use. */
 export function sumOf(sums: Map<PeerId, InventorySum>, peer: PeerId): InventorySum {
-  let sum = sums.get(peer);
-  if (!sum) sums.set(peer, (sum = new InventorySum()));
-  return sum;
+  return sums.getOrInsertComputed(peer, () => new InventorySum());
 }
 
 export const ZERO_TALLY: TallyCounts = {

@@ -269,8 +269,7 @@ export class CopyChains {
   }
 
   #chainOf(unit: Unit): Chain {
-    let hops = this.#hops.get(unit);
-    if (!hops) this.#hops.set(unit, (hops = new Map<PeerId, Hop>()));
+    const hops = this.#hops.getOrInsertComputed(unit, () => new Map<PeerId, Hop>());
     const holders = new Set(this.#lookup.reachable(unit.holders));
     for (const peer of holders) {
       const hop = hops.get(peer) ?? hopOf(peer, undefined);

@@ -45,12 +45,10 @@ export class PassTasks {
   }
 
   queueOf(owner: PeerId): OwnerQueue {
-    let queue = this.#queues.get(owner);
-    if (!queue) {
-      queue = new OwnerQueue(owner, this.#window.windowTasks, this.#window.windowBytes);
-      this.#queues.set(owner, queue);
-    }
-    return queue;
+    return this.#queues.getOrInsertComputed(
+      owner,
+      () => new OwnerQueue(owner, this.#window.windowTasks, this.#window.windowBytes),
+    );
   }
 
   enqueue(unit: Unit, owner: PeerId, kind: TaskKind, sources: readonly PeerId[]): PassTask {

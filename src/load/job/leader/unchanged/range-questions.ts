@@ -75,9 +75,7 @@ function byItems(range: ListedRange, { segmentSizeBytes, snapshot }: JobSpec): Q
   const { root, from, to, files } = range;
   const asked = new Map<PeerId, Asked>();
   const askedAt = (peer: PeerId): Asked => {
-    const own = asked.get(peer) ?? { root, from, to, digests: [], keys: [] };
-    asked.set(peer, own);
-    return own;
+    return asked.getOrInsertComputed(peer, () => ({ root, from, to, digests: [], keys: [] }));
   };
   for (const { object, homes, listedDigest, recordDigest, segments } of files) {
     const { path, version } = object;

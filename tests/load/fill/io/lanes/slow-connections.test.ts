@@ -60,8 +60,7 @@ test('slow connections: the rest of an object that has changed meanwhile is refu
 });
 
 test('slow connections: a server that shows no ranges keeps its connection', async (t) => {
-  let end = (): void => undefined;
-  const until = new Promise<void>((resolve) => (end = resolve));
+  const { promise: until, resolve: end } = Promise.withResolvers<void>();
   const fixture = await fixtureOf(
     t,
     once({ kind: 'drip', until, set: { 'accept-ranges': 'none' } }),

@@ -77,8 +77,7 @@ export class HotAdmission {
   }
 
   #hashOf({ path, offset, generation }: Segment, start: number): number {
-    let hash = this.#pathHashes.get(path);
-    if (hash === undefined) this.#pathHashes.set(path, (hash = hashOfText(path)));
+    const hash = this.#pathHashes.getOrInsertComputed(path, () => hashOfText(path));
     return mixed(hash ^ Math.imul(offset + start, 0x9e3779b1) ^ Math.imul(generation, 0x85ebca6b));
   }
 }

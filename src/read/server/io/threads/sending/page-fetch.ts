@@ -28,8 +28,7 @@ export async function fetchPages(
   { position, length, isCopy }: { position: number; length: number; isCopy: boolean },
   nowMs = () => performance.now(),
 ): Promise<void> {
-  const disk = disks.get(queue) ?? { slowCount: 0, wholeCount: 0 };
-  disks.set(queue, disk);
+  const disk = disks.getOrInsertComputed(queue, () => ({ slowCount: 0, wholeCount: 0 }));
   const parts = Array.from({ length: Math.ceil(length / PART_BYTES) }, (_, index) => {
     const from = position + index * PART_BYTES;
     const bytes = Math.min(PART_BYTES, position + length - from);

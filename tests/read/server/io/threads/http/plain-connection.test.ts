@@ -176,8 +176,7 @@ for (const [place, before] of [
 ] as const) {
   test(`plain connections: a whole request ${place} is carried out after its client has left`, async (t) => {
     const seen: string[] = [];
-    let leave = (): void => undefined;
-    const left = new Promise<void>((resolve) => (leave = resolve));
+    const { promise: left, resolve: leave } = Promise.withResolvers<void>();
     let hasArrived = false;
     const port = await start(t, {
       respond: async (request) => {

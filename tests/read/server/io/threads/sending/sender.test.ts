@@ -77,8 +77,7 @@ async function stageOf(t: ExecutionContext, memoryBytes: number, calls = kernel)
   const parts = { files, hot, buffers: new SendBuffers(), room: new ReadBudget() };
   let generation = 0;
   const start = (outlet: SendOutlet, range: ServedRange) => {
-    let onEnd: (end: SendEnd) => void;
-    const ended = new Promise<SendEnd>((resolve) => (onEnd = resolve));
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<SendEnd>();
     const sender = new RangeSender(outlet, { range }, parts, (end) => onEnd(end));
     sender.start();
     return { sender, ended };
