@@ -166,6 +166,7 @@ export default defineConfig({
       files: ['src/**/*.ts'],
       rules: { 'no-console': 'error', 'ringload/no-spread-literal': 'error' },
     },
+    { files: ['src/**/*.ts', 'web/**'], rules: { 'ringload/quoted-advice': 'error' } },
     { files: ['src/cli/**'], excludeFiles: ['src/cli/sample/**'], rules: { 'no-console': 'off' } },
     {
       files: CORE.map(globOf),

@@ -5,6 +5,7 @@
  * code tests for error classes. An error of a library or of the system is translated once, where it
  * first appears, and is kept as `cause`.
  */
+import { printable } from './text/printable.ts';
 
 interface ErrorTraits {
   readonly httpStatus: number;
@@ -110,13 +111,18 @@ export class RingloadError extends Error {
   readonly code: ErrorCode;
   readonly details: ErrorDetails;
 
-  /** @param message a lower-case phrase for users that says what failed, with the values. */
+  /**
+   * @param message a lower-case phrase for users that says what failed, with the values, or a list of lines.
+   * Values come from clients and stores, so their control characters are spelled out.
+   */
   constructor(
     code: ErrorCode,
-    message: string,
+    message: string | readonly string[],
     options: { details?: ErrorDetails; cause?: unknown } = {},
   ) {
-    super(message, options.cause === undefined ? {} : { cause: options.cause });
+    const text =
+      typeof message === 'string' ? printable(message) : message.map(printable).join('\n');
+    super(text, options.cause === undefined ? {} : { cause: options.cause });
     this.name = 'RingloadError';
     this.code = code;
     this.details = options.details ?? {};
@@ -135,7 +141,10 @@ export class RingloadError extends Error {
 }
 
 /** The error of a request that can never succeed as written. */
-export function invalidArgument(message: string, options?: { cause?: unknown }): RingloadError {
+export function invalidArgument(
+  message: string | readonly string[],
+  options?: { cause?: unknown },
+): RingloadError {
   return new RingloadError('invalid_argument', message, options);
 }
 

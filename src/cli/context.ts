@@ -2,6 +2,7 @@
  * Provides a running command with the terminal, the environment, the global options and a client of
  * the cluster. Everything is loaded or opened only when a command needs it.
  */
+import { shell } from '../base/text/shell.ts';
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { invalidArgument, RingloadError } from '../base/errors.ts';
@@ -84,7 +85,7 @@ export class CliContext {
    */
   get peerFlag(): string {
     const given = this.#input.text('peer');
-    return given === undefined ? '' : ` --peer ${given}`;
+    return given === undefined ? '' : shell` --peer ${given}`;
   }
 
   /** Whether a report has its internals: with `--details`, and in a log or a pipe, where nobody can ask again. */

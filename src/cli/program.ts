@@ -8,7 +8,6 @@ import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from 
 import { withUnits } from './durations.ts';
 import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
-import { printable } from './text/format.ts';
 import { meantBy, settingAdvice } from './guesses.ts';
 import { commonOptions, helpText } from './help.ts';
 import { openStandardOutput, Terminal, type TerminalOptions } from './terminal.ts';
@@ -216,10 +215,9 @@ function textError(error: RingloadError, noPeerAdvice: string): string {
   const { requestId } = error.details;
   const request =
     error.code === 'internal' && requestId !== undefined ? ` (request ${String(requestId)})` : '';
-  const lines = error.message.split('\n').map(printable);
   const isAlone = error.code === 'peer_unreachable' && /^no peer answers .*\)$/.test(error.message);
   const advice = isAlone ? noPeerAdvice : STORE_AWAY.test(error.message) ? STORE_ADVICE : '';
-  return `ringload: ${lines.join('\n')}${request}${advice}`;
+  return `ringload: ${error.message}${request}${advice}`;
 }
 
 /**

@@ -318,7 +318,7 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
   const retryAfterSeconds = Number(reply.headers['retry-after'] ?? Number.NaN);
   const message =
     field('detail') ?? field('title') ?? `${addressOf(reply.origin)} answered HTTP ${reply.status}`;
-  return new RingloadError(code, message, {
+  return new RingloadError(code, message.split('\n'), {
     details: {
       httpStatus: reply.status,
       ...flagsIn(problem.get('details')),

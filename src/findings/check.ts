@@ -1,4 +1,5 @@
 /** Forms the results of checks. */
+import { shell } from '../base/text/shell.ts';
 import { withTimeout, type Clock } from '../base/clock.ts';
 import { toRingloadError } from '../base/errors.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
@@ -39,7 +40,7 @@ export function wrong(subject: string, text: string, remedy?: string): CheckResu
 
 /** For a peer that does not run. @param mayRemove false without a leader: a removal needs one */
 export function startOrRemove(address: string, mayRemove: boolean): string {
-  const removal = `; if it is gone for good: ringload cluster remove ${address} --force`;
+  const removal = `; if it is gone for good: ${shell`ringload cluster remove ${address} --force`}`;
   return `start it${mayRemove ? removal : ''}`;
 }
 

@@ -1,4 +1,5 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
+import { shell } from '../base/text/shell.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
 import { REPEAT_ADVICE, riskText, type NextSnapshot } from '../base/model/snapshot-risk.ts';
@@ -21,7 +22,6 @@ import { formatSize } from '../base/units.ts';
 import { pathStateText, MAY_HAVE_LOST, NO_ROOM, type KeptPath } from '../base/model/path-state.ts';
 import { shortageText } from '../base/model/disk-shortage.ts';
 import { lossText } from '../base/model/lost-files.ts';
-import { shellWord } from '../base/text/shell-word.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
@@ -63,7 +63,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
       ...note(
         'loads',
         text,
-        `${AFTER_FAILURE}; to give it up and end this note, run: ringload cache free ${shellWord(path)}`,
+        `${AFTER_FAILURE}; to give it up and end this note, run: ${shell`ringload cache free ${path}`}`,
       ),
       path,
     })),
@@ -94,7 +94,7 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
       : 'only two peers vote, so loads stop if either fails';
   const remedy =
     members.length < 3
-      ? `start ${members.length === 2 ? 'a third peer' : 'two more peers'} with --join ${leader.address}`
+      ? `start ${members.length === 2 ? 'a third peer' : 'two more peers'} with ${shell`--join ${leader.address}`}`
       : 'keep three peers running, with raft.maxVoters at 3 or more';
   return [hint(CLUSTER, text, remedy), ...results];
 }
@@ -151,14 +151,14 @@ function checkLeaving({ id, address }: MemberView, { members, repair }: ClusterV
     return wrong(
       CLUSTER,
       `peer ${address} cannot leave while the voter ${down.address} is down`,
-      `start that one; if it is gone for good: ringload cluster remove ${down.address} --force`,
+      `start that one; if it is gone for good: ${shell`ringload cluster remove ${down.address} --force`}`,
     );
   if (!repair.some((it) => it.waitsForRoom))
     return hint(CLUSTER, `peer ${address} is leaving`, 'let it run until it ends by itself');
   return wrong(
     CLUSTER,
     `peer ${address} cannot leave, because the others have no room for its data`,
-    `${MORE_ROOM}; to give up what only it has: ringload cluster remove ${address} --force`,
+    `${MORE_ROOM}; to give up what only it has: ${shell`ringload cluster remove ${address} --force`}`,
   );
 }
 
@@ -170,7 +170,7 @@ function checkGone(gone: readonly MemberView[], view: ClusterView): readonly Che
   const rest = gone.length > names.length ? ` and ${gone.length - names.length} more` : '';
   const down =
     gone.length === 1 ? `peer ${names.join()} is` : `peers ${names.join(', ')}${rest} are`;
-  const removal = `ringload cluster remove ${gone.length === 1 ? names.join() : 'ADDRESS'} --force`;
+  const removal = shell`ringload cluster remove ${gone.length === 1 ? names.join() : 'ADDRESS'} --force`;
   if (snapshotsAtRisk.length > 0) {
     const remedy = `start the hosts that still have their disks; for the others: ${removal}`;
     return [wrong(CLUSTER, `${down} down, and a snapshot lacks copies`, remedy)];
@@ -300,11 +300,11 @@ function checkSnapshots(view: ClusterView): readonly CheckResult[] {
 /** A new snapshot does not mend a lost one, which then has to go. An id begins with its number. */
 function replacementOf(view: ClusterView, root: string, id?: string): NextSnapshot {
   const { keptPaths = [], nextSnapshots = [] } = view;
-  if (id === undefined) return { command: `ringload load ${shellWord(root)}` };
+  if (id === undefined) return { command: shell`ringload load ${root}` };
   const isReplacedBy = ({ path, snapshot = '', pathState }: KeptPath): boolean =>
     path === root && pathState === 'whole' && parseInt(snapshot, 10) > parseInt(id, 10);
   return keptPaths.some(isReplacedBy)
-    ? { command: `ringload snapshot remove ${shellWord(root)} ${id}` }
+    ? { command: shell`ringload snapshot remove ${root} ${id}` }
     : (nextSnapshots.find(({ path }) => path === root) ?? {});
 }
 
@@ -417,5 +417,5 @@ function remedyOfDifference(setting: string, mount: string | undefined): string 
   }
   return kindOf(mount)?.isDirectory
     ? 'give it the same entry in ufs.mounts on all peers'
-    : `ringload mount add ${mount}, instead of ufs.mounts on each peer`;
+    : `${shell`ringload mount add ${mount}`}, instead of ufs.mounts on each peer`;
 }

@@ -5,11 +5,11 @@
  * The load that it advises for lost files repeats `--include` and `--exclude`, but no filter by size or
  * time, so it may load more than the first one did.
  */
+import { shell } from '../base/text/shell.ts';
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
 import type { PathCondition } from '../base/model/path-state.ts';
 import { namesOf, type LastingFilters } from '../base/model/load-filters.ts';
-import { shellWord } from '../base/text/shell-word.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';
 import type { Need, Reason } from '../base/waits/cause.ts';
@@ -124,14 +124,14 @@ function ruleReason({ directory, of, rules, load, wallMs }: Asked): Reason | und
         : `makes reads of ${directory} ask the store for changes`;
     const text = `the rule "freshness ${formatFreshness(freshness)}" ${effect}, which only files that change need`;
     // The rule may be the setting of a store, or serve other paths too.
-    return ['rule', text, `ringload cache rule ${shellWord(directory)} --freshness immutable`];
+    return ['rule', text, shell`ringload cache rule ${directory} --freshness immutable`];
   }
   const ageMs = load?.proof ? wallMs - load.proof.submittedMs : 0;
   if (ttlMs === undefined || pinned || ageMs < ttlMs) return undefined;
   const text = `a rule lets the files of ${directory} expire after ${ttlMs / 1000} s`;
   const above = rules.rules.filter(({ path }) => isWithin(path, directory));
   const path = decidingRule(above, 'ttlMs')?.path ?? directory;
-  return ['rule', text, `ringload cache rule ${shellWord(path)} --ttl none`];
+  return ['rule', text, shell`ringload cache rule ${path} --ttl none`];
 }
 
 async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
@@ -219,7 +219,7 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   }
   if (quota) {
     const small = `the quota of ${formatSize(quota.quotaBytes)} on ${quota.path} is too small for it`;
-    const remedy = `ringload cache rule ${shellWord(quota.path)} --quota none`;
+    const remedy = shell`ringload cache rule ${quota.path} --quota none`;
     return ['room', `${text}, and ${small}`, remedy];
   }
   if (isCrowded) return crowding;

@@ -1,11 +1,11 @@
 /** What to do when snapshots and pins fill the caches. Pure. */
+import { cited, shell } from '../base/text/shell.ts';
 import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../base/model/cache-room.ts';
 import type { LargestSnapshots } from '../base/model/cache-room.ts';
 import { formatSize } from '../base/units.ts';
 import type { Usage } from '../contract/schemas/usage.ts';
 import type { CheckResult } from '../contract/values.ts';
 import { MORE_ROOM, note } from './check.ts';
-import { shellWord } from '../base/text/shell-word.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 
 type Room = Pick<Usage, 'room' | 'unread'>;
@@ -13,7 +13,7 @@ type Room = Pick<Usage, 'room' | 'unread'>;
 export const UNREAD_TITLE = `the largest snapshots that nobody has read yet, or for ${String(UNREAD_DAYS)} days`;
 
 export function removalOf({ path }: UnreadSnapshots): string {
-  return `ringload snapshot remove ${shellWord(path)} --all`;
+  return shell`ringload snapshot remove ${path} --all`;
 }
 
 /** Undefined unless snapshots take room. */
@@ -51,10 +51,10 @@ export function loadRemedyOf(
   const unreadBytes = unread.reduce((sum, { bytes }) => sum + bytes, 0);
   if (!largest || unreadBytes > HELPFUL_SHARE * load.bytes)
     return snapshotRemedyOf({ ...usage, unread });
-  const word = shellWord(largest.path);
+  const list = cited(shell`ringload snapshot list ${largest.path}`);
+  const removal = cited(shell`ringload snapshot remove ${largest.path} ID`);
   const text = `the snapshots of ${largest.path} take the most room (${formatSize(largest.bytes)})`;
-  if (largest.count > 1)
-    return `${text}: 'ringload snapshot list ${word}' shows them, and 'ringload snapshot remove ${word} ID' removes one`;
+  if (largest.count > 1) return `${text}: ${list} shows them, and ${removal} removes one`;
   const remedy = isOwn(largest) ? MORE_ROOM : snapshotRemedyOf({ ...usage, unread: [] });
   return `${text}: ${remedy ?? MORE_ROOM}`;
 }

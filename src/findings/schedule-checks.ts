@@ -1,5 +1,5 @@
 /** The schedules whose runs fail, or do not reach readers. */
-import { shellWord } from '../base/text/shell-word.ts';
+import { cited, shell } from '../base/text/shell.ts';
 import type { CheckResult, ScheduleStatus } from '../contract/values.ts';
 import { hint, note, ok, wrong } from './check.ts';
 
@@ -23,7 +23,7 @@ function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): C
         `its last run has failed: ${failure.message}`,
         'when the cause is fixed, the next run catches up',
       ]
-    : [delay, `'ringload job status ${shellWord(path)}' shows what the run does`];
+    : [delay, `${cited(shell`ringload job status ${path}`)} shows what the run does`];
   if (behind) return [wrong(SCHEDULE, `the schedule of ${path} is behind: ${reason}`, remedy)];
   return failure ? [note(SCHEDULE, `the schedule of ${path}: ${reason}`, remedy)] : [];
 }
@@ -39,7 +39,7 @@ function checkReach(schedule: ScheduleStatus): CheckResult[] {
   const { path } = spec;
   if (frozen) {
     const text = `the schedule of ${path} does not reach readers: it makes no snapshots, and they stay on one`;
-    const remedy = `let the snapshot directory have a schedule with --snapshot, and end this one: ringload job unschedule ${id}`;
+    const remedy = `let the snapshot directory have a schedule with --snapshot, and end this one: ${shell`ringload job unschedule ${id}`}`;
     return [wrong(SCHEDULE, text, remedy)];
   }
   if (paused) {

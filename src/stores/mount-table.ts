@@ -2,6 +2,7 @@
  * The checked mounts of a peer. Every access to a store goes through {@link MountTable}, which compares whole
  * path segments. So nothing outside a configured mount is ever contacted.
  */
+import { cited, shell } from '../base/text/shell.ts';
 import { RingloadError } from '../base/errors.ts';
 import { settingFault } from './settings.ts';
 import { kindOf, refusalOf, STORE_KINDS } from './table.ts';
@@ -77,7 +78,7 @@ function mountAdvice(path: string): string {
     return `a directory is added in the configuration of every peer: --mount ${parts.scheme}:///DIRECTORY`;
   }
   const mount = kind?.mountOf?.(parts) ?? `${parts.scheme}://${parts.authority}`;
-  return `add it with 'ringload mount add ${mount}'`;
+  return `add it with ${cited(shell`ringload mount add ${mount}`)}`;
 }
 
 function canonicalMountPath(text: string): string {

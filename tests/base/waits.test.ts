@@ -16,7 +16,6 @@ import { rowOf } from '../../src/findings/reader-row.ts';
 import { WaitBook } from '../../src/base/waits/wait-book.ts';
 import { WaitMeter } from '../../src/base/waits/wait-meter.ts';
 import { activityOf, entry } from '../support/activities.ts';
-import { shellWord } from '../../src/base/text/shell-word.ts';
 import { judge } from '../../src/findings/reader-cause.ts';
 
 function threads() {
@@ -326,10 +325,6 @@ test('waits: the bytes of a mount have the origins of those of its peer, where f
     peer: 30,
     store: 60,
   });
-});
-
-test('waits: a suggested command spells the control characters of its path', (t) => {
-  t.is(shellWord("a\nb's\\"), String.raw`$'a\x0Ab\'s\x5C'`);
 });
 
 test('waits: a span of any length has all that was done in it, and at most a quarter more', (t) => {

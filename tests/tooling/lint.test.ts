@@ -37,6 +37,10 @@ const ANYWHERE: readonly (readonly [line: string, rule: string | undefined])[] =
   ['export const loose: any = 1;', 'no-explicit-any'],
   ['export const now = Date.now();', undefined],
   ["console.log('x');", 'no-console'],
+  [
+    'export const advice = (path: string): string => `run: ringload load ${path}`;',
+    'quoted-advice',
+  ],
   ['export const slow = { ...{ a: 1 }, b: 2 };', 'no-spread-literal'],
   [
     'export const known = (name: string): boolean => name !== undefined;',

@@ -1,6 +1,6 @@
 /** The addresses that readers need, as the variables that their clients take. */
+import { shell } from '../../src/base/text/shell.ts';
 import type { JSX } from 'preact';
-import { shellWord } from '../../src/base/text/shell-word.ts';
 import { loads } from '../state/polled.ts';
 import { useRef, useState } from 'preact/hooks';
 import {
@@ -45,22 +45,25 @@ export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | 
         <Address
           clients="A training job"
           note="stays on one snapshot"
-          text={`ringload run --cluster --peer ${peers} --load ${shellWord(path)} --mount data -- python train.py`}
+          text={shell`ringload run --cluster --peer ${peers} --load ${path} --mount data -- python train.py`}
         />
         <Address
           clients="Any program, by FUSE"
-          text={`ringload fuse mount ${shellWord(path)} /mnt/data --peer ${peers}`}
+          text={shell`ringload fuse mount ${path} /mnt/data --peer ${peers}`}
         />
         {s3?.s3Endpoint !== undefined && (
           <Address
             clients="S3 clients"
             note={`path style, ${s3.s3Anonymous ? 'no signature needed' : 'with a key pair of the cluster'}`}
-            text={`AWS_ENDPOINT_URL=${s3.s3Endpoint}`}
+            text={shell`AWS_ENDPOINT_URL=${s3.s3Endpoint}`}
           />
         )}
-        <Address clients="Python and ringload" text={`RINGLOAD_PEER=${peers}`} />
+        <Address clients="Python and ringload" text={shell`RINGLOAD_PEER=${peers}`} />
         {hasHub && (
-          <Address clients="Hugging Face clients" text={`HF_ENDPOINT=${hubEndpointOf(first)}`} />
+          <Address
+            clients="Hugging Face clients"
+            text={shell`HF_ENDPOINT=${hubEndpointOf(first)}`}
+          />
         )}
       </ul>
     </section>

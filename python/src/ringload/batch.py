@@ -12,7 +12,7 @@ from typing import Literal, overload
 
 import urllib3
 
-from ringload.errors import ChangedError, RingloadError
+from ringload.errors import ChangedError, RingloadError, printable
 from ringload.frames import Frames
 from ringload.holds import Hold, holds_on, note_read
 from ringload.listing import file_info
@@ -95,7 +95,7 @@ def read_versions(
 
     def keep_version(path: str, version: str) -> None:
         if versions.setdefault(path, version) != version:
-            raise ChangedError(f"{path} has changed while its parts were read")
+            raise ChangedError(f"{printable(path)} has changed while its parts were read")
 
     def size_of(path: str) -> int:
         if path not in sizes:

@@ -24,7 +24,7 @@ from fsspec.spec import AbstractBufferedFile
 
 from ringload import listing
 from ringload.batch import Wanted, read_versions
-from ringload.errors import ChangedError, NotFoundError, RingloadError
+from ringload.errors import ChangedError, NotFoundError, RingloadError, printable
 from ringload.holds import Hold, holds_on, note_read
 from ringload.listing import Info
 from ringload.paths import full_path, short_path
@@ -106,7 +106,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def _file_info(self, path: str) -> Info:
         info = listing.info(self.peers, self._strip_protocol(path))
         if info["type"] == "directory":
-            raise IsADirectoryError(f"{path} is a directory")
+            raise IsADirectoryError(f"{printable(path)} is a directory")
         return info
 
     def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
@@ -224,7 +224,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         expanded = self._expand(path, recursive, maxdepth, options)
         for name, kind in expanded.items():
             if kind == "missing":
-                raise NotFoundError(f"nothing matches {name}")
+                raise NotFoundError(f"nothing matches {printable(name)}")
         return sorted(expanded)
 
     def _expand(
@@ -313,7 +313,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             if name not in sizes:
                 info = self._file_info(name)
                 if versions.setdefault(full_path(name), info["version"]) != info["version"]:
-                    raise ChangedError(f"{name} has changed while its parts were read")
+                    raise ChangedError(f"{printable(name)} has changed while its parts were read")
                 sizes[name] = info["size"]
             return sizes[name]
 
@@ -388,7 +388,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             # Peers before 0.3.0 lack the route.
             if error.code != "not_found":
                 raise
-        raise ChangedError(f"{path} has changed since it was opened")
+        raise ChangedError(f"{printable(path)} has changed since it was opened")
 
     def _read(self, path: str, start: int, end: int | None, info: Info | None) -> bytes:
         """Bytes of one version. What is left of a broken response is asked for elsewhere.
@@ -419,11 +419,15 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
                 if error.code == "range_not_satisfiable":
                     break
                 if error.code == "conflict":
-                    raise ChangedError(f"{path} has changed since it was opened") from error
+                    raise ChangedError(
+                        f"{printable(path)} has changed since it was opened"
+                    ) from error
                 raise
             if "Range" in headers and response.status != 206:
                 response.close()
-                raise RingloadError(f"{peer} has ignored the range of {path}", "peer_unreachable")
+                raise RingloadError(
+                    f"{peer} has ignored the range of {printable(path)}", "peer_unreachable"
+                )
             tag = response.headers.get("ETag")
             came = start
             try:

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from ringload.errors import LoadError, RingloadError
+from ringload.errors import LoadError, RingloadError, printable
 from ringload.lock_files import source_of
 from ringload.paths import full_path
 from ringload.peers import Peers
@@ -331,5 +331,5 @@ def _failure_of(status: Mapping[str, Any]) -> LoadError:
     if failure:
         text += f": {failure.get('path', '')} {failure['message']}".replace(":  ", ": ")
     if failed and failure is not failed[0]:
-        text += f" (for example {failed[0]['path']}: {failed[0]['message']})"
+        text += f" (for example {printable(failed[0]['path'])}: {failed[0]['message']})"
     return LoadError(text, code, status)

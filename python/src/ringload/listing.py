@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ringload.errors import NotFoundError, RingloadError
+from ringload.errors import NotFoundError, RingloadError, printable
 from ringload.paths import full_path, short_path
 from ringload.peers import Peers
 
@@ -56,7 +56,7 @@ def info(peers: Peers, path: str) -> Info:
             return directory(path)
         # A bucket is no valid name of a file.
         if error.code == "invalid_argument":
-            raise NotFoundError(f"{full_path(path)} does not exist") from error
+            raise NotFoundError(f"{printable(full_path(path))} does not exist") from error
         raise
 
 
@@ -122,7 +122,7 @@ def cached(peers: Peers, path: str, is_recursive: bool) -> list[Info]:
         page = peers.call("GET", "/v1/files/list", {"root": full_path(prefix), "after": after})
         if page.get("unanswered"):
             missing = ", ".join(page["unanswered"])
-            text = f"files of {path} may be missing: the peers {missing} are unreachable"
+            text = f"files of {printable(path)} may be missing: the peers {missing} are unreachable"
             warnings.warn(text, RuntimeWarning, stacklevel=2)
         after = page.get("next")
         for file in map(_file, page["files"]):
@@ -194,7 +194,9 @@ def _pages(peers: Peers, path: str, **query: object) -> Iterator[dict[str, Any]]
             page = _page(peers, path, **query, after=page["next"])
         except NotFoundError as error:
             # No FileNotFoundError, which callers take for an empty directory.
-            raise RingloadError(f"cannot list all of {path}: {error}", error.code) from error
+            raise RingloadError(
+                f"cannot list all of {printable(path)}: {error}", error.code
+            ) from error
         yield page
 
 

@@ -14,7 +14,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from ringload.batch import batches, read_many
-from ringload.errors import NotFoundError
+from ringload.errors import NotFoundError, printable
 from ringload.fs import RingloadFileSystem
 from ringload.holds import holds_on
 from ringload.packed_paths import PackedPaths
@@ -259,7 +259,7 @@ def _files_of(
         return paths
     found = RingloadFileSystem(peer, token, ca_file).find(paths)
     if not found:
-        raise NotFoundError(f"{paths} has no files")
+        raise NotFoundError(f"{printable(str(paths))} has no files")
     return SharedPaths(PackedPaths(map(full_path, found)))
 
 

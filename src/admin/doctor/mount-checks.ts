@@ -1,4 +1,5 @@
 /** Checks the store of each mount: list it, read a piece of its first file, ask for a checksum. */
+import { shell } from '../../base/text/shell.ts';
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { type ErrorCode, type RingloadError, toRingloadError } from '../../base/errors.ts';
 import { formatSize, MIB } from '../../base/units.ts';
@@ -234,7 +235,7 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
   const isOfCluster = mount.source === 'cluster';
   const set = (setting: string): string =>
     isOfCluster
-      ? `ringload mount set ${path} ${setting}`
+      ? `${shell`ringload mount set ${path}`} ${setting}`
       : `restart the peer with ${setting} for this store in ufs.mounts`;
   if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
     return 'the file changed during the check: run it again';
@@ -260,7 +261,7 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
     case 'ufs_forbidden':
       return `allow the identity used for the store to ${step === 'list' ? 'list' : 'read'} its files`;
     case 'ufs_not_found':
-      return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
+      return `check its name, or ${isOfCluster ? shell`ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
     case 'ufs_throttled':
       return 'the store limits requests: send fewer, or raise its limit';
     default: {

@@ -1,8 +1,8 @@
 /** Checks that the listings which readers get are of one state. */
+import { shell } from '../../base/text/shell.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import { note, wrong } from '../../findings/check.ts';
 import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 
 /** Less than a member waits for its guest. A path that is not cleared by then is a failure. */
 const RESPONSE_MS = 4000;
@@ -14,8 +14,9 @@ export async function checkListings(
   return (await listings.find({ waitMs: RESPONSE_MS, isLight })).map((found) => {
     const { path } = found;
     const text = `listings of ${path} can mix its loaded files with a later state of the store`;
-    const word = shellWord(path);
-    const remedy = `load it again (ringload load ${word}), keep one state (ringload load ${word} --snapshot), or follow the store (ringload cache rule ${word} --freshness always)`;
+    const load = shell`ringload load ${path}`;
+    const follow = shell`ringload cache rule ${path} --freshness always`;
+    const remedy = `load it again (${load}), keep one state (${load} --snapshot), or follow the store (${follow})`;
     const failure = (rest: string): CheckResult => ({
       ...wrong('listings', text + rest, remedy),
       path,

@@ -6,6 +6,7 @@
  * that do not fit are dropped and counted, because a blocked log reader must not stop a peer.
  * `close` and the end of the process write out the buffer.
  */
+import { printable } from '../../base/text/printable.ts';
 import { pino, type DestinationStream } from 'pino';
 import { invalidArgument } from '../../base/errors.ts';
 import type { LogFields, Logger } from '../../base/logger.ts';
@@ -139,7 +140,9 @@ function formatPlain(line: string): string {
   const rest = Object.entries(fields)
     .filter(([name]) => !HEAD_KEYS.includes(name))
     .map(([name, value]) => ` ${name}=${quoted(value)}`);
-  return `${text(fields['ts'])} ${level} ${printable(text(fields['msg']))}${rest.join('')}\n`;
+  const entry = `${text(fields['ts'])} ${level} ${oneLine(text(fields['msg']))}${rest.join('')}`;
+  // JSON leaves the control characters above 0x1f as they are.
+  return `${printable(entry)}\n`;
 }
 
 function text(value: unknown): string {
@@ -155,7 +158,7 @@ function quoted(value: unknown): string {
   return /^[^\s"=\p{C}]+$/u.test(shown) ? shown : JSON.stringify(shown);
 }
 
-function printable(message: string): string {
+function oneLine(message: string): string {
   return /\p{C}/u.test(message) ? JSON.stringify(message) : message;
 }
 

@@ -2,6 +2,7 @@
  * Frees paths, checks what is cached of them and sets their rules, on any peer. Also does this peer's
  * part of the frees that other peers started.
  */
+import { cited, shell } from '../../base/text/shell.ts';
 import {
   isProved,
   mayHaveLost,
@@ -250,7 +251,7 @@ export class CacheService {
     this.#options.stores.storeOf(path);
     const place = snapshotPlaceOf(path);
     if (!place) return;
-    const advice = `'ringload snapshot remove ${place.root} ${place.id}' removes it`;
+    const advice = `${cited(shell`ringload snapshot remove ${place.root} ${place.id}`)} removes it`;
     throw invalidArgument(`free ${path}: it is the path of a snapshot; ${advice}`);
   }
 

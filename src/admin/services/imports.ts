@@ -1,5 +1,5 @@
 /** What a load from a lock file needs before its submit. `cluster/state/apply/apply-import.ts` has its rules. */
-import { shellWord } from '../../base/text/shell-word.ts';
+import { shell } from '../../base/text/shell.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotItems } from '../../cluster/state/kept-bytes.ts';
 import { gapsOf, gapsOfSettings } from '../../cluster/state/load-fields.ts';
@@ -121,6 +121,6 @@ export function importWarnings(state: ClusterState, { path, from }: JobSpec, id 
   return [
     current === undefined
       ? `${PUBLISHES_FIRST} of ${path}, so all its readers get the files of the lock file`
-      : `an import publishes nothing where there is a snapshot, so readers stay on ${current}; to publish it, run: ringload snapshot rollback ${shellWord(path)} ${id}`,
+      : `an import publishes nothing where there is a snapshot, so readers stay on ${current}; to publish it, run: ${shell`ringload snapshot rollback ${path} ${id}`}`,
   ];
 }

@@ -5,6 +5,7 @@
  * the page cache serves none of the reads. At a guest, it reads only the files that the guest has. For a
  * `file://` store on a FUSE file system, the note `page cache` can be wrong.
  */
+import { shell } from '../../base/text/shell.ts';
 import { errorText, invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { peerEndpoint } from '../../base/net/endpoint.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
@@ -152,7 +153,9 @@ class ReadRows {
       }))
       .sort((a, b) => compareUtf8(b.path, a.path));
     if (guest && guest.address !== asked)
-      this.failures.push(`${mountpoint}: it reads through a guest, so use --peer ${guest.address}`);
+      this.failures.push(
+        `${mountpoint}: it reads through a guest, so use ${shell`--peer ${guest.address}`}`,
+      );
     else if (files.length === 0)
       this.failures.push(
         `${mountpoint}: ${asked === undefined ? UNLOADED : `the guest ${asked} lacks the files: read them once`}`,

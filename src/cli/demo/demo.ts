@@ -4,6 +4,7 @@
  * Three peers load a sample store with two copies of everything, and the leader is killed half way. Then
  * the store is stopped too, and files are read through the two peers that are left, also as a folder.
  */
+import { shell } from '../../base/text/shell.ts';
 import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -149,8 +150,8 @@ async function readAsFolder(
   }
   requireAlive(mount, 'the mount');
   await say(
-    `$ ringload ${words.join(' ')}`,
-    `$ ls ${mounted}`,
+    shell`$ ringload ${words}`,
+    shell`$ ls ${mounted}`,
     (await readdir(mounted)).join('  '),
   );
   for (const { key, sha256 } of files) {

@@ -1,4 +1,5 @@
 /** The share of this host in the hold that gives all hosts of a job one snapshot. `apply-job-hold.ts` has the rule. */
+import { shell } from '../../base/text/shell.ts';
 import { createHash, randomBytes } from 'node:crypto';
 import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
@@ -71,7 +72,7 @@ export class JobHold {
       (thrown: unknown) => {
         if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
         this.#paths.delete(path);
-        const message = `the hosts of a job cannot agree on a snapshot until all peers and guests are upgraded: give each host --load ${path},snapshot=${current}`;
+        const message = `the hosts of a job cannot agree on a snapshot until all peers and guests are upgraded: give each host ${shell`--load ${path},snapshot=${current}`}`;
         throw new RingloadError('conflict', message, { cause: thrown });
       },
     );
@@ -91,7 +92,7 @@ export class JobHold {
       const { absentCount } = await client.snapshots.release({ path, ...own });
       if (!absentCount || id === undefined) return;
       const hosts = `${absentCount} of the job's ${this.#plan.place.hostCount} hosts`;
-      const text = `this host has ended on snapshot ${id}, which ${hosts} did not get. A host that has ended earlier, or starts after --start-timeout, may have another one. To be sure, give all hosts --load ${path},snapshot=${id}`;
+      const text = `this host has ended on snapshot ${id}, which ${hosts} did not get. A host that has ended earlier, or starts after --start-timeout, may have another one. To be sure, give all hosts ${shell`--load ${path},snapshot=${id}`}`;
       printWarnings(this.#context.terminal, text);
     });
     await Promise.allSettled(leaving);
@@ -104,7 +105,7 @@ export class JobHold {
       waitMaxMs < startMaxMs ? { waitMaxMs } : { waitMaxMs: startMaxMs, flag: '--start-timeout' };
     return whilePending(this.#context, { wait: true, ...limit }, async () => {
       if (!(await this.#client.snapshots.list(path)).stale) return;
-      const text = `the cluster has no leader, which the hosts of a job need to agree on a snapshot; --load ${path},snapshot=ID needs none`;
+      const text = `the cluster has no leader, which the hosts of a job need to agree on a snapshot; ${shell`--load ${path},snapshot=ID`} needs none`;
       throw new RingloadError('pending', text);
     });
   }

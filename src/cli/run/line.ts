@@ -1,7 +1,7 @@
 /** The socket between a task and the steward of its host. Each message is a line of JSON. */
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import type { WireError } from '../../base/errors.ts';
+import { RingloadError, type WireError } from '../../base/errors.ts';
 import type { CommandProcess } from './command.ts';
 import type { Plan } from './plan.ts';
 
@@ -55,3 +55,8 @@ export class Line<In, Out> {
 
 export type TaskLine = Line<FromSteward, FromTask>;
 export type StewardLine = Line<FromTask, FromSteward>;
+
+/** The error of another process of this run, with its lines. */
+export function errorOfRun({ code, message, details = {} }: WireError): RingloadError {
+  return new RingloadError(code, message.split('\n'), { details });
+}

@@ -131,9 +131,7 @@ export class Mounts {
     const reasons = mounts.flatMap(({ path, peers }) =>
       peers.flatMap(({ reason }) => (reason === undefined ? [] : [`${path}: ${reason}`])),
     );
-    return reasons.length === 0
-      ? error
-      : new RingloadError(error.code, [...new Set(reasons)].join('\n'));
+    return reasons.length === 0 ? error : new RingloadError(error.code, [...new Set(reasons)]);
   }
 }
 

@@ -1,16 +1,11 @@
 /** The processes that serve a job on this host: its mounts, and its own peer if it has one. */
-import {
-  fromWireError,
-  RingloadError,
-  toRingloadError,
-  type WireError,
-} from '../../base/errors.ts';
+import { RingloadError, toRingloadError, type WireError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { commonCause, failureLine } from '../commands/loads/job-end.ts';
 import { Processes, type Started, textOf } from '../processes.ts';
 import type { Terminal } from '../terminal.ts';
-import { printable } from '../text/format.ts';
+import { errorOfRun } from './line.ts';
 import type { Plan } from './plan.ts';
 import { poll } from './poll.ts';
 import { TETHER } from './signals.ts';
@@ -92,12 +87,11 @@ export function loadFailure(status: JobStatus, advice?: string): RingloadError {
     ...files,
     ...(advice ? [advice] : []),
   ];
-  return new RingloadError(commonCause(status) ?? 'partially_failed', lines.join('\n'));
+  return new RingloadError(commonCause(status) ?? 'partially_failed', lines);
 }
 
 export function warn(terminal: Terminal, thrown: unknown): void {
-  const lines = toRingloadError(thrown).message.split('\n').map(printable);
-  terminal.error(`ringload: ${lines.join('\n')}`);
+  terminal.error(`ringload: ${toRingloadError(thrown).message}`);
 }
 
 /** A command with `--json` ends with a line that has its error. */
@@ -105,10 +99,10 @@ export function errorOf({ exit, stderr }: Started, name: string): RingloadError 
   const lines = textOf(stderr).trimEnd().split('\n');
   const last = lines.at(-1) ?? '';
   if (last.startsWith('{"error":'))
-    return fromWireError((JSON.parse(last) as { error: WireError }).error);
+    return errorOfRun((JSON.parse(last) as { error: WireError }).error);
   const troubles = lines.filter((line) => !line.startsWith('{"level":"info"')).slice(-10);
   return new RingloadError(
     'internal',
-    [`${name} has ended with ${exit}`, ...troubles].join('\n').trim(),
+    [`${name} has ended with ${exit}`, ...troubles].filter(Boolean),
   );
 }

@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { getSystemErrorMap } from 'node:util';
 import { checkAddressSpace } from '../../base/limits/process-limits.ts';
-import { fromWireError, RingloadError, toWireError } from '../../base/errors.ts';
+import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
@@ -26,7 +26,7 @@ import {
   mayExist,
   startCommand,
 } from './command.ts';
-import { type FromSteward, Line, type TaskLine } from './line.ts';
+import { errorOfRun, type FromSteward, Line, type TaskLine } from './line.ts';
 import { hasWrites, type Plan, planOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { ENDING_SIGNALS, JOB_SIGNALS, STOP_MAX_MS, TETHER } from './signals.ts';
@@ -86,7 +86,7 @@ class Task {
         void Promise.race([line.closed, stopped]).then(() => done({}));
       });
       if (stop.aborted) return stopCode();
-      if (error) throw fromWireError(error);
+      if (error) throw errorOfRun(error);
       if (!env) throw new RingloadError('internal', 'the steward of the job has ended early');
       line.onMessage = (message) => (told = { ...told, ...message });
       exitCode = await this.#runCommand(line, words, env);
@@ -104,7 +104,7 @@ class Task {
     }
     const lost = told.mayExit ? told.error : toWireError(stewardLoss(plan));
     if (!lost) return exitCode;
-    if (exitCode === 0) throw fromWireError(lost);
+    if (exitCode === 0) throw errorOfRun(lost);
     this.#context.terminal.error(printable(`ringload: ${lost.message}`));
     return exitCode;
   }

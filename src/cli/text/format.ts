@@ -3,6 +3,7 @@
  * that a report never shows `undefined`, `NaN` or `Infinity`.
  */
 
+import { printable } from '../../base/text/printable.ts';
 import { selectionText, type Copies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { ANYONE_NAME } from '../../base/model/principal-limits.ts';
@@ -70,21 +71,7 @@ export function formatPercent(part: number, whole: number): string {
   return `${Math.floor((100 * part) / whole)}%`;
 }
 
-/**
- * Makes text from outside safe for a terminal. Control characters could move the cursor or fake a
- * line, so they are shown as `\xNN`. The JSON output has the exact text.
- */
-export function printable(text: string): string {
-  return text.replace(
-    /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
-    (character) => {
-      const code = character.charCodeAt(0);
-      return code < 256
-        ? `\\x${code.toString(16).padStart(2, '0')}`
-        : `\\u${code.toString(16).padStart(4, '0')}`;
-    },
-  );
-}
+export { printable };
 
 /**
  * Formats a table with two blanks between columns and no trailing blanks.

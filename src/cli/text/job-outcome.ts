@@ -1,4 +1,5 @@
 /** Why a job has failed, what helps, and what it warns of, for the reports of the command line. */
+import { shell } from '../../base/text/shell.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { markerWarning } from '../../load/job/report/warnings.ts';
@@ -34,7 +35,7 @@ export function failureOf(status: JobStatus): JobFailure | undefined {
 function remedyOf(code: ErrorCode, retriedId: string | undefined): string | undefined {
   const first = STORE_REMEDIES[code];
   if (retriedId === undefined) return first && `${first}, then load it again`;
-  return `${first ?? 'fix the cause'}, then run: ringload job retry ${retriedId} --wait`;
+  return `${first ?? 'fix the cause'}, then run: ${shell`ringload job retry ${retriedId} --wait`}`;
 }
 
 const STORE_REMEDIES: Readonly<Partial<Record<ErrorCode, string>>> = {

@@ -1,6 +1,6 @@
 /** The end of a load, for a terminal: what is there, how long it took and how to read it, or why it has failed. */
+import { shell } from '../../base/text/shell.ts';
 import { hasSeveralCopies } from '../../base/model/copies.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { cachedBytesOf } from '../../load/job/report/warnings.ts';
 import { bucketsOf } from '../../contract/buckets.ts';
@@ -49,7 +49,7 @@ export async function loadSummaryLines(
         `${plural(counters.filteredFiles, 'file')}, by ${status.fit ? '--fit and ' : ''}filters`,
       ],
     isReadable && ['try it', printable(await readCommand(status, client, peerFlag))],
-    ['details', `ringload job status ${id}${peerFlag}`],
+    ['details', shell`ringload job status ${id}` + peerFlag],
   ];
   return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
 }
@@ -68,7 +68,7 @@ export function failureSummaryLines(status: JobStatus, peerFlag: string): string
     ['reason', `${printable(reason)} (${code})`],
     remedy !== undefined && ['to do', printable(withPeer(remedy, peerFlag))],
     warning !== undefined && ['warning', printable(warning)],
-    ['details', `ringload job status ${id}${peerFlag}`],
+    ['details', shell`ringload job status ${id}` + peerFlag],
   ];
   const lines = fieldLines(fields).map((line) => `  ${line}`);
   const others = !spec.snapshot && status.listingDone ? ', and the others are cached' : '';
@@ -107,10 +107,10 @@ async function readCommand(
 ): Promise<string> {
   const { path, index, snapshot } = status.spec;
   if (snapshot && !isOfHub(path))
-    return `ringload run --cluster${peerFlag} --load ${shellWord(path)} --mount data -- ls data`;
+    return `ringload run --cluster${peerFlag} ${shell`--load ${path}`} --mount data -- ls data`;
   // Why ignored: the load has succeeded, and Ringload's own command needs no address.
   const usual = await usualReadCommand(status, client).catch(() => undefined);
-  return usual ?? `ringload get -r ${index ? 'PATH' : shellWord(path)} DIRECTORY${peerFlag}`;
+  return usual ?? shell`ringload get -r ${index ? 'PATH' : path} DIRECTORY` + peerFlag;
 }
 
 /** With the client that people use for this kind of path; undefined when the peer serves none. */
@@ -119,15 +119,15 @@ async function usualReadCommand(
   client: RingloadClient,
 ): Promise<string | undefined> {
   const [member] = servingMembers(await client.cluster());
-  if (member && isOfHub(spec.path)) return `export HF_ENDPOINT=${hubEndpointOf(member)}`;
+  if (member && isOfHub(spec.path)) return shell`export HF_ENDPOINT=${hubEndpointOf(member)}`;
   if (member?.s3Endpoint === undefined) return undefined;
-  const options = `--endpoint-url ${member.s3Endpoint}${member.s3Anonymous ? ' --no-sign-request' : ''}`;
+  const options = `${shell`--endpoint-url ${member.s3Endpoint}`}${member.s3Anonymous ? ' --no-sign-request' : ''}`;
   // An index file is not among the files that it lists.
   if (spec.index) return `aws s3 ls ${options}`;
   const path = await s3PathOf(spec.path, client);
   // Without a slash, `ls` shows a file, or the name of a directory.
   const slash = counters.listedFiles > (spec.paths?.length ?? 1) ? '/' : '';
-  return path && `aws s3 ls ${shellWord(`${path}${slash}`)} ${options}`;
+  return path && `${shell`aws s3 ls ${path + slash}`} ${options}`;
 }
 
 /** The name of a path at the S3 port; undefined when no bucket there has it. */

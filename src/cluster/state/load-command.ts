@@ -1,7 +1,7 @@
 /** The command line of a load, for a remedy that somebody pastes into a shell. */
+import { shell } from '../../base/text/shell.ts';
 import { EVERY_PEER } from '../../base/model/copies.ts';
 import { formatIsoTime } from '../../base/text/iso-time.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import { formatExactDuration, formatExactSize } from '../../base/units.ts';
 import type { RecordedSpec } from './records/job-record.ts';
 import { takesAllFiles, type PathRecord } from './records/loaded-paths.ts';
@@ -14,7 +14,7 @@ type Flag = (spec: Stated) => readonly string[];
 
 /** A flag for each value. */
 function valued(flag: string, values: string | number | readonly string[] | undefined): string[] {
-  return [values ?? []].flat().map((it) => `${flag} ${shellWord(String(it))}`);
+  return [values ?? []].flat().map((it) => shell`${flag} ${it}`);
 }
 
 const given = (flag: string, isOn: unknown): string[] => (isOn ? [flag] : []);
@@ -24,7 +24,7 @@ const noFlag: Flag = () => [];
 
 /** In the order of the command. A field without a row does not compile. */
 const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
-  path: ({ path, paths = [path] }) => paths.map(shellWord),
+  path: ({ path, paths = [path] }) => [shell`${paths}`],
   paths: noFlag,
   fileFilterRegex: (it) => valued('--file-filter-regx', it.fileFilterRegex),
   include: (it) => valued('--include', it.include),

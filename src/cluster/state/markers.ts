@@ -3,6 +3,7 @@
  *
  * Only the peer that takes the request asks here. A load counts for as long as its job is listed.
  */
+import { cited, shell } from '../../base/text/shell.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
 import { isActiveState, type JobRecord } from './records/job-record.ts';
@@ -46,7 +47,7 @@ export function whyAwaited(
     return `${schedule.spec.path} gets its first snapshot from the next run of schedule ${schedule.id}`;
   return (
     job &&
-    `the upload may be incomplete, because job ${job.id} needs ${markerOf(job)} and is ${job.state}: its publisher goes on with 'ringload job retry ${job.id}', or loads ${job.spec.path} without --when`
+    `the upload may be incomplete, because job ${job.id} needs ${markerOf(job)} and is ${job.state}: its publisher goes on with ${cited(shell`ringload job retry ${job.id}`)}, or loads ${job.spec.path} without --when`
   );
 }
 

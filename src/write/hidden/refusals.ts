@@ -1,6 +1,6 @@
 /** The words with which a change of a hidden version is refused. */
+import { shell } from '../../base/text/shell.ts';
 import type { RingloadError } from '../../base/errors.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
 import type { NextSnapshot } from '../../base/model/snapshot-risk.ts';
 import { refusal } from '../objects/refusals.ts';
 import type { Act } from './rule.ts';
@@ -44,7 +44,7 @@ export function hiddenRefusal(act: Act, path: string, facts: RefusalFacts): Ring
   const { isUnsure, cause, snapshot } = facts;
   const [what, known, otherWay] = TEXTS[act];
   const why = isUnsure ? UNSURE : cause ? `${known} ${CAUSES[cause]}` : known;
-  const load = snapshot ? snapshotAdvice(snapshot) : `Run \`ringload load ${shellWord(path)}\``;
+  const load = snapshot ? snapshotAdvice(snapshot) : `Run \`${shell`ringload load ${path}`}\``;
   const remedy = `${load} and repeat the whole command${otherWay ? `, or ${otherWay}` : ''}.`;
   return refusal('hidden', `${path} is not ${what}: ${why} ${remedy}`);
 }
@@ -53,6 +53,6 @@ function snapshotAdvice(next: NonNullable<RefusalFacts['snapshot']>): string {
   const { root, command, obstacle } = next;
   const load = command
     ? `\`${command}\``
-    : `\`ringload load ${shellWord(root)} --snapshot\` with the options of the current snapshot,`;
+    : `\`${shell`ringload load ${root} --snapshot`}\` with the options of the current snapshot,`;
   return `If the directory's publisher agrees${obstacle ? ` (${obstacle})` : ''}, run ${load}`;
 }

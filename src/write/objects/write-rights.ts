@@ -1,4 +1,5 @@
 /** Who may write where. */
+import { shell } from '../../base/text/shell.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { includesRole, mayUse, partsOf, type Principal } from '../../read/rights/principal.ts';
@@ -72,10 +73,11 @@ export function readOnly(mount: string, path = mount, writable?: string): Ringlo
     return refused(`This kind of store (${kind.title}) is read only.`);
   const directory = path.slice(0, path.lastIndexOf('/'));
   const isBelow = directory.startsWith(`${mount}/`);
-  const prefix = isBelow ? directory : `${mount}/PREFIX`;
-  const nested = `give the prefix that programs write a store of its own, with the same endpoint and credentials: ringload mount add ${prefix} writes=live, or --mount ${prefix},writes=live.`;
+  // Both commands would read what follows a comma as a setting of the store, such as its endpoint.
+  const prefix = isBelow && !directory.includes(',') ? directory : `${mount}/PREFIX`;
+  const nested = `give the prefix that programs write a store of its own, with the same endpoint and credentials: ${shell`ringload mount add ${prefix} writes=live`}, or ${shell`--mount ${prefix},writes=live`}.`;
   if (writable !== undefined) return refused(`Write below ${writable}, or ${nested}`);
-  const whole = ` If the store has no published data sets, it can take writes itself: ringload mount set ${mount} writes=live.`;
+  const whole = ` If the store has no published data sets, it can take writes itself: ${shell`ringload mount set ${mount} writes=live`}.`;
   return refused(`To allow them, ${nested}${!isBelow && isPrefix(mount) ? whole : ''}`);
 }
 

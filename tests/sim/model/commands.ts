@@ -1,6 +1,6 @@
 /** A run as the commands that a person would type, and the remedy of a finding as a step. */
+import { shell } from '../../../src/base/text/shell.ts';
 import { LOAD_FLAGS, OWN_LOAD_FLAGS } from '../../../src/cli/commands/loads/load-flags.ts';
-import { shellWord } from '../../../src/base/text/shell-word.ts';
 import type { Finding } from './manual/reports.ts';
 import { ABSENT, BUCKET, LOAD_WAIT, MARKER, sizeOf } from './manual/steps.ts';
 import type { Load, Request, RuleChange, Run, Step } from './manual/steps.ts';
@@ -132,7 +132,7 @@ function requestOf(request: Request): string {
         rules: [{ path, ...request.rule }],
         schedules: [request.load],
       });
-      return `echo ${shellWord(setup)} | ringload cluster apply -${flag('prune', request.prune)}`;
+      return `echo ${shell`${setup}`} | ringload cluster apply -${flag('prune', request.prune)}`;
     }
     case 'put':
       return `aws s3 cp ${fileOf(request.content)} ${path}${request.inParts ? '   # in parts' : ''}`;
@@ -172,7 +172,7 @@ function argumentsOf({ path, paths = [], ...options }: Load): string {
     const text = field.startsWith('modified')
       ? new Date(value as number).toISOString()
       : String(value);
-    return `${name}${field === 'fit' ? '=' : ' '}${shellWord(text)}`;
+    return `${name}${field === 'fit' ? '=' : ' '}${shell`${text}`}`;
   });
   return [path ?? [], paths, flags].flat().join(' ');
 }

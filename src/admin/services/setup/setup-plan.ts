@@ -120,7 +120,7 @@ class SetupPlan {
     if (this.#faults.length === 0) return this.#steps;
     const moreCount = this.#faults.length - FAULT_MAX_COUNT;
     const more = moreCount > 0 ? [`and ${moreCount} more faults`] : [];
-    throw invalidArgument([...this.#faults.slice(0, FAULT_MAX_COUNT), ...more].join('\n'));
+    throw invalidArgument([...this.#faults.slice(0, FAULT_MAX_COUNT), ...more]);
   }
 
   #checkSections(given: SetupEntry): void {
@@ -170,8 +170,7 @@ class SetupPlan {
       if (!(thrown instanceof RingloadError)) throw toRingloadError(thrown);
       const words = thrown.message.split(/[^\w-]+/, 2);
       const field = words.find((word) => Object.hasOwn(entry, word));
-      const message = thrown.message.replaceAll('\n', ' ');
-      this.#faults.push(`${place}${field === undefined ? '' : `.${field}`}: ${message}`);
+      this.#faults.push(`${place}${field === undefined ? '' : `.${field}`}: ${thrown.message}`);
     }
   }
 

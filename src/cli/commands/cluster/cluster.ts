@@ -1,4 +1,5 @@
 /** `cluster status|peers|leader|transfer|remove|placement|audit`. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import type { ClusterView, MemberView, RepairView } from '../../../contract/values.ts';
 import {
@@ -110,7 +111,7 @@ export async function runClusterRemove(context: CliContext, input: CommandInput)
   };
   await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
     force
-      ? `removed ${text}; the other peers now restore its copies, and 'ringload cluster status${context.peerFlag}' reports any that are lost`
+      ? `removed ${text}; the other peers now restore its copies, and ${cited(shell`ringload cluster status` + context.peerFlag)} reports any that are lost`
       : `draining ${text}: it leaves after its data has moved`,
     ...(warning ? [`warning: ${warning}`] : []),
     ...lostLines(lost),

@@ -1,7 +1,7 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
 import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
@@ -53,8 +53,8 @@ export async function runMountChange(
       isUnusable && failures.length === 1 ? reason : failureText(mount.path, { who, reason });
     const advice =
       mount.endpoint !== undefined && reason.includes('cannot be reached')
-        ? `if its address is wrong, run: ringload mount set ${shellWord(mount.path)} endpoint=URL${peerFlag}`
-        : `'ringload doctor${peerFlag}' says how to fix it`;
+        ? `if its address is wrong, run: ${shell`ringload mount set ${mount.path} endpoint=URL`}${peerFlag}`
+        : `${cited(shell`ringload doctor` + peerFlag)} says how to fix it`;
     printWarnings(context.terminal, `${cause}; ${advice}`);
   }
   tellLate(context, waitingFor, nameOf);

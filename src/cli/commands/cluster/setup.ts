@@ -30,7 +30,7 @@ export async function runClusterApply(context: CliContext, input: CommandInput):
       const { code, message } = toRingloadError(thrown);
       if (code !== 'invalid_argument') throw thrown;
       const faults = message.split('\n').map((fault) => file.placed(fault));
-      if (context.json) throw invalidArgument(faults.join('\n'));
+      if (context.json) throw invalidArgument(faults);
       for (const fault of faults) context.terminal.error(printable(fault));
       throw invalidArgument(`${file.name} is refused, and nothing was changed`);
     });

@@ -1,4 +1,5 @@
 /** The first lines of `cluster status`: whether the cluster works, and whether it has its data. */
+import { shell } from '../../../base/text/shell.ts';
 import { PATH_STATES, type PathCondition } from '../../../base/model/path-state.ts';
 import { spareVoterCount } from '../../../base/model/quorum.ts';
 import type { ClusterView, MemberView } from '../../../contract/values.ts';
@@ -54,7 +55,8 @@ function reserveOf(members: readonly MemberView[]): { isSafe: boolean; text: str
     return { isSafe: true, text: `Loads go on if any ${any}.` };
   }
   const address = live[0]?.address ?? '';
-  const advice = members.length === 2 ? `: start a third peer with --join ${address}` : '';
+  const advice =
+    members.length === 2 ? `: start a third peer with ${shell`--join ${address}`}` : '';
   const who = live.length === 1 ? address : 'another peer';
   return { isSafe: false, text: `Loads stop if ${who} fails${advice}.` };
 }

@@ -1,6 +1,6 @@
 /** `cache free|check|pin|unpin|rule|rules`, and the same commands with Alluxio's names. */
+import { shell } from '../../../base/text/shell.ts';
 import { invalidArgument } from '../../../base/errors.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type {
   Amount,
@@ -99,7 +99,7 @@ function freeLines(report: FreeReport, nameOf: NameOf, root?: string): string[] 
       inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
       inSnapshots !== undefined && [
         'kept',
-        `${amountText(inSnapshots)}: snapshots need them; to remove these, run: ringload snapshot remove ${root === undefined ? 'PATH' : printable(shellWord(root))} --all`,
+        `${amountText(inSnapshots)}: snapshots need them; to remove these, run: ${shell`ringload snapshot remove ${root ?? 'PATH'} --all`}`,
       ],
       pinned.segments > 0 && [
         'kept',

@@ -1,6 +1,6 @@
 /** `snapshot list`, `tag`, `untag`, `rollback` and `remove`, and what other commands say of lost snapshots. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
 import type { EndedTag } from '../../../retention/cache-report.ts';
@@ -138,7 +138,7 @@ export async function runSnapshotRemove(context: CliContext, input: CommandInput
     ({ id: own, spec }) => spec.path === withoutSlash(path) && !after.some((it) => it.id === own),
   );
   const schedule = hasEndedSchedule ? ', and its schedule' : '';
-  const free = `'ringload cache free ${shellWord(path)}${context.peerFlag}'`;
+  const free = cited(shell`ringload cache free ${path}` + context.peerFlag);
   await context.print({ removed, endedTags }, () => [
     all
       ? `removed ${plural(removed.length, 'snapshot')} of ${printable(path)}${schedule}; the store is unchanged`

@@ -1,4 +1,5 @@
 /** Waits for the end of a job, and turns it into a report and an exit code. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import {
   ERROR_TABLE,
   RingloadError,
@@ -86,8 +87,10 @@ export async function follow(
       signal: context.interrupt(),
     });
   } catch (thrown) {
-    const stop = isJoined ? '' : `, stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
-    const hint = `The load continues; see it with 'ringload job status ${jobId}${context.peerFlag}'${stop}`;
+    const stop = isJoined
+      ? ''
+      : `, stop it with ${cited(shell`ringload job stop ${jobId}` + context.peerFlag)}`;
+    const hint = `The load continues; see it with ${cited(shell`ringload job status ${jobId}` + context.peerFlag)}${stop}`;
     throw new WaitEnded(toRingloadError(thrown), hint);
   } finally {
     reporter.clear();

@@ -2,6 +2,7 @@
  * `job list`, `status`, `stop`, `retry`, `verify`. A job is named by its id, its alias, or its path
  * (the newest job of the path).
  */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { type ErrorCode, invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
 import { meantAmong } from '../../../base/model/meant-job.ts';
@@ -76,7 +77,7 @@ export async function runJobStop(context: CliContext, input: CommandInput): Prom
   else context.terminal.error(`ringload: job ${status.id} is not running: ${status.state}`);
   const { scheduleId } = status;
   if (scheduleId && (await client.schedules.list()).some(({ id }) => id === scheduleId)) {
-    const end = `'ringload job unschedule ${scheduleId}${context.peerFlag}' ends it`;
+    const end = `${cited(shell`ringload job unschedule ${scheduleId}` + context.peerFlag)} ends it`;
     context.terminal.message(`ringload: its schedule goes on: ${end}`);
   }
   return stopped ? 0 : 1;

@@ -1,6 +1,6 @@
 /** `load --from`. Its standard output is the id of the snapshot, so that a script can hand it to a mount. */
+import { shell } from '../../../base/text/shell.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { SubmitAnswer } from '../../../client/responses.ts';
 import type { JobStatus } from '../../../load/job/report/job-status.ts';
@@ -46,7 +46,7 @@ export async function untilImported(
     .catch((thrown: unknown) => {
       // The cluster does not know the name of a local file.
       const { code, message, details } = toRingloadError(thrown);
-      const named = message.replace(/(?<=--from |,from=)FILE/, () => shellWord(submit.from ?? ''));
+      const named = message.replace(/(?<=--from |,from=)FILE/, () => shell`${submit.from ?? ''}`);
       throw named === message ? thrown : new RingloadError(code, named, { details });
     });
   const { outcome, snapshot, warnings: said, followUpJobId: jobId = answer.jobId } = answer;

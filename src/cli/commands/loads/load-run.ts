@@ -2,6 +2,7 @@
  * Runs load commands. The texts are those of Alluxio's command line, so that scripts that read them
  * keep working.
  */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { announcedWaitMs, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
@@ -70,7 +71,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const jobId = followUpJobId ?? response.jobId;
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
-    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends it`;
+    const hint = `${cited(shell`ringload job unschedule ${id}` + context.peerFlag)} ends it`;
     const isResumed = earlier.some((it) => it.id === id && it.paused);
     const every = formatExactDuration(everyMs);
     context.terminal.message(

@@ -1,4 +1,5 @@
 /** Schedules in `job list`, and `job unschedule`. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
@@ -26,7 +27,7 @@ export async function runJobUnschedule(context: CliContext, input: CommandInput)
   await context.print({ removed: id }, () => [
     `ended the schedule of ${printable(loadedText(spec))}`,
     ...(running
-      ? [`its job goes on: 'ringload job stop ${jobId}${context.peerFlag}' stops it`]
+      ? [`its job goes on: ${cited(shell`ringload job stop ${jobId}` + context.peerFlag)} stops it`]
       : []),
   ]);
   return 0;

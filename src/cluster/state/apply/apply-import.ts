@@ -6,8 +6,8 @@
  *   no series. Only its maker's other imports push it out.
  * - It writes no plain record (`isImportSpace`), so its passes take no numbers and leave no marks.
  */
+import { shell } from '../../../base/text/shell.ts';
 import { copiesOf } from '../../../base/model/copies.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import { settingsOf } from '../load-fields.ts';
@@ -29,14 +29,14 @@ export function importObstacle(state: ClusterState, spec: RecordedSpec): string 
   if (!from || state.snapshots.has(path)) return undefined;
   const plain = whyPlain(state, path);
   if (plain !== undefined)
-    return `${path} takes no import, because ${plain}; first publish its files with: ringload load ${shellWord(path)} --snapshot`;
+    return `${path} takes no import, because ${plain}; first publish its files with: ${shell`ringload load ${path} --snapshot`}`;
   if (from.mayPublish) return undefined;
-  return `${path} has no snapshot, so all its readers would get the files of this import; to publish them, run: ringload load ${shellWord(path)} --from FILE --snapshot`;
+  return `${path} has no snapshot, so all its readers would get the files of this import; to publish them, run: ${shell`ringload load ${path} --from FILE --snapshot`}`;
 }
 
 /** @param root a directory with snapshots above or below the path */
 export function nestedImportText(path: string, root: string): string {
-  const alone = `ringload run --load ${shellWord(path)},from=FILE`;
+  const alone = shell`ringload run --load ${path},from=FILE`;
   return `${path} takes no import, because ${root} has snapshots, and one such path must not be below another; export and import ${root} instead, or use this lock file without the cluster: ${alone}`;
 }
 

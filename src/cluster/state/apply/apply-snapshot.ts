@@ -1,7 +1,7 @@
 /** Commands about snapshots, and what the commands about jobs, frees and mounts mean for them. */
+import { shell } from '../../../base/text/shell.ts';
 import { copiesOf } from '../../../base/model/copies.ts';
 import { snapshotIdOf } from '../../../base/model/snapshot-path.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { withChanges } from './apply-change.ts';
 import { laterWritesOf } from './later-writes.ts';
@@ -84,7 +84,7 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
   if (nested !== undefined) {
     if (spec.from) return nestedImportText(path, nested);
     const text = `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
-    const remedy = `their maker or an admin removes them with: ringload snapshot remove ${shellWord(nested)} --all`;
+    const remedy = `their maker or an admin removes them with: ${shell`ringload snapshot remove ${nested} --all`}`;
     return knowsDataSets(state) ? `${text}; ${remedy}` : text;
   }
   const limit = snapshotLimitText(state, spec);
@@ -235,9 +235,9 @@ export function removeSnapshot(
   const [tag] = tagged?.tags ?? [];
   if (tagged && tag) {
     const [what, remedy] = tag.isPin
-      ? ['a pin', `cache unpin ${shellWord(tag.name)}`]
-      : [`the tag ${tag.name}`, `snapshot untag ${shellWord(root)} ${tag.name}`];
-    const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; use force, or first run: ringload ${remedy}`;
+      ? ['a pin', shell`ringload cache unpin ${tag.name}`]
+      : [`the tag ${tag.name}`, shell`ringload snapshot untag ${root} ${tag.name}`];
+    const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; use force, or first run: ${remedy}`;
     return refuse(state, 'conflict', message);
   }
   if (id === undefined)

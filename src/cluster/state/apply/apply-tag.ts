@@ -5,9 +5,9 @@
  * A pin at or below a versioned path is a tag too, whose name is the pinned path. No command sets these tags:
  * they follow the rules, so they end with their pin, however that ends.
  */
+import { shell } from '../../../base/text/shell.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
-import { shellWord } from '../../../base/text/shell-word.ts';
 import { TAGS_FORMAT } from '../cluster-format.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
@@ -32,7 +32,7 @@ export function tag(state: ClusterState, command: CommandOf<'snapshot.tag'>): Ap
   if (tagged && known) {
     if (known.by === by && filesOf(tagged) === filesOf(snapshot)) return done(state, tagged.id);
     const maker = known.by === by ? '' : `, and ${known.by} has made it`;
-    const message = `${root} has the tag ${name} already: it names snapshot ${tagged.id}${maker}; choose another name, or first run: ringload snapshot untag ${shellWord(root)} ${name}`;
+    const message = `${root} has the tag ${name} already: it names snapshot ${tagged.id}${maker}; choose another name, or first run: ${shell`ringload snapshot untag ${root} ${name}`}`;
     return refuse(state, 'conflict', message);
   }
   const taken = set.snapshots.flatMap(namedTagsOf);

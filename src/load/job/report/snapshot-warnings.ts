@@ -1,4 +1,5 @@
 /** What a load or a rule does to the snapshots of its path that its author may not expect. */
+import { cited, shell } from '../../../base/text/shell.ts';
 import { hasAllFiles, type LoadFilters } from '../../../base/model/load-filters.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
@@ -43,9 +44,9 @@ function wordsOf(spec: RecordedSpec, departure: Departure | undefined): string[]
       `snapshot ${id} was made with ${filtersOrNone(settings)}, and this load has ${filtersOrNone(spec)}, so all readers of ${spec.path} ${effect}`,
     );
   }
-  if (fields.includes('when')) {
+  if (fields.includes('when') && settings.when !== undefined) {
     warnings.push(
-      `snapshot ${id} has waited for the marker ${settings.when}, and this load does not, so it may publish a data set that is half written: add --when ${settings.when}`,
+      `snapshot ${id} has waited for the marker ${settings.when}, and this load does not, so it may publish a data set that is half written: add ${shell`--when ${settings.when}`}`,
     );
   }
   return warnings;
@@ -79,7 +80,7 @@ export function keptCountWarnings({ spec, failure, checkpoint }: JobRecord): str
   const lacksRoom = causes.some(({ code }) => code === 'cache_full' || code === 'limit_exceeded');
   if (!lacksRoom || keepSnapshots <= JOB_DEFAULTS.keepSnapshots) return [];
   return [
-    `loads of ${path} keep ${keepSnapshots} snapshots: 'ringload snapshot remove ${path} ID' makes room, and a lower --keep-snapshots keeps fewer`,
+    `loads of ${path} keep ${keepSnapshots} snapshots: ${cited(shell`ringload snapshot remove ${path} ID`)} makes room, and a lower --keep-snapshots keeps fewer`,
   ];
 }
 
@@ -115,5 +116,5 @@ export function expiryWarnings(
 }
 
 export function stayingWarning(expiry: Expiry, root: string): string {
-  return `${EXPIRY_WORDS[expiry]} ends no snapshot: those of ${root} stay until newer ones push them out, or until 'ringload snapshot remove ${root} --all' removes them`;
+  return `${EXPIRY_WORDS[expiry]} ends no snapshot: those of ${root} stay until newer ones push them out, or until ${cited(shell`ringload snapshot remove ${root} --all`)} removes them`;
 }

@@ -2,6 +2,7 @@
  * The lock file: the names, sizes and versions of a snapshot, as lines of JSON. `docs/reference/lock-file.md`
  * defines the format. This module has its parts and writes it, and `lock-reader.ts` reads it.
  */
+import { printable } from '../../../base/text/printable.ts';
 import { createHash, hash } from 'node:crypto';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
@@ -49,10 +50,7 @@ export const UNKNOWN_TARGET = directoryPath('');
 
 /** A name for a message, which stays on one line. */
 export function shownName(name: string): string {
-  return quoted(name).replace(
-    /\p{Cc}/gu,
-    (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`,
-  );
+  return printable(quoted(name));
 }
 
 /** The last line. */
