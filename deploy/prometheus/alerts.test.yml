@@ -63,14 +63,16 @@ tests:
       - { series: 'ringload_directory_failed{instance="a",directory="/d"}', values: '1x60' }
       - { series: 'ringload_directory_full{instance="a",directory="/d"}', values: '1x60' }
       - { series: 'ringload_mount_reachable{instance="a",mount="s3://b"}', values: '0x60' }
+      - { series: 'ringload_ailment{instance="a",kind="disk_full",subject="/d"}', values: '1x60' }
       - { series: 'ringload_load_files_total{instance="a",state="failed"}', values: '0x45 3x15' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '1000000x60' }
       - { series: 'ringload_schedule_behind{instance="a",path="s3://b/d"}', values: '1x60' }
       - { series: 'ringload_schedule_behind{instance="b",path="s3://b/d"}', values: '1x60' }
       - { series: 'ringload_kept_path_state{path="s3://b/d",state="short"}', values: '1x60' }
       - { series: 'ringload_kept_path_state{path="s3://b/e",state="whole"}', values: '1x60' }
-      - { series: 'ringload_snapshot_files_at_risk{snapshot="1",state="lost"}', values: '2x60' }
-      - series: 'ringload_snapshot_files_at_risk{snapshot="1",state="single_copy"}'
+      - series: 'ringload_snapshot_files_at_risk{path="s3://b/d",snapshot="1",state="lost"}'
+        values: '2x60'
+      - series: 'ringload_snapshot_files_at_risk{path="s3://b/d",snapshot="1",state="single_copy"}'
         values: '7x60'
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -79,6 +81,7 @@ tests:
           - { labels: '{alertname="RingloadNoLeader"}', value: 1 }
           - { labels: '{alertname="RingloadNoQuorum"}', value: 1 }
           - { labels: '{alertname="RingloadPeerDown"}', value: 1 }
+          - { labels: '{alertname="RingloadAilment"}', value: 1 }
           - { labels: '{alertname="RingloadDirectoryFailed"}', value: 1 }
           - { labels: '{alertname="RingloadDirectoryFull"}', value: 1 }
           - { labels: '{alertname="RingloadStoreUnreachable"}', value: 1 }

@@ -1,4 +1,5 @@
 # Alerts for a cluster of Ringload. docs/reference/failures.md tells what to do for each.
+# A scraper without a token gets no labels with paths, so no rule may depend on them.
 groups:
   - name: ringload
     rules:
@@ -41,21 +42,21 @@ groups:
         expr: ringload_ailment == 1
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} reports {{ $labels.kind }} for {{ $labels.subject }}.'
+          summary: '{{ $labels.instance }} reports {{ $labels.kind }} for {{ or $labels.subject "a directory or store" }}.'
           description: ringload doctor says what to do.
 
       - alert: RingloadDirectoryFailed
         expr: ringload_directory_failed == 1
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} does not use {{ $labels.directory }}, because its disk fails.'
+          summary: '{{ $labels.instance }} does not use {{ or $labels.directory "a directory" }}, because its disk fails.'
 
       - alert: RingloadDirectoryFull
         expr: ringload_directory_full == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} has too little free space.
+          summary: The disk of {{ or $labels.directory "a directory" }} on {{ $labels.instance }} has too little free space.
 
       - alert: RingloadProtectedDataFillsCache
         expr: ringload_cache_protected_bytes / (ringload_cache_capacity_bytes > 0) >= 0.8
@@ -70,7 +71,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} cannot use the store {{ $labels.mount }}.'
+          summary: '{{ $labels.instance }} cannot use {{ or $labels.mount "a store" }}.'
           description: Cached files are served. Loads wait and then fail.
 
       - alert: RingloadFilesFail
@@ -90,7 +91,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The schedule of {{ $labels.path }} is behind.
+          summary: The schedule of {{ or $labels.path "a path" }} is behind.
           description: Readers may get old files. ringload job list shows why its last run failed.
 
       - alert: RingloadKeptPathShort
@@ -98,7 +99,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.path }} is kept, and has lost data that the cluster cannot restore.'
+          summary: '{{ or $labels.path "A path" }} is kept, and has lost data that the cluster cannot restore.'
           description: ringload doctor names the reason.
 
       - alert: RingloadSnapshotLost
@@ -106,7 +107,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No reachable peer has {{ $value }} files of snapshot {{ $labels.snapshot }} of {{ $labels.path }}.
+          summary: No reachable peer has {{ $value }} files of {{ if $labels.path }}snapshot {{ $labels.snapshot }} of {{ $labels.path }}{{ else }}snapshots{{ end }}.
           description: Start the peers that are down. If they are permanently lost, make a new snapshot.
 
       - alert: RingloadSnapshotSingleCopy
@@ -114,7 +115,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value }} files of snapshot {{ $labels.snapshot }} of {{ $labels.path }} are down to one copy.'
+          summary: '{{ $value }} files of {{ if $labels.path }}snapshot {{ $labels.snapshot }} of {{ $labels.path }}{{ else }}snapshots{{ end }} are down to one copy.'
           description: The store may not have them any more. Add a peer, or make room in the caches.
 
       - alert: RingloadCertificateEnds

@@ -10,6 +10,7 @@ import { parse } from 'yaml';
 import { loadConfig } from '../../src/admin/config/load.ts';
 import { METRIC_PREFIX, METRIC_TABLE } from '../../src/admin/obs/metric-table.ts';
 import { Metrics } from '../../src/admin/obs/metrics.ts';
+import { metricsSeenBy } from '../../src/admin/obs/seen-metrics.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -77,6 +78,31 @@ test('deploy: the batch file of Slurm runs what the shell script runs', async (t
 
 requires(missing(PROMTOOL))('deploy: each alert fires when it should, and only then', async (t) => {
   await t.notThrowsAsync(run(PROMTOOL, ['test', 'rules', 'deploy/prometheus/alerts.test.yml']));
+});
+
+requires(missing(PROMTOOL))('deploy: the alerts fire for a scraper without a token', async (t) => {
+  type Series = { series: string };
+  const { tests } = parse(await readFile('deploy/prometheus/alerts.test.yml', 'utf8')) as {
+    tests: { name: string; input_series: Series[] }[];
+  };
+  const scene = tests.find(({ name }) => name === 'everything at once')!;
+  for (const each of scene.input_series)
+    each.series = metricsSeenBy(undefined, `${each.series} 1`).slice(0, -2);
+  t.notRegex(JSON.stringify(scene), /s3:|\/d/);
+  const store = {
+    exp_labels: { severity: 'warning', instance: 'a' },
+    exp_annotations: {
+      summary: 'a cannot use a store.',
+      description: 'Cached files are served. Loads wait and then fail.',
+    },
+  };
+  const worded = { alertname: 'RingloadStoreUnreachable', eval_time: '50m', exp_alerts: [store] };
+  await using folder = await tempFolder('alerts');
+  await cp('deploy/prometheus/alerts.yml', join(folder.path, 'alerts.yml'));
+  const file = join(folder.path, 'test.yml');
+  const all = { rule_files: ['alerts.yml'], tests: [{ ...scene, alert_rule_test: [worded] }] };
+  await writeFile(file, JSON.stringify(all));
+  await t.notThrowsAsync(run(PROMTOOL, ['test', 'rules', file]));
 });
 
 requires(missing(PROMTOOL))('deploy: Prometheus takes the page on monitoring', async (t) => {

@@ -7,7 +7,9 @@ import type { CacheUsage } from '../../cache/segment-cache.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import type { Environment } from '../config/sources/text-sources.ts';
 import type { PeerReport } from '../../contract/values.ts';
+import { ANYONE } from '../../read/rights/principal.ts';
 import type { Metrics } from '../obs/metrics.ts';
+import { metricsSeenBy } from '../obs/seen-metrics.ts';
 import { withoutSecrets } from '../obs/redact.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
@@ -55,7 +57,7 @@ export class SupportService {
     const { metrics, recentLog } = this.#options;
     const texts = {
       'log.txt': recentLog(),
-      'metrics.txt': await metrics.render(),
+      'metrics.txt': metricsSeenBy(ANYONE, await metrics.render()),
       'settings.txt': this.#settings(),
       'state.json': `${JSON.stringify(this.#state(), null, 2)}\n`,
     };

@@ -11,6 +11,8 @@ interface MetricRow {
   readonly help: string;
   /** Label names, each with a description of its values. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** How series become one for a caller who may not see the paths in which they differ. Default: sum. */
+  readonly merged?: 'min' | 'max';
   /** Upper limits of a histogram's buckets, in seconds. */
   readonly bucketsSeconds?: readonly number[];
 }
@@ -111,11 +113,13 @@ export const METRIC_TABLE = {
   },
   cache_disk_free_bytes: {
     type: 'gauge',
+    merged: 'min',
     help: 'Free bytes on the disk of a cache directory that is too full for the configured size of the cache. Absent while the disk has enough room.',
     labels: { directory: 'path of the cache directory' },
   },
   cache_disk_needed_bytes: {
     type: 'gauge',
+    merged: 'max',
     help: 'Bytes that have to be free on that disk for the configured size of the cache. Absent while the disk has enough room.',
     labels: { directory: 'path of the cache directory' },
   },
@@ -149,6 +153,7 @@ export const METRIC_TABLE = {
   },
   ailment: {
     type: 'gauge',
+    merged: 'max',
     help: '1 for each ailment of a disk, a store or a peer that this peer reports. Absent otherwise.',
     labels: {
       kind: 'what is wrong, such as disk_hangs',
@@ -157,16 +162,19 @@ export const METRIC_TABLE = {
   },
   directory_failed: {
     type: 'gauge',
+    merged: 'max',
     help: '1 while the peer does not use a directory because its disk fails or hangs, else 0.',
     labels: { directory: 'path of a cache directory or of the data directory' },
   },
   directory_full: {
     type: 'gauge',
+    merged: 'max',
     help: '1 while the disk of a directory has too little room, else 0.',
     labels: { directory: 'path of a cache directory or of the data directory' },
   },
   mount_reachable: {
     type: 'gauge',
+    merged: 'min',
     help: '1 if the peer can use the store, else 0. Absent before the first answer of the store. An S3 store that was not used for a minute is asked for one key.',
     labels: { mount: 'path of the store' },
   },
@@ -221,11 +229,13 @@ export const METRIC_TABLE = {
   },
   schedule_behind: {
     type: 'gauge',
+    merged: 'max',
     help: '1 if two runs of the schedule should have succeeded since its last success, else 0.',
     labels: SCHEDULE,
   },
   schedule_last_success_seconds: {
     type: 'gauge',
+    merged: 'min',
     help: 'End of the last run of the schedule that succeeded, in seconds since 1970; 0 before the first.',
     labels: SCHEDULE,
   },

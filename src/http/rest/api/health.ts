@@ -1,6 +1,7 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
 import * as z from 'zod';
-import { NOBODY, textFor, type Principal, requireUse } from '../../../read/rights/principal.ts';
+import { NOBODY, textFor, requireUse } from '../../../read/rights/principal.ts';
+import { metricsSeenBy } from '../../../admin/obs/seen-metrics.ts';
 import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { boolean, json, raw, route, type Route } from '../route.ts';
@@ -19,14 +20,6 @@ const liveness = {
 
 /** One text serves all requests that arrive while it is rendered. */
 const rendering = new WeakMap<HttpServices['metrics'], Promise<string>>();
-
-const SERIES_OF_PRINCIPAL = /^ringload_(?:principal|reader)_\w+\{principal="([^"]*)".*\n/gm;
-
-/** Only an admin sees the series of other principals. */
-function metricsFor(caller: Principal | undefined, text: string): string {
-  if (caller?.role === 'admin') return text;
-  return text.replace(SERIES_OF_PRINCIPAL, (line, name) => (name === caller?.name ? line : ''));
-}
 
 export const HEALTH_ROUTES = [
   route('GET /healthz', liveness),
@@ -84,7 +77,7 @@ export const HEALTH_ROUTES = [
       const text =
         rendering.get(metrics) ?? metrics.render().finally(() => rendering.delete(metrics));
       rendering.set(metrics, text);
-      replyText(ctx, metrics.contentType, metricsFor(ctx.state.caller, await text));
+      replyText(ctx, metrics.contentType, metricsSeenBy(ctx.state.caller, await text));
     },
   }),
 
