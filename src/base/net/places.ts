@@ -17,6 +17,8 @@ export interface PlaceOffer {
   readonly proof: string;
   /** `host:port` of the peer, if it is a guest. */
   readonly guest?: string;
+  /** The caller's token gets no places at this socket. */
+  readonly isRefused?: boolean;
 }
 
 export type WantedPlace = readonly [path: string, version: string, offset: number, length: number];

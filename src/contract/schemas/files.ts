@@ -86,6 +86,10 @@ export const placeOffer = named('PlaceOffer', {
   challenge: text,
   proof: text,
   guest: optional(text, 'host:port of the peer, if it is a guest'),
+  isRefused: optional(
+    flag,
+    'true: this socket serves no token with paths, such as that of the caller',
+  ),
 });
 
 export const fileList = named('FileList', {

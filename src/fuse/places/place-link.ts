@@ -41,8 +41,9 @@ export class PlaceLink {
     this.#poll = calls.onReadable(fd, () => this.#receive());
   }
 
-  /** Undefined: the peer is not on this host, or does not serve this user. No token has been sent. */
+  /** Undefined: the peer is not on this host, or does not serve this user or token. No token has been sent. */
   static async open(offer: PlaceOffer, silenceMs: number): Promise<PlaceLink | undefined> {
+    if (offer.isRefused) return undefined;
     const calls = localSockets();
     const fd = calls?.connect(offer.socket);
     if (!calls || fd === undefined) return undefined;

@@ -20,6 +20,7 @@ import type { SetupService } from '../../admin/services/setup/setup-service.ts';
 import type { SnapshotService } from '../../admin/services/snapshot-service.ts';
 import type { UsageService } from '../../admin/services/usage-service.ts';
 import type { AuditEntry } from '../../base/model/audit.ts';
+import type { Principal } from '../../read/rights/principal.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import type { AuditView } from '../../contract/values.ts';
 import type { Attempts } from '../../write/once/attempt.ts';
@@ -77,7 +78,7 @@ export interface HttpServices {
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
   readonly pathOfBucket: (name: string) => string | undefined;
   /** Undefined: this peer has no local socket. */
-  readonly offerPlaces?: () => PlaceOffer | undefined;
+  readonly offerPlaces?: (caller: Principal) => PlaceOffer | undefined;
   readonly health: Calls<HealthService>;
   readonly metrics: Pick<Metrics, 'contentType' | 'render'>;
   /** Limits of requests, and the default segment size. */

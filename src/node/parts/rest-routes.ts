@@ -4,6 +4,7 @@ import { ownNames } from '../../admin/config/trust.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import { createHttpApp } from '../../http/app.ts';
+import type { Principal } from '../../read/rights/principal.ts';
 import { type LocalSocket, offerOf } from '../../read/server/io/place-offer.ts';
 import { restCallers } from './access-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
@@ -22,9 +23,9 @@ interface Context {
 export function restRoutesOf(context: Context, socket: LocalSocket | undefined): RequestListener {
   const { reads, repositories } = context;
   const { platform, settings, cluster, access, logger, metrics } = context.wiring;
-  const offerPlaces = (): PlaceOffer | undefined =>
+  const offerPlaces = (caller: Principal): PlaceOffer | undefined =>
     socket && {
-      ...offerOf(socket),
+      ...offerOf(socket, caller),
       ...(cluster.guests.follower && { guest: cluster.announcement.address }),
     };
   const app = createHttpApp(

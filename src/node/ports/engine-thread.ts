@@ -34,7 +34,7 @@ import {
   type ClientThreadOptions,
 } from '../../read/server/io/threads/thread-messages.ts';
 import { ThreadLoads } from '../../read/server/thread-loads.ts';
-import type { LocalSocket } from '../../read/server/io/place-offer.ts';
+import { type LocalSocket, mayGetDescriptors } from '../../read/server/io/place-offer.ts';
 import { PlaceSocket } from '../../read/server/io/threads/clients/place-socket.ts';
 import { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
 import type {
@@ -181,7 +181,13 @@ const files: ThreadFiles = new ThreadFiles({
   nowMs,
 });
 const places = new FilePlaces({
-  principalOf: (token) => doors.principalOf(token === undefined ? '' : `Bearer ${token}`),
+  principalOf: (token) => {
+    const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`);
+    const { localSocket } = data;
+    return principal && localSocket && mayGetDescriptors(localSocket, principal)
+      ? principal
+      : undefined;
+  },
   isFilePath,
   findRecord: (path) => records.findWhole(path),
   findSoon: main.findSoon,

@@ -12,7 +12,7 @@ import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { ServedFile } from './served-file.ts';
 
 export interface FilePlacesOptions {
-  /** Undefined: the token is refused. */
+  /** Undefined: the token is refused at the local socket. */
   readonly principalOf: (token: string | undefined) => Principal | undefined;
   /** Whether it is in the form to which rights apply. */
   readonly isFilePath: (path: string) => boolean;

@@ -291,7 +291,10 @@ requires(
     ]);
     t.is(made.code, 0, made.stderr);
     const token = made.stdout.trim();
-    set.cluster.peers[0]!.settings = { RINGLOAD_ACCESS_FILE: file };
+    set.cluster.peers[0]!.settings = {
+      RINGLOAD_ACCESS_FILE: file,
+      RINGLOAD_CACHE_LOCAL_SOCKET: join(set.disk, 'socket'),
+    };
     await set.cluster.peers[0]!.restart();
     const headers = { authorization: `Bearer ${token}` };
     const isOk = (target: string) =>

@@ -95,7 +95,7 @@ export const cache = z.strictObject({
   }),
   localSocket: text({
     description:
-      'The Unix socket through which a FUSE mount on this host reads the cache of the peer directly from disk. The mount has to run as root or as the user of the peer. Values: auto (an abstract socket, for the same network namespace), off, or a path. A mount in a container must see the socket at the same path. It needs Linux and the optional package `koffi`.',
+      'The Unix socket through which a FUSE mount on this host reads the cache of the peer directly from disk. The mount has to run as root or as the user of the peer. Values: auto (an abstract socket, for the same network namespace and for tokens without `paths`), off, or a path. A mount in a container must see the socket at the same path. It needs Linux and the optional package `koffi`.',
     default: 'auto',
     placeholder: 'path',
     schema: z

@@ -195,8 +195,8 @@ export const FILE_ROUTES = [
     summary:
       'Return the local socket through which a FUSE mount on the host of this peer reads its cache directly',
     output: { 200: json(schemas.placeOffer, 'the socket, and how to recognise this peer there') },
-    run: (_input, { deps }) => {
-      const offer = deps.services.offerPlaces?.();
+    run: (_input, { ctx, deps }) => {
+      const offer = deps.services.offerPlaces?.(ctx.state.use.caller);
       if (offer) return offer;
       throw new RingloadError('not_found', 'this peer has no local socket: see cache.localSocket');
     },

@@ -1,6 +1,7 @@
 /** How a folder learns of the local socket of a peer, and knows that it has reached it. */
 import { createHmac, randomBytes } from 'node:crypto';
 import { type PlaceOffer, SOCKET_PATH_BYTES } from '../../../base/net/places.ts';
+import type { Principal } from '../../rights/principal.ts';
 
 /** New at each start of a peer. Plain values. */
 export interface LocalSocket {
@@ -15,9 +16,18 @@ export function localSocketOf(setting: string): LocalSocket | undefined {
   return { socket: setting === 'auto' ? name : setting, key: newText() };
 }
 
-export function offerOf(local: LocalSocket): PlaceOffer {
+/**
+ * A descriptor opens the bytes of all principals. Every container that shares the peer's network reaches an
+ * abstract socket, while a socket at a path is only where an operator has put it.
+ */
+export function mayGetDescriptors({ socket }: LocalSocket, { paths }: Principal): boolean {
+  return paths === undefined || socket.startsWith('/');
+}
+
+export function offerOf(local: LocalSocket, caller: Principal): PlaceOffer {
   const challenge = newText();
-  return { socket: local.socket, challenge, proof: proofOf(local, challenge) };
+  const offer = { socket: local.socket, challenge, proof: proofOf(local, challenge) };
+  return mayGetDescriptors(local, caller) ? offer : { ...offer, isRefused: true };
 }
 
 export function proofOf({ key }: LocalSocket, challenge: string): string {
