@@ -1,5 +1,5 @@
 /**
- * Parses and edits the access file: a YAML list of principals.
+ * Parses the access file: a YAML list of principals.
  *
  *   - defaults: { maxJobs: 4 }
  *   - name: trainer
@@ -8,6 +8,9 @@
  *     maxKept: 2TiB
  *     tokens: [sha256:…]
  *     keys: [ACCESSKEYID:secret]
+ *   - name: student
+ *     read: [s3://data/train]
+ *     load: [s3://out/student]
  *
  * People edit this file in many editors. Line ends, byte order marks and quotes of every kind are
  * understood, or refused with their line. Messages never repeat a token or a secret.
@@ -25,21 +28,21 @@ import {
   type YAMLError,
   type YAMLMap,
 } from 'yaml';
-import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { pasteFaultOf } from '../base/text/pasted-yaml.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
-import { canonicalRoot, isAtOrBelow } from '../stores/path.ts';
+import { canonicalRoot } from '../stores/path.ts';
 import { LIMIT_NAMES, parseLimit, type PrincipalLimits } from '../base/model/principal-limits.ts';
 import { formatExactSize } from '../base/units.ts';
 import { AccessList, type AccessEntry } from './access-list.ts';
-import { limitTexts } from './file-limits.ts';
+import { PATH_FIELDS, rightsOf, type Rights } from './rights.ts';
 import { type Role, ROLES } from '../read/rights/principal.ts';
 import { kindOf } from '../stores/table.ts';
 
 const ACCESS_FILE_MAX_BYTES = 4 * 1024 * 1024;
-const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
-const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
-const FIELDS = ['name', 'role', 'paths', 'tokens', 'keys', ...LIMIT_NAMES] as const;
+export const PRINCIPAL_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+export const NAME_RULE = '1 to 64 letters, digits, . _ @ -, the first a letter or digit';
+const FIELDS = ['name', 'role', ...PATH_FIELDS, 'tokens', 'keys', ...LIMIT_NAMES] as const;
 const DEFAULTS = 'defaults';
 const TOKEN_HASH = /^sha256:([0-9a-f]{64})$/i;
 /** A key pair of an S3 client: `id:secret`. */
@@ -77,7 +80,7 @@ function withPrincipals(opened: AccessDocument, file: string): AccessDocument {
 }
 
 /** As {@link parseAccessFile}, but a file without principals is valid. */
-function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
+export function openAccessDocument(bytes: Uint8Array, file: string): AccessDocument {
   if (bytes.length > ACCESS_FILE_MAX_BYTES) {
     throw invalid(`${file} has more than ${formatExactSize(ACCESS_FILE_MAX_BYTES)}`, { file });
   }
@@ -187,11 +190,9 @@ class Reader {
       return value;
     };
     once(fields.get('name') ?? item, 'name', name);
-    const paths = this.#paths(fields.get('paths'));
     return {
       name,
-      role: this.#role(fields.get('role') ?? item),
-      ...(paths && { paths }),
+      ...this.#rights(item, fields),
       ...(Object.keys(limits).length > 0 && { limits }),
       tokenHashes: this.#texts(fields.get('tokens')).map(({ node, text }) =>
         once(node, 'token', this.#tokenHash(node, text)),
@@ -218,16 +219,24 @@ class Reader {
     throw this.refused(node, `role ${JSON.stringify(text)} must be one of ${ROLES.join(', ')}`);
   }
 
-  #paths(node: Node | undefined): readonly string[] | undefined {
-    if (node === undefined) return undefined;
+  #rights(item: Node, fields: ReadonlyMap<Field, Node>): Rights {
+    const lists = PATH_FIELDS.flatMap((field) => {
+      const node = fields.get(field);
+      return node === undefined ? [] : [[field, this.#paths(field, node)] as const];
+    });
+    const role = fields.get('role');
+    const stated = { ...Object.fromEntries(lists), ...(role && { role: this.#role(role) }) };
+    return this.#parsed(item, () => rightsOf(stated));
+  }
+
+  #paths(field: Field, node: Node): readonly string[] {
     const paths = this.#texts(node).map((each) =>
       this.#parsed(each.node, () => accessPath(each.text)),
     );
+    if (paths.length > 0) return paths;
     // An empty list may mean all paths or none.
-    if (paths.length === 0) throw this.refused(node, 'paths is empty: leave it out for all paths');
-    const isInside = (path: string): boolean =>
-      paths.some((other) => other !== path && isAtOrBelow(other, path));
-    return [...new Set(paths.filter((path) => !isInside(path)))];
+    const remedy = field === 'paths' ? 'leave it out for all paths' : 'leave it out';
+    throw this.refused(node, `${field} is empty: ${remedy}`);
   }
 
   #parsed<T>(node: Node, parse: () => T): T {
@@ -302,77 +311,4 @@ function invalid(
   cause?: unknown,
 ): RingloadError {
   return new RingloadError('config_invalid', message, { details, cause });
-}
-
-export interface Credential {
-  readonly name: string;
-  /** Needed for a new principal. For a known one it must be the role that it has. */
-  readonly role?: Role;
-  /** Canonical. Empty: all paths, or those that a known principal has. */
-  readonly paths: readonly string[];
-  /** For a known principal they must be those that it has. */
-  readonly limits?: PrincipalLimits;
-  /** The item to add: `sha256:…` to `tokens`, or `id:secret` to `keys`. */
-  readonly field: 'tokens' | 'keys';
-  readonly item: string;
-}
-
-/**
- * Adds a token or a key pair, and keeps everything else in the file, comments included.
- * @param bytes the file so far; empty for a new one
- * @param file its name in messages
- * @returns the new text of the file
- * @throws config_invalid for a broken file; invalid_argument when the credential does not fit to it
- */
-export function withCredential(bytes: Uint8Array, file: string, added: Credential): string {
-  const { name, role, paths, limits = {}, field, item } = added;
-  if (!PRINCIPAL_NAME.test(name)) {
-    throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
-  }
-  const { entries, document } = openAccessDocument(bytes, file);
-  const known = entries.find((entry) => entry.name === name);
-  if (known && isSeq(document.contents)) {
-    const at = document.contents.items.findIndex(
-      (each) => isMap(each) && each.get('name') === name,
-    );
-    checkSame(known, added, file);
-    const list = document.getIn([at, field], true);
-    if (isSeq(list)) document.addIn([at, field], item);
-    else document.setIn([at, field], document.createNode([...itemsOf(known, field), item]));
-  } else {
-    if (role === undefined) throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
-    const entry = {
-      name,
-      role,
-      ...(paths.length > 0 && { paths }),
-      ...Object.fromEntries(limitTexts(limits)),
-      [field]: [item],
-    };
-    if (!isSeq(document.contents)) document.contents = document.createNode([]);
-    document.add(document.createNode(entry));
-  }
-  return document.toString({ lineWidth: 0, indentSeq: false });
-}
-
-/** Rights are changed in the file, where the other tokens of the principal can be seen. */
-function checkSame(
-  known: AccessEntry,
-  { name, role, paths, limits = {} }: Credential,
-  file: string,
-): void {
-  const other = LIMIT_NAMES.find((each) => each in limits && limits[each] !== known.limits?.[each]);
-  if (other) throw invalidArgument(`${name} has another ${other} in ${file}: change it there`);
-  if (role !== undefined && role !== known.role) {
-    throw invalidArgument(`${name} has the role ${known.role} in ${file}: change it there`);
-  }
-  const own = known.paths ?? [];
-  if (paths.length > 0 && [...paths].sort().join('\n') !== [...own].sort().join('\n')) {
-    const shown = own.length === 0 ? 'all paths' : `the paths ${own.join(', ')}`;
-    throw invalidArgument(`${name} has ${shown} in ${file}: change them there`);
-  }
-}
-
-function itemsOf({ tokenHashes, keys }: AccessEntry, field: Credential['field']): string[] {
-  if (field === 'tokens') return tokenHashes.map((hash) => `sha256:${hash}`);
-  return [...keys].map((pair) => pair.join(':'));
 }

@@ -2,6 +2,7 @@
 import type { CommandSpec, OptionSpec } from './command.ts';
 import {
   access,
+  whoami,
   bench,
   doctor,
   events,
@@ -381,7 +382,7 @@ export const ROOT: CommandSpec = {
     'Get started': [demo, run, sampleStore],
     'Load data': [load, job, snapshot, cache],
     'Read data': [fuse, ...files],
-    'Run a cluster': [serve, mount, cluster, access, config, csi],
+    'Run a cluster': [serve, mount, cluster, access, whoami, config, csi],
     'Find a problem': [top, doctor, explain, bench, events, support],
     'Other commands': [completion, version, fs, priority],
   }).flatMap(([group, commands]) => commands.map((command) => ({ ...command, group }))),

@@ -21,6 +21,7 @@ import type { ValueOf } from '../base/model/json-schema.ts';
 import type {
   AuditView,
   ChildrenPage,
+  Caller,
   ClusterChecks,
   ClusterView,
   FilePlacement,
@@ -227,6 +228,11 @@ export class RingloadClient implements AsyncDisposable {
   /** The last changes that clients made at any peer, oldest first. */
   async audit(): Promise<AuditView> {
     return this.#value(call('GET /v1/cluster/audit', cluster.audit, {}));
+  }
+
+  /** The principal that the peer takes this client for, with its rights. */
+  async whoami(): Promise<Caller> {
+    return this.#value(call('GET /v1/whoami', cluster.caller, {}));
   }
 
   /** Lets every peer check itself, which takes up to 10 seconds. */

@@ -141,6 +141,7 @@ export type RemovedMount = ValueOf<typeof schemas.mountRemoved>;
  */
 export type SentSettings = Readonly<Record<string, unknown>>;
 
+export type Caller = ValueOf<typeof schemas.caller>;
 export type ClusterChecks = ValueOf<typeof schemas.checks>;
 export type PeerChecks = ClusterChecks['peers'][number];
 export type CheckResult = PeerChecks['checks'][number];

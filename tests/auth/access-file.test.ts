@@ -70,7 +70,7 @@ for (const [text, reason] of [
   ['- name: ops\n  role: root', 'access.yaml line 2: role "root" must be one of read, load, admin'],
   [
     '- name: ops\n  rolle: admin',
-    'access.yaml line 2: unknown field "rolle": use name, role, paths, tokens, keys, maxKept, maxJobs, maxSchedules',
+    'access.yaml line 2: unknown field "rolle": use name, role, paths, read, load, tokens, keys, maxKept, maxJobs, maxSchedules',
   ],
   [
     '- name: “ops”\n  role: admin',

@@ -1,26 +1,22 @@
 import test from 'ava';
-import {
-  type Credential,
-  parseAccessFile,
-  parseAccessList,
-  withCredential,
-} from '../../src/auth/access-file.ts';
+import { parseAccessFile, parseAccessList } from '../../src/auth/access-file.ts';
+import { withCredential, type Credential } from '../../src/auth/edit-access-file.ts';
 
 const TOKEN = `sha256:${'a'.repeat(64)}`;
 const OTHER = `sha256:${'b'.repeat(64)}`;
 
 function edited(text: string, credential: Partial<Credential>): string {
-  const given = { name: 'ops', paths: [], field: 'tokens', item: TOKEN, ...credential } as const;
+  const given = { name: 'ops', rights: {}, field: 'tokens', item: TOKEN, ...credential } as const;
   const after = withCredential(Buffer.from(text), 'access.yaml', given);
   parseAccessFile(Buffer.from(after), 'access.yaml');
   return after;
 }
 
 test('edit: a first principal, a second one, and a second token', (t) => {
-  const first = edited('', { role: 'admin' });
+  const first = edited('', { rights: { role: 'admin' } });
   t.is(first, `- name: ops\n  role: admin\n  tokens:\n  - ${TOKEN}\n`);
   const second = edited(first, {
-    ...{ name: 'trainer', role: 'load', paths: ['s3://data/train'] },
+    ...{ name: 'trainer', rights: { role: 'load', paths: ['s3://data/train'] } },
     ...{ field: 'keys', item: 'ABC:12345678' },
   });
   t.true(second.startsWith(first));
@@ -40,26 +36,27 @@ test('edit: comments and other principals stay', (t) => {
 
 test('edit: rights of a known principal are not changed on the way', (t) => {
   const text = '- name: ops\n  role: read\n  paths: [s3://a]\n';
-  t.throws(() => edited(text, { role: 'admin' }), {
-    message: 'ops has the role read in access.yaml: change it there',
-  });
-  t.throws(() => edited(text, { paths: ['s3://b'] }), {
-    message: 'ops has the paths s3://a in access.yaml: change them there',
-  });
+  for (const rights of [{ role: 'admin' }, { paths: ['s3://b'] }, { load: ['s3://a'] }] as const)
+    t.throws(() => edited(text, { rights }), {
+      message: "ops has the role read on s3://a in access.yaml: 'ringload access set' changes that",
+    });
   t.throws(() => edited(text, { name: 'new' }), { message: /^--role is missing/ });
-  t.true(edited(text, { role: 'read', paths: ['s3://a'] }).includes(TOKEN));
+  t.true(edited(text, { rights: { role: 'read', paths: ['s3://a'] } }).includes(TOKEN));
 });
 
 test('edit: limits of a principal, beside the defaults', (t) => {
   const limits = { maxKept: 2 * 1024 ** 4, maxJobs: Infinity };
-  const first = edited('- defaults: {maxJobs: 4, maxSchedules: 16}\n', { role: 'load', limits });
+  const first = edited('- defaults: {maxJobs: 4, maxSchedules: 16}\n', {
+    rights: { role: 'load' },
+    limits,
+  });
   t.regex(first, /maxKept: 2TiB\n {2}maxJobs: none\n/);
   const list = parseAccessList(Buffer.from(edited(first, { item: OTHER, limits })), 'access.yaml');
   t.is(list.byTokenHash.size, 2);
   t.deepEqual(list.limitsOf('ops'), { maxKept: limits.maxKept, maxSchedules: 16 });
   t.deepEqual(list.limitsOf('gone'), { maxJobs: 4, maxSchedules: 16 });
   t.throws(() => edited(first, { item: OTHER, limits: { maxJobs: 5 } }), {
-    message: 'ops has another maxJobs in access.yaml: change it there',
+    message: "ops has another maxJobs in access.yaml: 'ringload access set' changes that",
   });
 });
 

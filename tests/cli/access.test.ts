@@ -1,4 +1,4 @@
-/** `access token|key` with files as they lie on disks. */
+/** `access token|key|set` with files as they lie on disks. */
 import { chmod, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
@@ -53,4 +53,50 @@ test('access: a file that others can read, or that is broken, stays as it is', a
     t.regex(stderr, reason);
     t.is(await readFile(file, 'utf8'), text);
   }
+});
+
+test('access: a role for each path is written, changed, and refused where it misleads', async (t) => {
+  await using folder = await tempFolder('access-command');
+  const env = { RINGLOAD_ACCESS_FILE: join(folder.path, 'access.yaml') };
+  const access = (line: string) => runInside(['access', ...line.split(' ')], { env });
+  const token = (await access('token ann --read s3://data --load s3://out/ann')).stdout.trim();
+  const principal = async () => (await readAccess(env.RINGLOAD_ACCESS_FILE)).ofToken(token);
+  const [data, out] = ['s3://data', 's3://out/ann'];
+  const mixed = { role: 'load', paths: [data, out], loadPaths: [out] };
+  t.deepEqual(await principal(), { name: 'ann', ...mixed });
+
+  const { stdout } = await access('set ann --role read');
+  t.is(
+    stdout,
+    `ann has the role read on ${data}, ${out} (before: read on ${data}; load on ${out})\n`,
+  );
+  const changes = {
+    [`--role read --load ${out}`]: { role: 'load', loadPaths: [out] },
+    [`--read s3://out --load ${out}`]: { role: 'load', paths: ['s3://out'], loadPaths: [out] },
+    [`--load ${out}`]: { role: 'load', paths: [out] },
+    [`--path ${data}`]: { role: 'load', paths: [data] },
+    '--role admin --all-paths': { role: 'admin' },
+    [`--role load --path ${out} --read ${data}`]: mixed,
+    '--max-jobs 2': { ...mixed, limits: { maxJobs: 2 } },
+  };
+  for (const [flags, rights] of Object.entries(changes)) {
+    t.like(await access(`set ann ${flags}`), { exitCode: 0 }, flags);
+    t.deepEqual(await principal(), { name: 'ann', ...rights }, flags);
+  }
+
+  const before = await readFile(env.RINGLOAD_ACCESS_FILE, 'utf8');
+  const refusals = {
+    [`set ann --load s3://out --read ${out}`]: /cannot have a lower role than one around it/,
+    [`set ann --role load --read ${data}`]: /the role load holds on all paths, also on s3:/,
+    [`token bob --role read --read ${data}`]: /the role read holds on all paths/,
+    [`token bob --role admin --path ${out} --read ${data}`]: /an admin has that role on all its/,
+    [`set ann --path ${data}`]: /expected a role/,
+    'set ann --load s3://out/*': /--load: path .* has a \*/,
+    'set ann --all-paths': /--all-paths needs --role/,
+    'set ann': /nothing to set/,
+    'set bob --role read': /has no principal "bob"/,
+  };
+  for (const [line, reason] of Object.entries(refusals))
+    t.regex((await access(line)).stderr, reason);
+  t.is(await readFile(env.RINGLOAD_ACCESS_FILE, 'utf8'), before);
 });

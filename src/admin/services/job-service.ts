@@ -107,7 +107,7 @@ export class JobService {
     }
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
     return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
-      mayLoad?.(missing.path);
+      for (const path of missing.paths ?? [missing.path]) mayLoad?.(path);
       return this.#start(missing, { mayLoad, attempt, ifMissing });
     });
   }

@@ -1,5 +1,5 @@
 /** Who uses the caches: what all peers hold and have served, by path and by owner. See docs/operate/teams.md. */
-import { mayUse, type Principal } from '../../read/rights/principal.ts';
+import { asLoader, mayUse, type Principal } from '../../read/rights/principal.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import {
@@ -234,8 +234,7 @@ function mostPinnedAt(state: ClusterState, path: string): number {
 
 /** By path: who alone may load it. That counts only where nobody has loaded the path, or a directory above it. */
 function soleLoadersOf(principals: readonly Principal[]): Map<string, string> {
-  const loaders = principals.filter(({ role }) => role !== 'read');
-  const granted = [...groupBy(loaders, ({ paths = [] }) => paths)];
+  const granted = [...groupBy(principals.map(asLoader), ({ paths = [] }) => paths)];
   return new Map(
     granted.flatMap(([path, [first, second]]) => (first && !second ? [[path, first.name]] : [])),
   );

@@ -101,12 +101,23 @@ const NAME_ARGUMENT = {
 const OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--role <role>',
-    description: 'read, load or admin; each includes the one before it. Needed for a new name',
+    description: 'read, load or admin; each includes the one before it',
     choices: ROLES,
   },
   {
     flags: '--path <path>',
-    description: 'only this path and what lies below it; may be repeated (default: all paths)',
+    description:
+      'that role holds only on this path and below it; may be repeated (default: all paths)',
+    repeatable: true,
+  },
+  {
+    flags: '--read <path>',
+    description: 'the role read on this path; may be repeated',
+    repeatable: true,
+  },
+  {
+    flags: '--load <path>',
+    description: 'the role load on this path; may be repeated',
     repeatable: true,
   },
   {
@@ -127,7 +138,7 @@ const OPTIONS: readonly OptionSpec[] = [
 /** Commands for the access file, which holds the principals of a cluster. */
 export const access: CommandSpec = {
   name: 'access',
-  summary: 'give users and teams access to the cluster: token, key',
+  summary: 'give users and teams access to the cluster: token, key, set',
   examples: [
     { line: 'access token ops --role admin --file access.yaml', does: 'for REST and this program' },
     { line: 'access key trainer --role load --file access.yaml', does: 'for S3 clients' },
@@ -139,6 +150,10 @@ export const access: CommandSpec = {
       examples: [
         { line: 'access token ops --role admin --file access.yaml', does: 'a new principal' },
         { line: 'access token ops --file access.yaml', does: 'one more token for it' },
+        {
+          line: 'access token ann --read s3://data --load s3://out/ann --file access.yaml',
+          does: 'a role for each path',
+        },
       ],
       arguments: [NAME_ARGUMENT],
       options: OPTIONS,
@@ -161,7 +176,41 @@ export const access: CommandSpec = {
       run: async (context, input) =>
         (await import('../commands/cluster/access.ts')).runAccessKey(context, input),
     },
+    {
+      name: 'set',
+      summary:
+        'replace the roles and paths of a principal in the access file, or change its limits',
+      examples: [
+        {
+          line: 'access set ann --read s3://data --load s3://out/ann --file access.yaml',
+          does: 'only these roles and paths',
+        },
+        { line: 'access set ann --role read --file access.yaml', does: 'on the paths that it has' },
+        { line: 'access set ann --max-kept 2TiB --file access.yaml', does: 'its roles stay' },
+      ],
+      arguments: [NAME_ARGUMENT],
+      options: [
+        ...OPTIONS,
+        {
+          flags: '--all-paths',
+          description: '--role holds on all paths, not only on those that it has',
+        },
+      ],
+      local: true,
+      run: async (context, input) =>
+        (await import('../commands/cluster/access.ts')).runAccessSet(context, input),
+    },
   ],
+};
+
+export const whoami: CommandSpec = {
+  name: 'whoami',
+  summary: 'show who you are to the cluster, with your roles, paths and limits',
+  examples: [
+    { line: 'whoami', does: 'by the token in RINGLOAD_TOKEN' },
+    { line: 'whoami --token-file ann.token', does: 'by another token' },
+  ],
+  run: async (context) => (await import('../commands/cluster/whoami.ts')).runWhoami(context),
 };
 
 const PATH_ARGUMENT: ArgumentSpec = {

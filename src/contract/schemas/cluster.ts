@@ -198,6 +198,20 @@ export const self = named('Self', {
   catalogCount: count,
 });
 
+export const caller = named('Caller', {
+  name: described(text, 'of the principal'),
+  hasToken: described(flag, 'false if the peer serves the caller without a token'),
+  role: described(choice(['read', 'load', 'admin']), 'the highest that it has on any path'),
+  paths: optional(listOf(text), 'it may use only these, and what lies below them; absent: all'),
+  loadPaths: optional(
+    listOf(text),
+    'it has the role `load` only on these, and `read` on its other paths; absent: `role` holds on all its paths',
+  ),
+  limits: optional(
+    object({ maxKept: optional(count), maxJobs: optional(count), maxSchedules: optional(count) }),
+  ),
+});
+
 export const transferred = named('Transferred', { to: peerId });
 export const removed = named('Removed', { removed: peerId });
 

@@ -30,7 +30,7 @@ import {
 } from './load-request.ts';
 import { replyNoJob, stopResponse, submitMessage } from './load.ts';
 import { submitLoad } from './submit.ts';
-import { requireUse } from '../../read/rights/principal.ts';
+import { requireLoad, requireUse } from '../../read/rights/principal.ts';
 import { freeAs } from '../rest/access/caller-frees.ts';
 
 /** Alluxio never published the bodies of these responses, so they are defined here. */
@@ -104,6 +104,7 @@ export const MASTER_ROUTES = [
 
   foreignRoute('POST /api/v1/master/stop_job/free', 'load', async (ctx, deps) => {
     const path = await pathOf(ctx, deps);
+    requireLoad(ctx.state.use.caller, path);
     const success = deps.services.cache.stopFree(path);
     if (success) ctx.state.use.note({ action: 'stop', subject: path, details: 'free' });
     const message = success

@@ -14,12 +14,18 @@ export function includesRole(held: Role, wanted: Role): boolean {
 
 export interface Principal {
   readonly name: string;
+  /** The highest that it has on any path. {@link roleAt} gives that of one path. */
   readonly role: Role;
   /**
    * Canonical paths, none below another. The principal may name them and what lies below them. Absent:
    * every path.
    */
   readonly paths?: readonly string[];
+  /**
+   * Present if it has the role `load` only on these, and `read` on its other paths. Canonical, none below
+   * another, and each at or below one of `paths`.
+   */
+  readonly loadPaths?: readonly string[];
   /** Absent: it has none. */
   readonly limits?: PrincipalLimits;
 }
@@ -45,6 +51,27 @@ export function requireUse(principal: Principal, path: string): void {
   if (mayUse(principal, path)) return;
   const own = principal.paths?.join(', ') ?? '';
   const message = `${principal.name} may not use '${path.slice(0, 200)}': its paths are ${own}`;
+  throw new RingloadError('forbidden', message);
+}
+
+/** The principal as it may load, free and write: only with the paths on which it has the role `load`. */
+export function asLoader({ loadPaths, ...principal }: Principal): Principal {
+  const paths = principal.role === 'read' ? [] : loadPaths;
+  return paths ? { ...principal, paths } : principal;
+}
+
+/** The role that holds for the path and for all below it. Undefined: the principal may not use the path. */
+export function roleAt(principal: Principal, path: string): Role | undefined {
+  if (!mayUse(principal, path)) return undefined;
+  return mayUse(asLoader(principal), path) ? principal.role : 'read';
+}
+
+/** @throws forbidden unless the principal has the role `load` or `admin` on the path */
+export function requireLoad(principal: Principal, path: string): void {
+  requireUse(principal, path);
+  if (roleAt(principal, path) !== 'read') return;
+  const own = principal.loadPaths ? `, which it has only on ${principal.loadPaths.join(', ')}` : '';
+  const message = `${principal.name} has the role read on '${path.slice(0, 200)}': this needs the role load${own}`;
   throw new RingloadError('forbidden', message);
 }
 

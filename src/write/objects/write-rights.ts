@@ -2,7 +2,14 @@
 import { shell } from '../../base/text/shell.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import { includesRole, mayUse, partsOf, type Principal } from '../../read/rights/principal.ts';
+import {
+  asLoader,
+  requireLoad,
+  includesRole,
+  mayUse,
+  partsOf,
+  type Principal,
+} from '../../read/rights/principal.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
@@ -29,6 +36,7 @@ export function writerFor(stores: UnderStores, path: string, principal: Principa
   if (!writer)
     throw readOnly(mountOf(path, stores.mounts) ?? path, path, writableIn(stores, path, principal));
   requireWriter(principal);
+  requireLoad(principal, path);
   return writer;
 }
 
@@ -45,7 +53,7 @@ export function isMarkerOnTheWay(stores: UnderStores, path: string, principal: P
       return false;
     }
   };
-  const places = stores.mounts.flatMap((mount) => partsOf(principal, mount));
+  const places = stores.mounts.flatMap((mount) => partsOf(asLoader(principal), mount));
   const leadsOn = places.some((place) => `${place}/`.startsWith(path) && mayWrite(`${place}/file`));
   return leadsOn && !mayWrite(path);
 }
@@ -86,7 +94,7 @@ function writableIn(stores: UnderStores, path: string, principal: Principal): st
   const outer = mountOf(path, stores.mounts) ?? path;
   return stores.mounts
     .filter((mount) => isAtOrBelow(outer, mount) && stores.storeOf(mount).writer)
-    .flatMap((mount) => partsOf(principal, mount))[0];
+    .flatMap((mount) => partsOf(asLoader(principal), mount))[0];
 }
 
 /** Whether the mount is only a part of its bucket or container. */

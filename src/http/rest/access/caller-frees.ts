@@ -1,6 +1,6 @@
 /** The rights for a free, which several protocols offer. */
 import { adminPinsOf } from '../../../cluster/state/rule-book.ts';
-import { requireUse } from '../../../read/rights/principal.ts';
+import { requireLoad } from '../../../read/rights/principal.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
 import type { FreeRequest } from '../../../retention/cache-report.ts';
@@ -21,7 +21,7 @@ export function freeAs<Result>(
   }: { readonly path: string; readonly evenPinned?: boolean | undefined },
   begin: (request: FreeRequest, attempt: Attempt) => Result,
 ): Result {
-  requireUse(use.caller, path);
+  requireLoad(use.caller, path);
   if (evenPinned) {
     const below = snapshots.known(path).filter(({ root }) => isAtOrBelow(path, root));
     requireMaker(use, below, 'free');

@@ -1,9 +1,18 @@
 /**
  * Load jobs as one caller may use them. A caller with paths of its own sees only jobs that load nothing
  * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
- * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
+ * It changes only jobs on whose paths it has the role `load`. An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
-import { ANYONE, mayUse, messageFor, textFor, requireUse } from '../../../read/rights/principal.ts';
+import {
+  ANYONE,
+  asLoader,
+  requireLoad,
+  roleAt,
+  mayUse,
+  messageFor,
+  textFor,
+  requireUse,
+} from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { refText, type JobRef } from '../../../cluster/state/records/job-record.ts';
 import {
@@ -43,8 +52,8 @@ export class CallerJobs {
   async submit(spec: JobSpec): ReturnType<Jobs['submit']> {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
-    const { caller, attempt } = this.#use;
-    const may = caller.role === 'read' ? refusalOfReader(caller.name) : mayLoad(this.#use);
+    const { attempt } = this.#use;
+    const may = spec.ifMissing ? mayLoadMissing(this.#use) : mayLoad(this.#use);
     const response = await this.#jobs.submit(own, may, attempt);
     const { outcome, followUpJobId } = response;
     if (outcome === 'created' || outcome === 'resumed' || followUpJobId) {
@@ -113,11 +122,17 @@ export class CallerJobs {
     return undefined;
   }
 
-  /** The job by its id, so that the check and the request are about the same job. */
+  /**
+   * The job to change, by its id, so that the check and the request are about the same job.
+   * @throws forbidden if the caller may only read its paths
+   */
   async #own(ref: JobRef): Promise<JobRef | undefined> {
-    if (!this.#isLimited) return ref;
+    const { caller } = this.#use;
+    if (!asLoader(caller).paths) return ref;
     const status = await this.#find(ref);
-    return status && { id: status.id };
+    if (!status) return undefined;
+    for (const path of rootsOf(status.spec)) requireLoad(caller, path);
+    return { id: status.id };
   }
 
   /** A retry publishes in the name of who has submitted the job, and so pushes out snapshots of that one. */
@@ -209,29 +224,31 @@ export class CallerJobs {
 }
 
 export function indexLimitOf({ caller }: Use, { index }: JobSpec): Pick<JobSpec, 'indexWithin'> {
-  return index && caller.paths ? { indexWithin: caller.paths } : {};
+  const { paths } = asLoader(caller);
+  return index && paths ? { indexWithin: paths } : {};
 }
 
 /** Checks the lines of an index file, which only the service reads. */
-export function mayLoad(use: Use): ((path: string) => void) | undefined {
-  if (use.caller.paths === undefined) return undefined;
+export function mayLoad({ caller }: Use): ((path: string) => void) | undefined {
+  if (!asLoader(caller).paths) return undefined;
   return (path) => {
-    requireUse(use.caller, path);
+    requireLoad(caller, path);
   };
 }
 
 /** The role read may ask with `ifMissing`, and is refused only if that would start a load. */
-function refusalOfReader(name: string): (path: string) => never {
+function mayLoadMissing({ caller }: Use): (path: string) => void {
   return (path) => {
-    const message = `${name} has the role read: the cluster lacks ${path}, and its load needs the role load`;
+    if (roleAt(caller, path) !== 'read') return;
+    const message = `${caller.name} has the role read: the cluster lacks ${path}, and its load needs the role load`;
     throw new RingloadError('forbidden', message);
   };
 }
 
-/** The load as the caller may have it done. @throws forbidden for a path of others */
+/** The load as the caller may have it done. @throws forbidden for a path that it may not load */
 export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   const roots = rootsOf(spec);
-  for (const path of roots) requireUse(use.caller, path);
+  for (const path of roots) (spec.ifMissing ? requireUse : requireLoad)(use.caller, path);
   if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.

@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import type { LinkRights } from '../../../read/rights/link-rights.ts';
 import {
+  requireLoad,
   requireUse,
   type Principal,
   ANYONE,
@@ -43,7 +44,7 @@ export interface Right<OfPath = 'named' | 'partly'> {
   readonly role: RouteRole;
   /**
    * For a caller with paths of its own:
-   * - `named`: it may use the `path` of the request, if that is given;
+   * - `named`: it has the role on the `path` of the request, if that is given;
    * - `partly`: it may use that path, or something below it;
    * - `all`: it is refused, because the operation concerns every path;
    * - `own`: `run` refuses or leaves out the paths of others, as `services.files` and `services.jobs` do;
@@ -62,7 +63,7 @@ export function requireRight(right: Right, caller: Principal, ends: Ends, path?:
     throw new RingloadError('forbidden', message);
   }
   if (path === undefined) return;
-  if (right.paths === 'named') requireUse(caller, path);
+  if (right.paths === 'named') (right.role === 'load' ? requireLoad : requireUse)(caller, path);
   if (right.paths === 'partly') requirePart(caller, path);
 }
 

@@ -6,7 +6,8 @@ import { PLACEMENTS } from '../../../base/model/placement.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, whole, type Route } from '../route.ts';
-import { fields, flag } from '../../../load/job/spec/fields.ts';
+import { isPrincipal } from '../../../cluster/state/shares.ts';
+import { fields, flag, present } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../../contract/schemas/cluster.ts';
 import {
   HISTORY_MAX_COUNT,
@@ -151,6 +152,17 @@ export const CLUSTER_ROUTES = [
     summary: 'Show this peer. Works without a quorum',
     output: { 200: json(schemas.self, 'this peer') },
     run: (_, { services }) => services.cluster.self(),
+  }),
+
+  route('GET /v1/whoami', {
+    right: { role: 'read', paths: 'none' },
+    summary:
+      'Show the principal of the caller, with its roles, paths and limits. Works without a quorum',
+    output: { 200: json(schemas.caller, 'the caller') },
+    run: (_, { caller }) => {
+      const { name, role, paths, loadPaths, limits } = caller;
+      return { name, hasToken: isPrincipal(name), role, ...present({ paths, loadPaths, limits }) };
+    },
   }),
 
   route('GET /v1/history', {

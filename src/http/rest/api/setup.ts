@@ -6,7 +6,8 @@ import { parseSchedule } from '../../../load/job/spec/parse-spec.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, type Route, type Call } from '../route.ts';
 import * as schemas from '../../../contract/schemas/setup.ts';
-import { messageFor, textFor } from '../../../read/rights/principal.ts';
+import { rootsOf } from '../../../cluster/state/records/job-record.ts';
+import { messageFor, requireLoad, textFor } from '../../../read/rights/principal.ts';
 import { indexLimitOf, sees, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { scheduleRequest } from '../../../load/job/spec/spec-fields.ts';
 import { formatExactDuration } from '../../../base/units.ts';
@@ -50,6 +51,7 @@ export const SETUP_ROUTES = [
       const { schedules, stale } = await schedulesOf(call);
       const { isDecided } = call.attempt;
       const schedule = isDecided ? undefined : schedules.find((each) => each.id === id);
+      for (const path of schedule ? rootsOf(schedule.spec) : []) requireLoad(call.caller, path);
       const isKnown = isDecided || schedule !== undefined;
       if (!isKnown && stale) {
         const message = 'no leader could be asked, and this peer does not know the schedule';
@@ -91,7 +93,7 @@ export const SETUP_ROUTES = [
   }),
 ] satisfies readonly Route[];
 
-/** A caller sees and ends a schedule if it may see and stop its jobs. */
+/** A caller sees a schedule if it may see its jobs. */
 async function schedulesOf(call: Call) {
   const { schedules, stale } = await call.services.schedules.list();
   const own = schedules.filter(({ spec }) => sees(call, spec));

@@ -30,7 +30,11 @@ export function openReadBook(
   waits.paths = book.paths;
   const named = new NamedPaths();
   const update = (): void => {
-    const ofPrincipals = access.list?.principals.flatMap(({ paths = [] }) => paths) ?? [];
+    const ofPrincipals =
+      access.list?.principals.flatMap(({ paths = [], loadPaths = [] }) => [
+        ...paths,
+        ...loadPaths,
+      ]) ?? [];
     book.changePaths({ ...named.follow(state.current, ofPrincipals), mounts: local.stores.mounts });
   };
   let seen = state.current;

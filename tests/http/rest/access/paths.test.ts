@@ -13,6 +13,7 @@ const callers = callersWith(
   { name: 'owner', role: 'admin', paths: [OWN, 's3://b/too/deep'] },
   { name: 'keeper', role: 'admin' },
   { name: 'loader', role: 'load' },
+  { name: 'student', role: 'load', loadPaths: [OWN] },
 );
 
 interface Schema {
@@ -161,6 +162,54 @@ test('paths: every documented request that names a path refuses one of others', 
   t.true(responses.length > 15, String(responses.length));
   const accepted = responses.filter((response) => !response.endsWith(' refused'));
   t.deepEqual(accepted, ['get /v1/jobs {"jobs":[]}']);
+});
+
+test('paths: the role load holds only on the paths that have it', async (t) => {
+  await using server = await TestServer.start({ callers }, servicesWithFiles());
+  const [student, keeper] = [new Client(server, 'student'), new Client(server, 'keeper')];
+  const statusesAt = async (path: string): Promise<Set<string>> => {
+    const { text } = await keeper.call('POST', '/v1/jobs', { path });
+    const { jobId } = JSON.parse(text) as { jobId: string };
+    const statuses = new Set<string>();
+    for (const [method, target, body] of [
+      ['POST', '/v1/jobs', { path }],
+      ['POST', '/v1/jobs', { paths: [`${OWN}/2`, path] }],
+      ['POST', '/v1/jobs', { index: path }],
+      ['POST', '/v1/plan', { path }],
+      ['POST', '/v1/schedules', { path, every: '1h' }],
+      ['POST', `/v1/jobs/${jobId}/verify`],
+      ['POST', `/v1/jobs/${jobId}/retry`],
+      ['POST', `/v1/jobs/${jobId}/stop`],
+      ['POST', '/v1/cache/free', { path }],
+      ['POST', '/v1/cache/rules', { path, keep: '1h' }],
+      ['POST', '/v1/snapshots/tag', { path, tag: 'paper' }],
+      ['POST', '/v1/snapshots/rollback', { path }],
+      ['POST', '/v1/snapshots/remove', { path, all: true }],
+      ['POST', `/v1/load?opType=submit&path=${path}`],
+      ['POST', `/v1/load?opType=stop&path=${path}`],
+      ['POST', '/api/v1/load', { paths: [path] }],
+      ['DELETE', `/api/v1/load?id=${jobId}`],
+      ['POST', '/api/v1/master/submit_job/free', { path }],
+      ['POST', `/api/v1/master/stop_job/free?path=${path}`],
+    ] as const) {
+      const answer = await student.call(method, target, body);
+      const isRefused = answer.status === 403 && /student has the role read on '/.test(answer.text);
+      statuses.add(`${isRefused ? 'refused' : 'let in'} ${method} ${target}`);
+    }
+    t.is((await student.call('GET', `/v1/files/content?path=${path}`)).status, 200);
+    t.is((await student.call('GET', `/v1/jobs/${jobId}`)).status, 200);
+    return statuses;
+  };
+  const beginning = async (word: string, path: string): Promise<string[]> =>
+    [...(await statusesAt(path))].filter((each) => each.startsWith(word));
+  t.deepEqual(await beginning('let in', 's3://b/a'), []);
+  t.deepEqual(await beginning('refused', `${OWN}/1`), []);
+  t.deepEqual(JSON.parse((await student.call('GET', '/v1/whoami')).text), {
+    name: 'student',
+    hasToken: true,
+    role: 'load',
+    loadPaths: [OWN],
+  });
 });
 
 test('paths: what concerns all paths is refused, also to an admin', async (t) => {
