@@ -63,7 +63,6 @@ export function createServerCloser(server: Server, grace: Grace): () => Promise<
   });
   return async () => {
     server.close();
-    server.closeIdleConnections();
     if (open.size > 0) await grace.wait(new Promise((resolve) => (onEmpty = resolve)));
     server.closeAllConnections();
   };

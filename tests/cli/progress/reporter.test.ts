@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream';
 import test from 'ava';
+import { takeBuffered } from '../../../src/base/io/buffered-bytes.ts';
 import { term } from '../../../src/base/ids.ts';
 import { PLAIN_INTERVAL_MS, ProgressReporter } from '../../../src/cli/progress/reporter.ts';
 import { Terminal } from '../../../src/cli/terminal.ts';
@@ -151,7 +152,7 @@ test('reporter: warnings and notices get lines of their own, and the bar goes on
   terminal.message('ringload: a peer is unreachable');
   reporter.update(loaded(40), 3000);
   // What stays on the screen of each line is what follows its last erasure.
-  const screen = String(stderr.read())
+  const screen = String(takeBuffered(stderr))
     .split('\n')
     .map((line) => line.split('\r\u001b[K').at(-1));
   t.deepEqual(screen, [

@@ -5,6 +5,7 @@
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { descriptorOf } from '../../../base/limits/descriptors.ts';
+import { takeBuffered } from '../../../base/io/buffered-bytes.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { MainPortClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
@@ -116,7 +117,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     const canMove = takesFiles(socket) && socket.writableLength === 0;
     const fd = (canMove ? descriptorCopier()?.(descriptorOf(socket)) : undefined) ?? -1;
     // A copy, because a message would take all the memory along that the bytes are a part of.
-    const via = fd < 0 ? relay(socket) : { fd, bytes: new Uint8Array(socket.read() as Buffer) };
+    const via = fd < 0 ? relay(socket) : { fd, bytes: new Uint8Array(takeBuffered(socket)) };
     if (fd >= 0) socket.destroy();
     this.#mainPorts.set(name, port);
     this.loads.add(thread.number, 'handed', 1);

@@ -46,8 +46,31 @@ export function httpReaderOf(server: Server): (socket: Socket) => void {
   Object.assign(server, { httpAllowHalfOpen: true });
   const readers = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection');
+  const spareIfUnused = sparingUnused(server);
   return (socket) => {
+    spareIfUnused(socket);
     for (const reader of readers) reader.call(server, socket);
+  };
+}
+
+/**
+ * Node closes a new connection as idle, although its first request may wait unread. It spares one whose
+ * response is unfinished, so new connections get such a response while Node looks for idle ones.
+ */
+function sparingUnused(server: Server): (socket: Socket) => void {
+  const unused = new Set<Socket>();
+  const closeIdle = server.closeIdleConnections.bind(server);
+  const setResponse = (response: object | null): void => {
+    for (const socket of unused) Object.assign(socket, { _httpMessage: response });
+  };
+  server.closeIdleConnections = () => {
+    for (const socket of unused) if (socket.bytesRead > 0) unused.delete(socket);
+    setResponse({ finished: false });
+    closeIdle();
+    setResponse(null);
+  };
+  return (socket) => {
+    if (socket.bytesRead === 0) unused.add(socket.once('close', () => unused.delete(socket)));
   };
 }
 

@@ -3,7 +3,9 @@ import { once } from 'node:events';
 import { open } from 'node:fs/promises';
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import { Worker } from 'node:worker_threads';
 import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
@@ -19,6 +21,8 @@ import type { PlacedSegment, SegmentReader } from '../../../../src/cache/segment
 import type { Source } from '../../../support/client-thread.ts';
 import type { ThreadRequest } from '../../../../src/read/server/io/thread-exchange.ts';
 import type { ThreadResponse } from '../../../../src/read/read-plan.ts';
+import { CertificateFiles } from '../../../support/certificate-files.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 import { fixedGrace } from '../../../support/fixed-grace.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
@@ -477,6 +481,25 @@ test('answers: a small body that has come with its head is handed over whole', a
   const bytes = stage.bytes.subarray(0, 1024);
   t.is((await put(stage, { bytes })).statusCode, 200);
   t.deepEqual(bodies, [new Uint8Array(bytes)]);
+});
+
+test('answers: a small body that arrives in several TLS records is handed over with all of them', async (t) => {
+  await using folder = await tempFolder('small-body');
+  const files = await CertificateFiles.write(folder.path);
+  const stage = await start(t, { tls: { files, isRequired: true } });
+  let received: Buffer | undefined;
+  stage.answer = async ({ body }) => {
+    received = body instanceof Uint8Array ? Buffer.from(body) : await buffer(body!);
+    return { status: 200, headers: [['content-length', '0']] };
+  };
+  const bytes = stage.bytes.subarray(0, 40_000);
+  const socket = connectTls({ port: stage.port, host: '127.0.0.1', rejectUnauthorized: false });
+  const head = `PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes.length}\r\n\r\n`;
+  socket.write(Buffer.concat([Buffer.from(head), bytes]));
+  await once(socket, 'data');
+  socket.destroy();
+  t.is(received?.length, bytes.length);
+  t.true(received?.equals(bytes));
 });
 
 test('answers: a client that leaves in its body ends it with an error', async (t) => {

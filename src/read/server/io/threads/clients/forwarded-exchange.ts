@@ -1,6 +1,7 @@
 /** A request that the main thread responds to, and the body of that request. */
 import type { IncomingMessage } from 'node:http';
 import type { MessagePort } from 'node:worker_threads';
+import { takeBuffered } from '../../../../../base/io/buffered-bytes.ts';
 import { BodySender } from '../../../../../load/fill/io/store-thread/body-blocks.ts';
 import { GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
 import type { MainPortClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
@@ -94,9 +95,9 @@ export class ForwardedExchange {
     this.#isForwarded = true;
     const { head, body, client } = this.#request;
     const { method, target, headers } = head;
-    const read = mayBeWhole && body?.complete === true ? (body.read() as Buffer | null) : null;
+    const isWhole = mayBeWhole && body?.complete === true && body.readableLength > 0;
     // A copy, because a message would take all the memory along that the bytes are a part of.
-    const bytes = read ? new Uint8Array(read) : undefined;
+    const bytes = isWhole ? new Uint8Array(takeBuffered(body)) : undefined;
     const hasBody = body !== undefined;
     tell({ kind: 'request', id: this.id, method, target, headers, hasBody, bytes, client });
     if (bytes) {
@@ -251,7 +252,7 @@ export class ForwardedExchange {
     this.#isOver = true;
     if (this.#body?.complete === true && !this.#hasResponded && !this.#response.headersSent) {
       const body = this.#body.removeAllListeners('data').pause();
-      this.#leftBody = (body.read() as Buffer | null) ?? Buffer.alloc(0);
+      this.#leftBody = takeBuffered(body);
       if (!this.#sender) return;
     }
     this.#end();
