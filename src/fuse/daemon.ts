@@ -26,7 +26,8 @@ import { FetchThreads } from './reading/fetch-threads.ts';
 import { OpenVersions } from './reading/open-versions.ts';
 import { Reader } from './reading/reader.ts';
 import { copyThreadMaxCountOf, Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
-import { DEVICE_FD, LOCKS_FD, SPARE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
+import { Ledger } from './writing/ledger.ts';
+import { DEVICE_FD, LEDGER_FD, LOCKS_FD, SPARE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { SpoolThreads } from './writing/spool-threads.ts';
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
@@ -207,11 +208,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       // Without the request for this status.
       pendingRequests: channel.pendingCount - 1,
       measuresWaits: true,
-      ...(writing && {
-        unstored: writing.unstored(),
-        dropped: writing.dropped(),
-        unclosed: writing.unclosed(),
-      }),
+      ...writing?.status(),
       counters,
       ...(lastError && { lastError }),
     };
@@ -228,8 +225,9 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     const readFiles = new ReadFiles({ ...shared, isRestart: restarts > 0 });
     const uploads = new Uploads({ ...parts, ...access, readFiles });
     const locksFd = order.hasLocks && LOCKS_FD;
+    const ledger = new Ledger(order.hasLedger && LEDGER_FD);
     writing = startWriting(
-      { ...parts, peers: local, spool, uploads, readFiles, device, grants },
+      { ...parts, peers: local, spool, ledger, uploads, readFiles, device, grants },
       locksFd,
     );
   }

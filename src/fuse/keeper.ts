@@ -1,6 +1,6 @@
 /**
  * The parent of a mount. A mount lives as long as some process has its descriptor, so this one holds the
- * descriptor, the table of nodes and the locks, and does little else: it starts the daemon, and starts it again when
+ * descriptor, the table of nodes, the locks and the ledger of writes. It does little else: it starts the daemon, and starts it again when
  * it has died or stands still, or on SIGHUP. Requests wait meanwhile. The daemon is started from the
  * program's files, so after an upgrade it is the new one.
  */
@@ -78,8 +78,11 @@ interface OpenMount {
  * @throws config_invalid if this host does not allow the mount
  */
 export function openFuseMount(settings: FuseSettings): OpenMount {
-  const inMemory = (): number => openInMemory() ?? openNameless(settings.stateDir);
-  const files = [openNameless(settings.stateDir), inMemory(), inMemory()] as const;
+  const files = [
+    openNameless(settings.stateDir),
+    openSmall(settings),
+    openSmall(settings),
+  ] as const;
   const fds = [mountDevice(settings), ...files] as const;
   try {
     // Before anything else: in gVisor, even a read of the table of mounts waits for a response.
@@ -128,6 +131,10 @@ export async function keep(
     // Not before: the keeper has to stay small.
     if (settings.hold) await (await import('./hold.ts')).releaseHold(settings);
   }
+}
+
+function openSmall({ stateDir }: FuseSettings): number {
+  return openInMemory() ?? openNameless(stateDir);
 }
 
 function openNameless(folder: string): number {
@@ -184,6 +191,7 @@ class Keeper {
   readonly #parts: KeeperParts;
   readonly #mountedAtMs = Date.now();
   readonly #stderr: number;
+  readonly #ledgerFd: number;
   #daemon: ChildProcess | undefined;
   /** The daemon that SIGHUP has told to end. */
   #dismissed: ChildProcess | undefined;
@@ -199,6 +207,7 @@ class Keeper {
   constructor(parts: KeeperParts) {
     const { logFile } = parts.settings;
     this.#parts = parts;
+    this.#ledgerFd = openSmall(parts.settings);
     this.#stderr = logFile === undefined ? process.stderr.fd : openLogFile(logFile);
   }
 
@@ -270,7 +279,7 @@ class Keeper {
     const { settings, kernel, lineFds, logger } = this.#parts;
     const [deviceFd, tableFd, locksFd, spareFd] = this.#parts.fds;
     const hasSpare = !holdsTable(spareFd);
-    const fds = [deviceFd, hasSpare ? tableFd : spareFd, locksFd, spareFd];
+    const fds = [deviceFd, hasSpare ? tableFd : spareFd, locksFd, spareFd, this.#ledgerFd];
     const order: DaemonOrder = {
       settings,
       kernel,
@@ -279,6 +288,7 @@ class Keeper {
       restarts: this.#startCount++,
       hasLocks: true,
       hasSpare,
+      hasLedger: true,
       known: this.#known,
     };
     const daemon = (this.#daemon = startRole('daemon', this.#stderr, ...fds, ...lineFds));

@@ -88,6 +88,8 @@ export interface DaemonOrder {
   readonly hasLocks?: true;
   /** The daemon may move the table of nodes to {@link SPARE_FD}. */
   readonly hasSpare?: boolean;
+  /** The daemon inherits {@link LEDGER_FD}. A keeper of 0.8.0 has none. */
+  readonly hasLedger?: true;
   /** The last that an earlier daemon has told the keeper. */
   readonly known?: KnownCluster | undefined;
 }
@@ -113,6 +115,8 @@ export const DEVICE_FD = 4;
 export const TABLE_FD = 5;
 export const LOCKS_FD = 6;
 export const SPARE_FD = 7;
+/** Only a daemon inherits this one. */
+export const LEDGER_FD = 8;
 
 /** The file in the root of a mount that has its {@link DaemonStatus}. It is not listed. */
 export const STATUS_NAME = '~ringload-status';
@@ -156,7 +160,21 @@ export class Counters {
   storedBytes = 0;
 }
 
-export interface DaemonStatus {
+/** What a mount with `--write` has not stored, by paths. */
+export interface WritingStatus {
+  /** Output that was closed, and that the daemon still tries to store. */
+  readonly unstored: readonly string[];
+  /** Output that is still open. */
+  readonly unsynced: readonly string[];
+  /** Other open files, whose changes an unmount would drop. */
+  readonly unclosed: readonly string[];
+  /** The last files whose changes were dropped, as when their writer was killed. */
+  readonly dropped: readonly string[];
+  /** The last files whose changes have died with a daemon. */
+  readonly died: readonly string[];
+}
+
+export interface DaemonStatus extends Partial<WritingStatus> {
   /** `connected`: a peer reports changes to this mount. `lost`: its snapshot was removed. */
   readonly state: 'connected' | 'disconnected' | 'lost';
   /** The peer that last reported changes was cut off, so files may be out of date. */
@@ -177,12 +195,6 @@ export interface DaemonStatus {
   readonly pendingRequests: number;
   /** The mount has the file {@link WAITS_NAME}. */
   readonly measuresWaits?: true;
-  /** With `--write`: the paths of output that was closed, and that the daemon still tries to store. */
-  readonly unstored?: readonly string[];
-  /** With `--write`: the last paths whose changes were dropped, as when their writer was killed. */
-  readonly dropped?: readonly string[];
-  /** With `--write`: paths of open files whose changes an unmount would drop. */
-  readonly unclosed?: readonly string[];
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

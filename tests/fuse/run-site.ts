@@ -88,7 +88,6 @@ export async function openSite() {
       ...mounts().map(({ mountpoint }) => mountpoint),
       ...(await readdir(tmp)),
       ...(await readdir(at('home'))),
-      ...(await readdir(temp.path)).filter((name) => name.startsWith('mnt-')),
     ],
     async untilClean(): Promise<void> {
       let left: string[] = [];

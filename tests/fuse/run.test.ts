@@ -74,7 +74,7 @@ further('run: two jobs share a host, not their data; signals are for the command
   site.signal('SIGSTOP');
   site.signal('SIGKILL');
   await waitFor(() => site.processes().length === 0, { what: 'all to be dead' });
-  t.true((await site.leftovers()).length >= 3);
+  t.is((await site.leftovers()).length, 2, 'the dead mount and the workspace');
   site.store.damage?.('file 3');
   const failed = await site.start('4', [], STARTED, { RINGLOAD_LOAD_TASK_RETRY_MAX_COUNT: '0' });
   t.not((await failed.exited).code, 0);

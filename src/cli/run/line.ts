@@ -20,7 +20,7 @@ export interface FromTask {
 export interface FromSteward {
   /** All is ready, and the command gets these variables. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Before `env`: the start has failed. After `end`: output of the commands is lost. */
+  /** Before `env`: the start has failed. After it: a mount has ended, or output is lost. */
   readonly error?: WireError;
   /** The last message. A line that ends without it means that the steward has died. */
   readonly mayExit?: true;

@@ -3,20 +3,25 @@ import { once } from 'node:events';
 import { RingloadError } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import type { FuseReport } from '../../contract/requests.ts';
+import type { FuseMountStatus } from '../../fuse/control.ts';
+import type { DaemonStatus } from '../../fuse/settings.ts';
 import type { Started } from '../processes.ts';
 import { printable } from '../text/format.ts';
 import { lastLineOf, reportsOf } from './last-line.ts';
+import { untilStored } from './output.ts';
 import type { Folder } from './plan.ts';
-import { poll } from './poll.ts';
 import { errorOf, type Peers, type Services } from './services.ts';
 
-const HURRIED_MAX_MS = 10_000;
 const LAST_LINE_MAX_MS = 5000;
 
 export class Mounts {
   readonly #services: Services;
   readonly #peers: Peers;
   readonly #keepers = new Map<string, Started>();
+  readonly #loss = Promise.withResolvers<unknown>();
+  /** Resolves with an error when a mount ends before its time. */
+  readonly loss: Promise<unknown> = this.#loss.promise;
+  #isEnding = false;
   #before: readonly FuseReport[] = [];
 
   constructor(services: Services, peers: Peers) {
@@ -42,53 +47,43 @@ export class Mounts {
     await services.until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
     if (keeper.exit !== undefined) throw await this.#withReason(errorOf(keeper, name));
     this.#keepers.set(mountpoint, keeper);
-    services.watch(keeper, name);
+    // The daemon of a keeper that was killed goes on.
+    keeper.child.once('exit', () => {
+      if (!this.#isEnding) this.#statusOf(mountpoint).catch(this.#loss.resolve);
+    });
   }
 
   /**
-   * A folder stores a log some time after its `close`. This waits for that, and reports the files
-   * whose changes the mount has dropped.
+   * After the command: waits until the store has the output.
    * @param hurry shortens the wait
-   * @throws deadline_exceeded with the files that the store lacks; partially_failed if changes are lost
+   * @throws internal if a mount has ended; see {@link untilStored}
    */
-  async untilStored(hurry: AbortSignal): Promise<void> {
-    const { plan, terminal } = this.#services.options;
-    const { folders, startMaxMs } = plan;
+  async finish(hurry: AbortSignal): Promise<void> {
+    const { options } = this.#services;
+    const written = options.plan.folders.filter(({ isWritten }) => isWritten);
+    await untilStored(written, ({ mountpoint }) => this.#statusOf(mountpoint), options, hurry);
+    for (const { mountpoint, isWritten } of options.plan.folders)
+      if (!isWritten) await this.#statusOf(mountpoint);
+  }
+
+  /** Undefined: it does not respond. @throws internal if it has ended */
+  async #statusOf(mountpoint: string): Promise<DaemonStatus | undefined> {
+    const there = await this.#ownMountAt(mountpoint);
+    if (there && there.state !== 'dead') return 'counters' in there ? there : undefined;
+    const signal = this.#keepers.get(mountpoint)?.child.signalCode;
+    const cause =
+      there || signal
+        ? 'its processes were killed, or have crashed'
+        : 'it was unmounted, or another host has removed its directory';
+    const message = `the job has failed, because its FUSE mount ${mountpoint} has ended: ${cause}. The command may have missed files there, or saved to the local disk. Start the job again.`;
+    throw new RingloadError('internal', printable(message));
+  }
+
+  async #ownMountAt(mountpoint: string): Promise<FuseMountStatus | undefined> {
     const { mountpointOf, statusOfFuseMounts } = await import('../../fuse/control.ts');
-    let lostCount = 0;
-    for (const { mountpoint } of folders.filter(({ isWritten }) => isWritten)) {
-      let unstored: readonly string[] = [];
-      let dropped: readonly string[] = [];
-      let unclosed: readonly string[] = [];
-      const isStored = async (): Promise<boolean> => {
-        const [status] = await statusOfFuseMounts(mountpointOf(mountpoint));
-        if (status?.state === 'unresponsive') return false;
-        ({
-          unstored = [],
-          dropped = [],
-          unclosed = [],
-        } = status && 'counters' in status ? status : {});
-        return unstored.length === 0;
-      };
-      const what = (): string =>
-        `the store to take ${unstored.join(', ') || `the output in ${mountpoint}`}`;
-      await poll(isStored, new AbortController().signal, {
-        get maxMs() {
-          return hurry.aborted ? Math.min(HURRIED_MAX_MS, startMaxMs) : startMaxMs;
-        },
-        what,
-      }).finally(() => {
-        for (const path of new Set([...dropped, ...unclosed])) {
-          lostCount++;
-          const reason = dropped.includes(path)
-            ? 'its writer was killed, or has failed, before it closed the file'
-            : 'a process that the command has left behind still has the file open';
-          terminal.error(printable(`ringload: the last changes to ${path} are lost: ${reason}`));
-        }
-      });
-    }
-    if (lostCount > 0)
-      throw new RingloadError('partially_failed', "the store lacks some of the job's output");
+    const { workspace } = this.#services.options;
+    const all = await statusOfFuseMounts(mountpointOf(mountpoint));
+    return all.find((it) => !('settings' in it) || it.settings.stateDir === workspace);
   }
 
   /** What the mounts do from here on counts for the last line. */
@@ -107,6 +102,7 @@ export class Mounts {
   }
 
   async end(): Promise<void> {
+    this.#isEnding = true;
     for (const [mountpoint, keeper] of this.#keepers) {
       const { child } = keeper;
       if (child.exitCode === null && child.signalCode === null) {
@@ -114,12 +110,12 @@ export class Mounts {
       }
       if (child.signalCode === null) continue;
       // The daemon of a keeper that was killed goes on until the folder is unmounted.
-      const { mountpointOf, statusOfFuseMounts, unmount } = await import('../../fuse/control.ts');
-      for (const there of await statusOfFuseMounts(mountpointOf(mountpoint))) {
-        unmount(there.mountpoint, { isLazy: true, isForced: false });
-        // A process that the command has left behind may keep a file open, and so the daemon alive.
-        if ('daemonPid' in there && there.pid === undefined) kill(there.daemonPid);
-      }
+      const there = await this.#ownMountAt(mountpoint);
+      if (!there) continue;
+      const { unmount } = await import('../../fuse/control.ts');
+      unmount(there.mountpoint, { isLazy: true, isForced: false });
+      // A process that the command has left behind may keep a file open, and so the daemon alive.
+      if ('daemonPid' in there && there.pid === undefined) kill(there.daemonPid);
     }
   }
 

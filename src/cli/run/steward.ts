@@ -15,7 +15,7 @@ import { runOn } from './cpus.ts';
 import { Meeting, type Secrets } from './meeting.ts';
 import { Mounts } from './mounts.ts';
 import { OwnPeer } from './own-peer.ts';
-import { flagOf, type Folder, hasWrites, type Plan, requireSameTerms, termsOf } from './plan.ts';
+import { flagOf, type Folder, type Plan, requireSameTerms, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
 import { StandingCluster } from './standing-cluster.ts';
@@ -75,16 +75,18 @@ class Steward {
       this.#tasks.tell({ error: toWireError(thrown) });
     }
     const startedMs = performance.now();
+    let lastLine: string | undefined;
+    const fail = (thrown: unknown): void => {
+      lastLine = undefined;
+      this.#tasks.fail(toWireError(thrown));
+    };
+    if (failure === undefined) void this.#mounts?.loss.then(fail);
     if (!ended.aborted) await once(ended, 'abort');
     const runMs = Math.ceil(performance.now() - startedMs);
     const isTold = failure === undefined && !this.#plan.isQuiet;
-    const lastLine = isTold ? await this.#mounts?.lastLine(runMs) : undefined;
+    lastLine = isTold ? await this.#mounts?.lastLine(runMs) : undefined;
     try {
-      if (failure === undefined && hasWrites(this.#plan)) {
-        await this.#mounts?.untilStored(this.#tasks.hurry).catch((thrown: unknown) => {
-          this.#tasks.tellLast({ error: toWireError(thrown) });
-        });
-      }
+      if (failure === undefined) await this.#mounts?.finish(this.#tasks.hurry).catch(fail);
       await this.#meeting?.leave(failure ?? 'its command has ended');
       if (failure === undefined) await this.#stayForOthers();
     } finally {
@@ -171,15 +173,14 @@ class Steward {
 
   async #mount(workspace: string, folder: Folder, snapshot?: string): Promise<void> {
     const { mountpoint } = folder;
-    const made = await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
+    await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
       // `fuse mount` replaces a dead mount, and names what else is there.
-      if (['EEXIST', 'ENOTCONN'].includes((cause as NodeJS.ErrnoException).code ?? ''))
-        return undefined;
+      if (['EEXIST', 'ENOTCONN'].includes((cause as NodeJS.ErrnoException).code ?? '')) return;
       throw invalidArgument(`${flagOf(folder)}: create ${mountpoint}: ${systemWords(cause)}`, {
         cause,
       });
     });
-    this.#traces.mounts.push({ mountpoint, made });
+    this.#traces.mounts.push({ mountpoint });
     noteTraces(workspace, this.#traces);
     await this.#mounts?.mount(folder, snapshot);
   }

@@ -88,13 +88,21 @@ class Task {
       if (stop.aborted) return stopCode();
       if (error) throw errorOfRun(error);
       if (!env) throw new RingloadError('internal', 'the steward of the job has ended early');
-      line.onMessage = (message) => (told = { ...told, ...message });
+      // Without its mounts it would read empty directories, and save to the local disk.
+      const endCommand = (): void => {
+        if (this.#command?.process) void endProcess(this.#command.process);
+      };
+      void line.closed.then(endCommand);
+      line.onMessage = (message) => {
+        told = { ...message, ...told };
+        if (message.error) endCommand();
+      };
       exitCode = await this.#runCommand(line, words, env);
     } finally {
       // After SIGTERM another host may be saving a checkpoint, whose rename needs a quorum.
       const stays = this.#wasTerminated
         ? exitCode !== undefined && hasWrites(plan)
-        : exitCode === 0;
+        : exitCode === 0 && !told.error;
       line.send({ end: stays ? 'together' : 'now', hasFailed: exitCode !== 0 });
       await line.closed;
       // The peer and the mounts of a dead steward are in its group, and have to end before their files go.
@@ -111,10 +119,6 @@ class Task {
 
   async #runCommand(line: TaskLine, words: readonly string[], own: object): Promise<number> {
     const { env, terminal } = this.#context;
-    // Without its mounts it would read empty directories, and save to the local disk.
-    void line.closed.then(async () => {
-      if (this.#command?.process) await endProcess(this.#command.process);
-    });
     try {
       this.#command = startCommand(words, { ...env, ...own });
       const { process: command, exitCode } = this.#command;

@@ -1,5 +1,6 @@
 /** The tasks of a job on this host, as their steward sees them. */
 import type { Socket } from 'node:net';
+import type { WireError } from '../../base/errors.ts';
 import { type CommandProcess, endProcess } from './command.ts';
 import { type FromSteward, Line, type StewardLine } from './line.ts';
 import type { Plan } from './plan.ts';
@@ -41,14 +42,16 @@ export class Tasks {
     for (const line of this.#working) line.send(message);
   }
 
-  /** To the task that waits for the steward, after all have ended. */
-  tellLast(message: FromSteward): void {
-    this.#last?.send(message);
+  /** Ends the commands that still run. None of their tasks exits with 0, nor does the one that waits. */
+  fail(error: WireError): void {
+    this.hasFailed = true;
+    this.tell({ error });
+    this.#last?.send({ error });
   }
 
   /** Lets the last task exit. */
   close(): void {
-    this.tellLast({ mayExit: true });
+    this.#last?.send({ mayExit: true });
     for (const socket of this.#sockets) socket.destroy();
   }
 

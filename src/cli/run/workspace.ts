@@ -6,22 +6,20 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, constants, fstatSync, openSync, renameSync, writeFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
 import { diskSpace } from '../../base/io/disk-space.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
 import { isPrivate, leaveMeeting, type Seat } from './meeting.ts';
 import type { PlaceInJob } from './place.ts';
-import { isInside } from './plan.ts';
 
 /** What a job has made outside its workspace. */
 export interface Traces {
-  /** `made`: the uppermost folder that was created for it. */
-  readonly mounts: { readonly mountpoint: string; readonly made?: string | undefined }[];
+  readonly mounts: { readonly mountpoint: string }[];
   seat?: Seat;
 }
 
@@ -100,16 +98,16 @@ export function noteTraces(folder: string, traces: Traces): void {
   renameSync(join(folder, `${TRACES}.new`), join(folder, TRACES));
 }
 
-/** The processes of the job have ended. */
+/**
+ * The processes of the job have ended. Mount points stay: in a shared directory, their removal would take
+ * the mounts of other hosts and jobs away.
+ */
 export async function removeWorkspace(folder: string, { mounts, seat }: Traces): Promise<void> {
-  for (const { mountpoint, made } of mounts.toReversed()) {
+  for (const { mountpoint } of mounts.toReversed()) {
     const { mountpointOf, statusOfFuseMounts, unmount } = await import('../../fuse/control.ts');
     // A mount that works is that of another job.
     for (const there of await statusOfFuseMounts(mountpointOf(mountpoint))) {
       if (there.state === 'dead') unmount(there.mountpoint, { isLazy: true, isForced: false });
-    }
-    for (let path = mountpoint; made !== undefined && isInside(made, path); path = dirname(path)) {
-      await rmdir(path).catch(() => undefined);
     }
   }
   if (seat) await leaveMeeting(seat);

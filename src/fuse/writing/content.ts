@@ -107,6 +107,10 @@ export class Content {
     return this.#changedFrom < Infinity;
   }
 
+  get isUploading(): boolean {
+    return this.#upload !== undefined;
+  }
+
   get gainedBytes(): number {
     return this.sizeBytes - this.#storedBytes;
   }

@@ -18,7 +18,7 @@
  * emptied.
  *
  * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
- * names one: an open writer gets an error, at the latest from `close`.
+ * names one: an open writer gets an error, at the latest from `close`, unless the store has all its changes.
  */
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -34,6 +34,7 @@ import {
   processOf,
   type WrittenFile,
 } from '../kernel/processes.ts';
+import type { Ledger } from './ledger.ts';
 import { usualPauseMs } from './output-pauses.ts';
 import type { WrittenBytes } from './spool.ts';
 import { Turns } from './turns.ts';
@@ -42,6 +43,7 @@ export interface DraftParts extends ContentParts {
   /** Of the mount, as `mountinfo` has it. */
   readonly device: string | undefined;
   readonly logger: Logger;
+  readonly ledger: Ledger;
 }
 
 export interface DraftOwner {
@@ -121,6 +123,11 @@ export class Draft implements Attributes {
   /** It has a name, and bytes that the store lacks. */
   get hasChanges(): boolean {
     return this.content.isDirty && !this.isUnlinked;
+  }
+
+  /** As {@link hasChanges}, and also while they are on their way to the store. */
+  get isUnstored(): boolean {
+    return this.hasChanges || (this.content.isUploading && !this.isUnlinked);
   }
 
   get hasWriters(): boolean {
@@ -325,6 +332,7 @@ export class Draft implements Attributes {
       throw error;
     } finally {
       for (const author of authors) this.#authors.add(author);
+      this.#parts.ledger.note(this);
     }
   }
 

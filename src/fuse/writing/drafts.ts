@@ -58,8 +58,6 @@ export class Drafts implements DraftOwner {
   readonly #ended = new BoundedMap<number, Draft>(ENDED_MAX_COUNT);
   /** By path, the last upload. What the peers were asked before it is out of date. */
   readonly #uploads = new BoundedMap<string, Upload>(ENDED_MAX_COUNT);
-  /** The last paths whose changes were dropped, and that were not stored or deleted since. */
-  readonly #dropped = new BoundedMap<string, true>(ENDED_MAX_COUNT);
   /** By thread: its open is being repeated. */
   readonly #reopens = new Map<number, Reopen>();
   /** Of drafts and handles. Above the ids that earlier daemons have given out. */
@@ -198,7 +196,7 @@ export class Drafts implements DraftOwner {
     const written = draft?.content.wholeIds ?? [];
     await this.#parts.logs.remove(path, written, () => draft?.unlink(work) ?? work());
     this.#uploads.delete(path);
-    this.#dropped.delete(path);
+    this.#parts.ledger.deleted(path);
     // A repeated open may have made one of the old version meanwhile.
     const late = this.at(path);
     if (late?.isIdle === true) this.#named.delete(path);
@@ -272,8 +270,11 @@ export class Drafts implements DraftOwner {
     );
   }
 
-  dropped(): string[] {
-    return [...this.#dropped.keys()].slice(-SHOWN_MAX_COUNT);
+  /** The paths of output that is still open, and has changes that the store lacks. */
+  unsynced(): string[] {
+    return [...this.#named].flatMap(([path, { isOutput, hasWriters, isUnstored }]) =>
+      isOutput && hasWriters && isUnstored ? path : [],
+    );
   }
 
   /** The paths with changes that an unmount would drop, because some process still has the file open. */
@@ -300,7 +301,7 @@ export class Drafts implements DraftOwner {
 
   onStored(path: string): void {
     const draft = this.at(path);
-    this.#dropped.delete(path);
+    this.#parts.ledger.stored(path);
     if (draft) {
       const upload: Upload = { atMs: performance.now(), parentId: draft.parentId };
       this.#uploads.set(path, upload);
@@ -318,13 +319,14 @@ export class Drafts implements DraftOwner {
   }
 
   onSettled(draft: Draft): void {
+    if (this.#held.has(draft.id)) this.#parts.ledger.note(draft);
     const isEnded = this.#held.get(draft.id)?.count === 0 && draft.isIdle;
     const isNamed = !isEnded && !draft.isUnlinked && !draft.isLost;
     if (!isNamed && this.at(draft.path) === draft) this.#named.delete(draft.path);
     if (!isEnded) return;
     this.#held.delete(draft.id);
     this.#ended.set(draft.id, draft);
-    if (draft.hasChanges) this.#dropped.set(draft.path, true);
+    this.#parts.ledger.end(draft.id);
     void draft.drop();
   }
 
@@ -370,6 +372,7 @@ export class Drafts implements DraftOwner {
     this.#hold(draft, 1);
     this.endReopen(by.threadId);
     try {
+      this.#parts.ledger.note(draft);
       if ((flags & O_TRUNC) !== 0) await draft.resize(by, 0);
       if (request.isKilled) {
         await draft.closeUnused(handleId);

@@ -22,6 +22,7 @@ import {
 } from '../kernel/protocol.ts';
 import { STOP_MAX_MS } from '../settings.ts';
 import { DirectoryRenames } from './renames/directory-renames.ts';
+import type { WritingStatus } from '../settings.ts';
 import { DirectoryTimes } from './directory-times.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts, writes } from './drafts.ts';
@@ -35,12 +36,7 @@ import { Logs, type LogsParts } from './logs.ts';
 export interface Writing {
   readonly operations: Operations;
   readonly overlay: Overlay;
-  /** The paths of closed output that the store lacks. */
-  unstored(): string[];
-  /** The last paths whose changes were dropped. */
-  dropped(): string[];
-  /** The paths of open files whose changes an unmount would drop. */
-  unclosed(): string[];
+  status(): WritingStatus;
   /** After the unmount: resolves when nothing is left to store or to load. */
   settle(): Promise<void>;
   /** Stores output, and gives up the other open files. Resolves when the store has none of their parts. */
@@ -92,11 +88,17 @@ export function startWriting(
   const folder = new WrittenFolder(parts, { drafts, renames, times, locks });
   const reading = readingOperations({ ...parts, overlay: folder });
   const { spool } = parts;
-  const openDraftOf = ({ nodeId }: FuseRequest): Draft => {
+  const openDraftOf = ({ nodeId, opcode }: FuseRequest): Draft => {
     const draft = drafts.get(nodeId);
-    if (!draft) throw new RingloadError('conflict', 'a restart of the daemon has lost the file');
-    return draft;
+    if (draft) return draft;
+    if (opcode === OP.WRITE) parts.ledger.refuse(nodeId);
+    throw new RingloadError('conflict', 'a restart of the daemon has lost the file');
   };
+  /** An earlier daemon has stored all that this request asks for. */
+  const isStoredBefore = ({ nodeId, opcode }: FuseRequest): boolean =>
+    (opcode === OP.FLUSH || opcode === OP.FSYNC) &&
+    !drafts.get(nodeId) &&
+    parts.ledger.isStored(nodeId);
   /** For requests that name an open file. The deadline is left to the requests to peers. */
   const ofDraft =
     (
@@ -104,7 +106,7 @@ export function startWriting(
       otherwise: Operation | undefined,
     ): Operation =>
     (request, body) => {
-      if (!isOfDraft(request)) return otherwise?.(request, body);
+      if (!isOfDraft(request) || isStoredBefore(request)) return otherwise?.(request, body);
       request.deadlineMs = Infinity;
       return run(openDraftOf(request), request, body);
     };
@@ -247,9 +249,13 @@ export function startWriting(
   return {
     operations,
     overlay: folder,
-    unstored: () => [...new Set([...drafts.unstored(), ...orphans.unstored()])],
-    dropped: () => drafts.dropped(),
-    unclosed: () => drafts.unclosed(),
+    status: () => ({
+      unstored: [...new Set([...drafts.unstored(), ...orphans.unstored()])],
+      unsynced: drafts.unsynced(),
+      unclosed: drafts.unclosed(),
+      dropped: parts.ledger.lost('dropped'),
+      died: parts.ledger.lost('died'),
+    }),
     settle: async () => {
       await orphans.ended(() => true);
       await drafts.settle();
