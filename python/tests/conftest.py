@@ -4,9 +4,8 @@
 ``TEST_CONTROL`` changes the bucket ``scratch``, and ``TEST_FOLDER`` is a mounted directory.
 ``TEST_WEB`` is a directory in the mount of a web server.
 ``TEST_MORE_BUCKETS`` names the buckets that the cluster has for other tests.
+``TEST_LAX_IDENTITY`` is a key, and a certificate of the peers' CA that does not name the CA's key.
 """
-
-from __future__ import annotations
 
 import os
 import urllib.request

@@ -1,8 +1,7 @@
 """What programs do with the ``paths`` of a data set. It needs no peer: the listing is made up."""
 
-from __future__ import annotations
-
 import copy
+import errno
 import json
 import multiprocessing
 import pickle
@@ -18,7 +17,9 @@ from ringload.fs import RingloadFileSystem
 from ringload.torch import FileDataset, FileStream
 
 PEER = "http://127.0.0.1:1"
-Make = Callable[..., Any]
+#: Programs may still choose to fork, also beside the threads that other tests have left.
+pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+type Make = Callable[..., Any]
 
 #: Each line runs on a plain list too, and both must give the same.
 USES = [
@@ -96,7 +97,8 @@ def test_each_worker_gets_the_paths_as_they_are_at_its_start(make: Make) -> None
     assert in_worker(used, data, "0")[1] == names_of(5)[::-1]
     data.paths += ["x"]
     assert data.paths is paths
-    assert in_worker(used, data, "paths.pop()", start="spawn") == ("x", names_of(5)[::-1], 5)
+    for start in ("spawn", "forkserver"):
+        assert in_worker(used, data, "paths.pop()", start=start) == ("x", names_of(5)[::-1], 5)
     data.paths = given = ("s3://b/other",)
     assert (data.paths is given, len(data)) == (True, 1)
 
@@ -130,6 +132,35 @@ def test_workers_that_read_the_paths_copy_none(make: Make) -> None:
     assert in_worker(growth_by_reading, data, start="spawn") < 10 * count
     data.paths = names_of(count)
     assert in_worker(growth_by_reading, data) > 50 * count
+
+
+def own_bytes_and_ends(data: Any) -> tuple[int, list[str]]:
+    lines = Path("/proc/self/status").read_text().splitlines()
+    (kib,) = (int(line.split()[1]) for line in lines if line.startswith("RssAnon"))
+    return 1024 * kib, [data.paths[0], data.paths[-1]]
+
+
+@pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="needs Linux")
+def test_workers_of_the_forkserver_share_many_paths(make: Make) -> None:
+    count = 600_000
+    data, ends = make(count), ["s3://b/d/000000", "s3://b/d/599999"]
+    few_bytes, _ = in_worker(own_bytes_and_ends, make(), start="forkserver")
+    for _worker in range(2):
+        own_bytes, seen = in_worker(own_bytes_and_ends, data, start="forkserver")
+        assert seen == ends
+        assert own_bytes - few_bytes < 5 * count
+    assert pickle.loads(pickle.dumps(data)).paths == names_of(count)
+
+
+def test_many_paths_reach_a_worker_without_a_temporary_directory(
+    make: Make, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def full() -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr("ringload.packed_paths.SHARED_MIN_BYTES", 1)
+    monkeypatch.setattr("tempfile.TemporaryFile", full)
+    assert in_worker(used, make(), "0", start="forkserver") == (0, names_of(5), 5)
 
 
 def test_a_program_that_leaves_the_paths_alone_gets_no_list(make: Make) -> None:

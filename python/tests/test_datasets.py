@@ -1,7 +1,5 @@
 """The data sets by themselves, which needs no torch. ``torch_loaders.py`` has them in loaders."""
 
-from __future__ import annotations
-
 import json
 import pickle
 from itertools import islice

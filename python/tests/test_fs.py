@@ -1,7 +1,5 @@
 """The file system gives all of the data and one version of it, or raises."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import random
@@ -9,7 +7,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -252,7 +250,7 @@ def test_a_mounted_directory(fs: RingloadFileSystem, tmp_path: Path) -> None:
     (folder / "empty.txt").write_text("text")
     os.utime(folder / "empty.txt", (0, 1_700_000_000))
     root = f"file://{folder}"
-    assert fs.modified(f"{root}/empty.txt") == datetime.fromtimestamp(1_700_000_000, timezone.utc)
+    assert fs.modified(f"{root}/empty.txt") == datetime.fromtimestamp(1_700_000_000, UTC)
     assert fs.isdir(f"{root}/empty") and not fs.exists(f"{root}/empt")
     assert fs.isdir(f"file://{folder.parent}") and fs.isdir(f"file://{folder.parent.parent}")
     fs.get(root, f"{tmp_path}/copy", recursive=True)

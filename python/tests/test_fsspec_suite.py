@@ -1,7 +1,5 @@
 """fsspec's own tests of what a reading file system has, on a bucket and on a mounted directory."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

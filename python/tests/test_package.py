@@ -1,12 +1,10 @@
-from __future__ import annotations
-
 import os
 import pickle
 import random
 import socket
 import threading
 from collections.abc import Callable
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, HTTPSServer
 from pathlib import Path
 
 import fsspec
@@ -17,7 +15,7 @@ import ringload
 from ringload.batch import Wanted
 from ringload.peers import Peers
 
-Expected = Callable[[str], bytes]
+type Expected = Callable[[str], bytes]
 PATHS = [f"{BUCKET}/{name}" for name in small_names()]
 
 
@@ -181,6 +179,17 @@ def test_only_peers_of_a_known_authority_are_trusted(
     other = tmp_path / "authorities.pem"
     other.write_bytes(f"Größe: 1\r\n{file.read_text()}".encode("utf-16"))
     assert len(ringload.read_many(PATHS[:2], ca_file=other)) == 2
+
+
+def test_a_certificate_that_lacks_an_extension_is_refused_with_a_remedy(tmp_path: Path) -> None:
+    (tmp_path / "identity").write_text(os.environ["TEST_LAX_IDENTITY"])
+    with HTTPSServer(
+        ("127.0.0.1", 0), BaseHTTPRequestHandler, certfile=tmp_path / "identity"
+    ) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        with pytest.raises(ringload.RingloadError, match=r"Authority Key Identifier: issue it"):
+            ringload.read_many(PATHS[:2], peer=f"https://127.0.0.1:{server.server_port}")
+        server.shutdown()
 
 
 def test_the_rest_of_a_broken_answer_comes_from_another_peer(expected: Expected) -> None:

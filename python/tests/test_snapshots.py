@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import os
 import pickle
 import subprocess
@@ -172,6 +170,7 @@ def _until(check: Callable[[], object]) -> None:
         time.sleep(0.05)
 
 
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 def test_a_data_set_holds_its_snapshot(work: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(holds, "LEASE", "1d")
     monkeypatch.setattr(holds, "RENEW_S", 0.2)

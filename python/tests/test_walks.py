@@ -1,7 +1,5 @@
 """A walk through a snapshot takes pages that span its directories."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable, Iterator

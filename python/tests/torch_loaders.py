@@ -3,9 +3,6 @@
 ``tests/extended/python-torch.test.ts`` runs this file where torch is installed.
 """
 
-from __future__ import annotations
-
-import gc
 import hashlib
 import multiprocessing
 from collections.abc import Callable
@@ -22,7 +19,7 @@ from torchdata.stateful_dataloader import StatefulDataLoader
 import ringload
 from ringload.torch import FileDataset, FileStream
 
-Expected = Callable[[str], bytes]
+type Expected = Callable[[str], bytes]
 PATHS = [f"{BUCKET}/{name}" for name in small_names()]
 WORKERS = 3
 
@@ -58,11 +55,13 @@ def test_workers_give_every_file_once_in_an_order_of_the_seed(hashes: dict[str, 
     assert epoch(2) != first
 
 
-def test_workers_that_are_started_anew(hashes: dict[str, str]) -> None:
-    """As on macOS and Windows, and beside a GPU: the data set is sent to them."""
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+@pytest.mark.parametrize("start", ["fork", "spawn"])
+def test_workers_that_start_in_another_way(hashes: dict[str, str], start: str) -> None:
+    """The other tests have Python's default, which is ``forkserver`` on Linux."""
     stream = FileStream(PATHS, named)
     loader = DataLoader(
-        stream, batch_size=64, num_workers=2, collate_fn=list, multiprocessing_context="spawn"
+        stream, batch_size=64, num_workers=2, collate_fn=list, multiprocessing_context=start
     )
     assert dict(item for batch in loader for item in batch) == hashes
 
@@ -160,9 +159,6 @@ def test_a_missing_file_is_the_same_error_in_a_worker(workers: int) -> None:
     sets: list[Dataset[bytes]] = [FileDataset(paths), FileStream(paths)]
     for data in sets:
         with pytest.raises(FileNotFoundError, match="none") as caught:
-            # A worker that collects the loader before this one while it imports a module fails in
-            # Python 3.11 (KeyError in importlib).
-            gc.collect()
             list(DataLoader(data, num_workers=workers))
         assert isinstance(caught.value, ringload.RingloadError)
         assert caught.value.code in ("not_found", "ufs_not_found")

@@ -4,5 +4,6 @@ set -euo pipefail
 # shellcheck source=support/from-pypi.sh
 source "$(dirname "${BASH_SOURCE[0]}")/support/from-pypi.sh"
 
-from_pypi "$cache/alluxio-clients" alluxiofs alluxio
+# The last wheel of their dependency etcd3 does not say that it needs six.
+from_pypi "$cache/alluxio-clients" alluxiofs alluxio six
 quietly 'the clients of Alluxio' "$cache/alluxio-clients/bin/python" -c 'import alluxio, alluxiofs'

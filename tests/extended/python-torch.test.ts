@@ -1,7 +1,7 @@
 /**
  * Data sets of the Python package in PyTorch's own loaders, and the examples of
  * docs/guide/checkpoints.md.
- * `install-torch.sh` installs the package and PyTorch.
+ * `install-torch.sh` installs the package and PyTorch, and so does `install-newest-python.sh`.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -12,7 +12,13 @@ import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { writeCheckpoints } from './support/checkpoints.ts';
-import { openPythonStage, PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
+import {
+  NEWEST_HOME,
+  NO_NEWEST,
+  openPythonStage,
+  PACKAGE_HOME,
+  runPythonTests,
+} from './support/python-tests.ts';
 
 const libraries = join(PACKAGE_HOME, 'lib');
 const hasTorch =
@@ -31,7 +37,17 @@ requires(missing)(
   async (t) => {
     t.timeout(540_000);
     await using stage = await openPythonStage();
-    await runPythonTests(t, stage.env, 'torch_loaders.py');
+    await runPythonTests(t, stage.env, ['torch_loaders.py']);
+  },
+);
+
+requires(NO_NEWEST)(
+  'python package: all its tests, with PyTorch, on the newest Python',
+  async (t) => {
+    t.timeout(540_000);
+    await using stage = await openPythonStage();
+    const names = readdirSync('python/tests').filter((name) => name.endsWith('.py'));
+    await runPythonTests(t, { ...stage.env, TEST_MORE_BUCKETS: '' }, names, NEWEST_HOME);
   },
 );
 

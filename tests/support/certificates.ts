@@ -2,7 +2,7 @@
  * Certificates of a test's own authority, made with node:crypto alone: X.509 in the few bytes of
  * DER that TLS needs, signed with ECDSA over P-256.
  */
-import { generateKeyPairSync, type KeyObject, randomUUID, sign } from 'node:crypto';
+import { generateKeyPairSync, hash, type KeyObject, randomUUID, sign } from 'node:crypto';
 
 export interface CertificateRequest {
   /** What the certificate is for: DNS names, IPv4 addresses and `::1`. */
@@ -11,6 +11,8 @@ export interface CertificateRequest {
   readonly notBefore?: Date;
   /** Default: in a year. A peer warns of a certificate that ends soon. */
   readonly notAfter?: Date;
+  /** Node accepts such a certificate, and Python does not. */
+  readonly lacksAuthorityKeyId?: boolean;
 }
 
 /** Key and certificate as `tls.createServer` takes them. */
@@ -21,9 +23,14 @@ export interface Identity {
 
 const DAY_MS = 86_400_000;
 const COMMON_NAME = '2.5.4.3';
+const SUBJECT_KEY_ID = '2.5.29.14';
+const KEY_USAGE = '2.5.29.15';
+const AUTHORITY_KEY_ID = '2.5.29.35';
 const BASIC_CONSTRAINTS = '2.5.29.19';
 const ALTERNATIVE_NAMES = '2.5.29.17';
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
+/** A bit string with `keyCertSign` alone. */
+const SIGNS_CERTIFICATES = Buffer.from([0x03, 0x02, 0x02, 0x04]);
 
 export class CertificateAuthority {
   /** Another one for each: OpenSSL finds the issuer of a certificate by its name. */
@@ -33,12 +40,17 @@ export class CertificateAuthority {
   /** PEM, for NODE_EXTRA_CA_CERTS. */
   readonly cert = this.#certify(this.#keys.publicKey, this.#name, new Date(0), [
     extension(BASIC_CONSTRAINTS, sequence(boolean(true)), true),
+    extension(KEY_USAGE, SIGNS_CERTIFICATES, true),
+    extension(SUBJECT_KEY_ID, tlv(0x04, idOf(this.#keys.publicKey))),
   ]);
 
-  issue({ names, notBefore, notAfter }: CertificateRequest): Identity {
+  issue({ names, notBefore, notAfter, lacksAuthorityKeyId }: CertificateRequest): Identity {
     const keys = newKeys();
     const from = notBefore ?? new Date(Date.now() - DAY_MS);
     const extensions = [extension(ALTERNATIVE_NAMES, sequence(...names.map(alternativeName)))];
+    if (!lacksAuthorityKeyId) {
+      extensions.push(extension(AUTHORITY_KEY_ID, sequence(tlv(0x80, idOf(this.#keys.publicKey)))));
+    }
     return {
       key: keys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
       cert: this.#certify(keys.publicKey, names[0] ?? 'nobody', from, extensions, notAfter),
@@ -75,6 +87,10 @@ export class CertificateAuthority {
 
 function newKeys(): { publicKey: KeyObject; privateKey: KeyObject } {
   return generateKeyPairSync('ec', { namedCurve: 'P-256' });
+}
+
+function idOf(key: KeyObject): Buffer {
+  return hash('sha1', key.export({ type: 'spki', format: 'der' }), 'buffer');
 }
 
 function tlv(tag: number, ...contents: readonly Buffer[]): Buffer {

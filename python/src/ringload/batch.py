@@ -1,7 +1,5 @@
 """Reads many small files with few requests."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections import Counter, deque
@@ -29,11 +27,11 @@ ENVELOPE_BYTES = 64
 GROUP_MIN_COUNT = 16
 
 #: A file as the request names it.
-File = str | dict[str, object]
+type File = str | dict[str, object]
 #: A path, or a path with the offset and the length of a part of it, in bytes.
-Wanted = str | tuple[str, int, int | None]
+type Wanted = str | tuple[str, int, int | None]
 #: The head of a frame, and the bytes of its file or the error why there are none.
-Frame = tuple[bytes, bytes | RingloadError]
+type Frame = tuple[bytes, bytes | RingloadError]
 
 
 @overload

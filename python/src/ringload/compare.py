@@ -1,7 +1,5 @@
 """The files that differ between two snapshots. See docs/guide/reproduce.md."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What can go wrong. Every error is an ``OSError`` and has the code that the peer gave."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

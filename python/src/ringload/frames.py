@@ -1,7 +1,5 @@
 """Reads the frames of ``POST /v1/files/batch``: see docs/reference/semantics/python.md."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Iterator

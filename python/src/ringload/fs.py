@@ -7,13 +7,11 @@ fsspec's own ``walk``, ``find``, ``exists``, ``isdir``, ``isfile`` and ``expand_
 error for "there is no such file". Those here do so only for a file that is missing.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from base64 import urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from glob import has_magic
 from typing import Any
 from urllib.parse import quote
@@ -97,7 +95,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def modified(self, path: str) -> datetime:
         """When a file was changed. The beginning of 1970 if its store does not say."""
-        return datetime.fromtimestamp(self._file_info(path)["mtime"], timezone.utc)
+        return datetime.fromtimestamp(self._file_info(path)["mtime"], UTC)
 
     def ukey(self, path: str) -> str:
         """Changes with the content."""

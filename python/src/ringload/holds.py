@@ -5,8 +5,6 @@ reads the snapshot is left: no data set, no open file, and no read for a minute.
 unpickled copy renews the hold of its origin, so that the workers of a loader add no holders.
 """
 
-from __future__ import annotations
-
 import atexit
 import logging
 import os

@@ -1,12 +1,10 @@
 """Loads, waiting for them, and schedules that repeat them."""
 
-from __future__ import annotations
-
 import os
 import time
 import warnings
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from ringload.errors import LoadError, RingloadError, printable
@@ -293,9 +291,7 @@ class Schedule:
         self.paused: bool = status.get("paused", False)
         at_ms = status.get("lastSuccessAtMs")
         #: The end of the last run that succeeded; None before the first.
-        self.last_success = (
-            None if at_ms is None else datetime.fromtimestamp(at_ms / 1000, timezone.utc)
-        )
+        self.last_success = None if at_ms is None else datetime.fromtimestamp(at_ms / 1000, UTC)
         self._peers = peers
 
     def end(self) -> bool:

@@ -4,8 +4,6 @@ The peers decide where a listing comes from: the under store, or the cached name
 unreachable and they are complete. Paths are those of :func:`ringload.paths.short_path`.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -15,9 +13,9 @@ from ringload.paths import full_path, short_path
 from ringload.peers import Peers
 
 #: A file or directory as fsspec describes it.
-Info = dict[str, Any]
+type Info = dict[str, Any]
 #: Gets each page as the peer has sent it.
-OnPage = Callable[[dict[str, Any]], None]
+type OnPage = Callable[[dict[str, Any]], None]
 
 #: Sorts behind every other character.
 LAST = "\U0010ffff"

@@ -1,7 +1,5 @@
 """Lock files: the names and versions of a snapshot's files. See docs/reference/lock-file.md."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Names of files: ``s3://bucket/key``, or ``bucket/key`` as fsspec and S3 clients have it."""
 
-from __future__ import annotations
-
 import re
 
 _SNAPSHOT = re.compile(r"/\.snapshot/(\d{1,15}-[0-9a-f]{12})(?=/|$)")

@@ -1,7 +1,5 @@
 """Waits for a store or a peer that asks to slow down."""
 
-from __future__ import annotations
-
 import random
 import time
 

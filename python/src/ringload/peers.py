@@ -1,7 +1,5 @@
 """Calls of the REST API, sent to any peer of the cluster that answers."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -390,7 +388,7 @@ def _refusal(peer: str, response: urllib3.BaseHTTPResponse) -> RingloadError:
         error = error_of(problem["code"], problem["detail"])
         error.is_renaming = "isRenaming" in problem.get("details", ())
         return error
-    except (ValueError, KeyError, TypeError, urllib3.exceptions.HTTPError):
+    except ValueError, KeyError, TypeError, urllib3.exceptions.HTTPError:
         # The page of a proxy.
         code = "payload_too_large" if response.status == 413 else "peer_unreachable"
         return error_of(code, f"{peer} answered {response.status}")

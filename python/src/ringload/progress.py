@@ -1,7 +1,5 @@
 """A bar for a load, on one line of a terminal or of a notebook's output."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Mapping

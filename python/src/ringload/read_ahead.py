@@ -1,7 +1,5 @@
 """The cache of an open file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from fsspec.caching import BaseCache

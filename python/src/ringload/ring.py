@@ -4,8 +4,6 @@ docs/design/architecture.md describes it.
 The tests compare it with the tables of the peers' own tests.
 """
 
-from __future__ import annotations
-
 import struct
 from bisect import bisect_left
 from collections import Counter

@@ -6,8 +6,6 @@ process counts as a worker. It reads the packed copy, which is renewed before a 
 the list has changed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Which files a process of distributed training reads, and in which order."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from collections.abc import Sequence

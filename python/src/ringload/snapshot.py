@@ -3,12 +3,10 @@
 See docs/guide/snapshots.md.
 """
 
-from __future__ import annotations
-
 import os
 import warnings
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from ringload.holds import release_unused
@@ -28,7 +26,7 @@ class Snapshot:
         #: The read-only path that shows exactly the files of this snapshot.
         self.path: str = status["path"]
         self.current: bool = status["current"]
-        self.created = datetime.fromtimestamp(status["createdAtMs"] / 1000, timezone.utc)
+        self.created = datetime.fromtimestamp(status["createdAtMs"] / 1000, UTC)
         self.file_count: int = status["fileCount"]
         self.bytes: int = status["bytes"]
         self.holders: list[str] = [each["name"] for each in status["holders"]]

@@ -1,7 +1,5 @@
 """Certificates of ``https`` peers."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl
@@ -11,6 +9,8 @@ from pathlib import Path
 UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
 #: X509_V_ERR_…: signed by itself, by a root that is not trusted, or by an issuer not found.
 UNKNOWN_AUTHORITY = frozenset({18, 19, 20, 21})
+#: X509_V_ERR_…: an extension is missing or wrong. Python checks these more strictly than Node.
+AGAINST_RFC_5280 = frozenset(range(79, 94))
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 
 
@@ -38,6 +38,11 @@ def reason_of(error: Exception) -> str | None:
     if isinstance(cause, ssl.SSLCertVerificationError):
         if cause.verify_code in UNKNOWN_AUTHORITY:
             return "certificate from an unknown CA: name its file as ca_file"
+        if cause.verify_code in AGAINST_RFC_5280:
+            return (
+                f"certificate refused: {cause.verify_message}: "
+                "issue it again with the extensions in docs/operate/security.md#tls"
+            )
         return f"certificate refused: {cause.verify_message}"
     if isinstance(cause, ssl.SSLError) and cause.reason == "WRONG_VERSION_NUMBER":
         return "no TLS at this port: use http://"

@@ -4,14 +4,15 @@ Without ``torch`` they are a plain sequence and a plain iterable, for any other 
 A data set holds the snapshots that its paths are in, for as long as it exists.
 """
 
-from __future__ import annotations
+# Workers need no fsspec. From Python 3.15 on, they start without importing it.
+__lazy_modules__ = ["ringload.fs"]
 
 import hashlib
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 from ringload.batch import batches, read_many
 from ringload.errors import NotFoundError, printable
@@ -25,15 +26,14 @@ from ringload.shares import share_of
 
 HAS_TORCH = find_spec("torch") is not None
 
-Item = TypeVar("Item")
-Transform = Callable[[str, bytes], Item]
+type Transform[Item] = Callable[[str, bytes], Item]
 
 if TYPE_CHECKING or HAS_TORCH:
     import torch
     from torch.utils.data import Dataset, IterableDataset, get_worker_info
 else:
 
-    class Dataset(Generic[Item]):
+    class Dataset[Item]:
         pass
 
     IterableDataset = Dataset
@@ -75,7 +75,7 @@ class _WithPaths:
         return paths.to_read() if isinstance(paths, SharedPaths) else self.paths
 
 
-class FileDataset(_WithPaths, Dataset[Item], Generic[Item]):
+class FileDataset[Item](_WithPaths, Dataset[Item]):
     """Files by index, for samplers. A ``DataLoader`` reads each batch with one request.
 
     :param paths: files, or one directory, which stands for all files below it in order of name
@@ -114,7 +114,7 @@ class FileDataset(_WithPaths, Dataset[Item], Generic[Item]):
         return [self.transform(path, data) for path, data in zip(paths, found, strict=True)]
 
 
-class FileStream(_WithPaths, IterableDataset[Item], Generic[Item]):
+class FileStream[Item](_WithPaths, IterableDataset[Item]):
     """Files one after another, each once an epoch: shuffled, and split by rank and worker.
 
     All ranks get the same number of files, as distributed training needs it: the first files of the

@@ -6,8 +6,6 @@ directories and short walks fetch none. Nothing reports changes here, so a page 
 as long as a mount may take to show one.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_right
 from dataclasses import dataclass

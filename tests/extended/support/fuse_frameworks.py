@@ -47,19 +47,23 @@ def make(data):
     datasets.Dataset(table).save_to_disk(f"{data}/arrow")
 
 
+class Samples:
+    def __init__(self, data):
+        self.data = data
+
+    def __len__(self):
+        return SAMPLE_COUNT
+
+    def __getitem__(self, number):
+        return numpy.load(f"{self.data}/samples/{number}.npy")
+
+
 def run_lightning(data, here, there):
     import lightning
     import torch
     from lightning.pytorch.callbacks import ModelCheckpoint
     from lightning.pytorch.loggers import CSVLogger, TensorBoardLogger
     from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
-
-    class Samples(torch.utils.data.Dataset):
-        def __len__(self):
-            return SAMPLE_COUNT
-
-        def __getitem__(self, number):
-            return numpy.load(f"{data}/samples/{number}.npy")
 
     class Model(lightning.LightningModule):
         def __init__(self):
@@ -85,7 +89,7 @@ def run_lightning(data, here, there):
             log_every_n_steps=1,
             enable_progress_bar=False,
         )
-        loader = torch.utils.data.DataLoader(Samples(), 32, shuffle=True, num_workers=2)
+        loader = torch.utils.data.DataLoader(Samples(data), 32, shuffle=True, num_workers=2)
         trainer.fit(model := Model(), loader, ckpt_path=resumed)
         return digest([model.layer.weight.detach().numpy().tobytes()])
 

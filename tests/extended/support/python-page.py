@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 
 def install_httpfs():
@@ -30,7 +31,9 @@ def main(page, address):
             if "torch" in code and importlib.util.find_spec("torch") is None:
                 print(json.dumps({"heading": heading, "skipped": "torch is not installed"}))
                 continue
-            done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+            # A file, because the workers of a loader import it again.
+            Path("example.py").write_text(code)
+            done = subprocess.run([sys.executable, "example.py"], capture_output=True, text=True)
             error = done.stderr.strip().splitlines()[-1:] if done.returncode else []
             print(json.dumps({"heading": heading, "error": " ".join(error)}), flush=True)
 

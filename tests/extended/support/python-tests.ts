@@ -4,6 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -25,6 +26,11 @@ import { KEY_ID, SECRET } from './client-environment.ts';
 
 /** What `install-python-package.sh` makes. */
 export const PACKAGE_HOME = resolve('.cache/python-package');
+/** What `install-newest-python.sh` makes. */
+export const NEWEST_HOME = resolve('.cache/newest-python');
+export const NO_NEWEST = existsSync(NEWEST_HOME)
+  ? undefined
+  : 'run tests/extended/install-newest-python.sh';
 
 const BUCKET = 'origin';
 const TOKEN = 'of-the-trainer';
@@ -158,6 +164,7 @@ async function startParts(own: Own, more: Additions) {
       ],
     }),
   );
+  const lax = certificates.authority.issue({ names: ['127.0.0.1'], lacksAuthorityKeyId: true });
   const env = {
     RINGLOAD_PEER: cluster.peers.map(({ restPort }) => `https://127.0.0.1:${restPort}`).join(),
     RINGLOAD_CA_FILE: certificates.caFile,
@@ -167,21 +174,26 @@ async function startParts(own: Own, more: Additions) {
     TEST_FOLDER: mounted,
     TEST_WEB: web.root,
     TEST_GUEST_TOKEN: GUEST_TOKEN,
+    TEST_LAX_IDENTITY: lax.key + lax.cert,
   };
   return { cluster, env };
 }
 
-/** @param paths files and folders below `python/tests` */
+/**
+ * @param paths files and folders below `python/tests`
+ * @param home the environment that has the package
+ */
 export async function runPythonTests(
   t: ExecutionContext,
   env: NodeJS.ProcessEnv,
-  ...paths: string[]
+  paths: readonly string[],
+  home = PACKAGE_HOME,
 ): Promise<void> {
   const options = ['-q', '--color=no', '--tb=short', '-p', 'no:cacheprovider', '--durations=5'];
   if (!IS_CAMPAIGN) options.push('-m', 'not campaign');
   const files = paths.map((path) => resolve('python/tests', path));
   const { stdout } = await promisify(execFile)(
-    join(PACKAGE_HOME, 'bin/python'),
+    join(home, 'bin/python'),
     ['-m', 'pytest', ...options, ...files],
     {
       env: cleanEnvironment(env),

@@ -31,6 +31,6 @@ requires(missing ?? MISSING)(
   'python package: loads, batches, file system and data sets',
   async (t) => {
     t.timeout(540_000);
-    await runPythonTests(t, { ...stage.env, TEST_MORE_BUCKETS: weed.bucket }, '.');
+    await runPythonTests(t, { ...stage.env, TEST_MORE_BUCKETS: weed.bucket }, ['.']);
   },
 );
