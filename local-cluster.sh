@@ -153,10 +153,9 @@ quietly() {
 }
 
 prepare() {
-  command -v node >/dev/null || fail 'node is not installed: Ringload needs Node 20.19 or newer'
-  node -e 'const [a, b] = process.versions.node.split(".").map(Number);
-    process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
-    fail "Node $(node --version) is too old: Ringload needs 20.19 or newer"
+  command -v node >/dev/null || fail 'node is not installed: Ringload needs Node 26 or newer'
+  node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' ||
+    fail "Node $(node --version) is too old: Ringload needs 26 or newer"
   # If node_modules is a link, it belongs to another directory: it is used but never changed.
   if [ ! -L node_modules ] && { [ ! -e node_modules/.package-lock.json ] ||
     [ package-lock.json -nt node_modules/.package-lock.json ]; }; then

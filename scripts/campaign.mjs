@@ -119,9 +119,14 @@ const OTHER_PROGRAMS = {
   'a folder on other kernels': { seconds: 240, programs: ['kernels'], files: ['fuse-guests'] },
   Hadoop: { seconds: 90, programs: ['hadoop'], files: ['hadoop'] },
   PyTorch: {
-    seconds: 300,
-    programs: ['python-readers', 'torch', 'seaweedfs'],
+    seconds: 400,
+    programs: ['python-readers', 'torch', 'newest-python', 'seaweedfs'],
     files: ['python-torch'],
+  },
+  'from each way to install to an epoch of PyTorch': {
+    seconds: 300,
+    programs: ['newest-python', 'minio', 'fuse'],
+    files: ['installed-training'],
   },
   'what operators install': {
     seconds: 300,

@@ -13,7 +13,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { npm, npmPack, run, succeeds, writeTarball } from './release/tools.mjs';
+import { installPythonTools, npm, npmPack, run, succeeds, writeTarball } from './release/tools.mjs';
 import { fillTree } from './release/tree.mjs';
 import { removeOtherBuilds, wheelPacker } from './release/wheel.mjs';
 
@@ -95,7 +95,8 @@ function buildRelease({ work, source }) {
 function compile(build) {
   const { work, source } = build;
   const { version } = JSON.parse(fs.readFileSync(join(source, 'package.json')));
-  return { ...build, version, npmPackage: npmPack('.', work, source) };
+  const tools = installPythonTools(join(work, 'venv'), source);
+  return { ...build, version, tools, npmPackage: npmPack('.', work, source) };
 }
 
 /** @returns a tarball and a wheel for each CPU type */

@@ -7,16 +7,16 @@ import * as fs from 'node:fs';
 import { join, resolve } from 'node:path';
 import { npmPack, unpack } from './release/tools.mjs';
 
-/** With long-term support until April 2028. */
-export const NODE_VERSION = '24.24.0';
+/** With long-term support until April 2029. */
+export const NODE_VERSION = '26.15.1';
 /**
  * From `npm view node-linux-ARCH@VERSION dist.integrity`. If these packages were in the lock file, each
  * `npm ci` would install one, and npm's scripts would run on it.
  */
 const INTEGRITY = {
-  x64: 'sha512-xYN4A7XAcYxmqIBttSk7fqc+bJzsZoID7vOkRt0Q15P21Sjc9NdoOQWk94YYs8LQNaCUhN7P0Kz0quC7Q6+/TA==',
+  x64: 'sha512-82fwYN3CqtVzekJVN9X42nvUc15qwR7kfgT0+njmxH/edUbwyqicOE+8pZ0CMxFqb1lZRi6kUjpoN7JQ5fkmLQ==',
   arm64:
-    'sha512-pxQg6NSyNSbDkc/kp1M+AiVWL5piml+GwA7qVlho/cwdJ/7EHbxWGlyM4rnaDtsSN6opRIRQb3mt0tzoslDotQ==',
+    'sha512-NK7EaNKQmgpHGI3bk48eZsXdgLUlg5Bj3kFw0xZqdDcNnZqlIZzcmUeR9NmMTIanFSIpVzrcTi9zOzfdFoyxFQ==',
 };
 
 /** Writes `bin/node` and `LICENSE` into the folder. */

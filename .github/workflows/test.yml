@@ -10,14 +10,14 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    strategy:
-      matrix:
-        node: [20, 24]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: npm cit
       - run: npm run check
       - run: npm run test:package
@@ -26,7 +26,7 @@ jobs:
     timeout-minutes: 100
     container:
       # The installers of tests/extended need root on Debian.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests mount FUSE and loop devices, make namespaces, and keep disk images in /dev/shm.
       # --init reaps the daemons that they kill.
       options: --privileged --init --shm-size 2g
@@ -37,6 +37,9 @@ jobs:
           fetch-depth: 0
       - name: Let root use the checkout, which belongs to the runner's user
         run: chown --recursive root:root "$GITHUB_WORKSPACE" "$HOME"
-      - name: Install what the installers take for granted
-        run: apt-get update && apt-get install --yes --no-install-recommends python3-venv python3-pip
-      - run: .ci/run
+      # The installers need a `python3`, and Debian's is too old for the tests that install the package.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: python
+          create-args: --channel conda-forge python=3.14 pip
+      - run: micromamba run --name python .ci/run

@@ -20,6 +20,20 @@ export function succeeds(command, words) {
   return spawnSync(command, words, { stdio: 'ignore' }).status === 0;
 }
 
+/** Installs the tools of `requirements.txt` into a new environment. @returns the folder of its commands */
+export function installPythonTools(folder, source) {
+  const python = join(folder, 'bin/python');
+  // Installing pip takes seconds, so that of the system is used if there is one.
+  run('python3', ['-m', 'venv', '--without-pip', '--system-site-packages', folder]);
+  if (!succeeds(python, ['-c', 'import pip'])) run('python3', ['-m', 'venv', folder]);
+  run(python, [
+    ...['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '--no-compile'],
+    ...['--no-deps', '--only-binary', ':all:', '--ignore-installed'],
+    ...['--requirement', join(source, 'scripts/release/requirements.txt')],
+  ]);
+  return dirname(python);
+}
+
 export function npm(words, cwd) {
   return run('npm', [...words, '--loglevel=error', '--prefer-offline'], { cwd });
 }

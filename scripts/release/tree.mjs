@@ -1,7 +1,7 @@
 /**
  * The program with a Node of its own, as the tarball, the wheel and the container image carry it:
  *
- *     bin/ringload   libexec/node   lib/node_modules/ringload   share/ringload   LICENSES.txt
+ *     bin/ringload   libexec/{node,libatomic.so.1}   lib/node_modules/ringload   share/ringload   LICENSES.txt
  *
  * Nothing in it is compiled or run here, so any host can fill it for any CPU type.
  */
@@ -9,14 +9,20 @@ import * as fs from 'node:fs';
 import { join, relative } from 'node:path';
 import { licencesOf } from '../licences.mjs';
 import { NODE_VERSION, unpackNode } from '../wheel-node.mjs';
-import { filesBelow, npm, unpack } from './tools.mjs';
+import { filesBelow, npm, run, unpack } from './tools.mjs';
 
 const LAUNCHER = `#!/bin/sh
 tree=$(dirname "$(dirname "$(readlink -f "$0")")")
 exec "$tree/libexec/node" "$tree/lib/node_modules/ringload/dist/cli/main.js" "$@"
 `;
 
-export function fillTree(tree, arch, { work, source, npmPackage }) {
+/**
+ * Node needs this library, which many hosts lack. No package of npm or PyPI offers it, so the files are in
+ * the repository. `tests/extended/release.test.ts` compares them with conda-forge's.
+ */
+const LIBATOMIC = 'scripts/release/libatomic';
+
+export function fillTree(tree, arch, { work, source, npmPackage, tools }) {
   for (const name of ['bin', 'libexec']) fs.mkdirSync(join(tree, name), { recursive: true });
   fs.writeFileSync(join(tree, 'bin/ringload'), LAUNCHER, { mode: 0o755 });
   fs.cpSync(join(source, 'deploy'), join(tree, 'share/ringload'), { recursive: true });
@@ -24,11 +30,14 @@ export function fillTree(tree, arch, { work, source, npmPackage }) {
   const node = fs.mkdtempSync(join(work, 'node-'));
   unpackNode(arch, node);
   fs.renameSync(join(node, 'bin/node'), join(tree, 'libexec/node'));
+  fs.cpSync(join(source, LIBATOMIC, arch, 'libatomic.so.1'), join(tree, 'libexec/libatomic.so.1'));
+  // Not LD_LIBRARY_PATH, which the programs of `ringload run` would inherit.
+  run(join(tools, 'patchelf'), ['--set-rpath', '$ORIGIN', join(tree, 'libexec/node')]);
 
   const modules = join(tree, 'lib/node_modules');
   installDependencies(modules, arch, { work, source });
   unpack(npmPackage, join(modules, 'ringload'));
-  fs.writeFileSync(join(tree, 'LICENSES.txt'), allLicences(modules, node));
+  fs.writeFileSync(join(tree, 'LICENSES.txt'), allLicences(modules, node, source));
 }
 
 /** Installs the packages that are not bundled, in the versions of the lock file. */
@@ -63,12 +72,13 @@ function isNeeded(name, arch) {
   return new RegExp(`linux[-_]${arch}(?:-gnu)?/(?!.*musl)[^/]*$`).test(name);
 }
 
-function allLicences(modules, node) {
+function allLicences(modules, node, source) {
   const packages = filesBelow(modules)
     .map((path) => /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\/package\.json$/.exec(path)?.[1])
     .filter((folder) => folder !== undefined);
   return [
     `Node.js ${NODE_VERSION}\n\n${fs.readFileSync(join(node, 'LICENSE'), 'utf8')}`,
+    fs.readFileSync(join(source, LIBATOMIC, 'LICENSE'), 'utf8'),
     licencesOf(packages),
     // They are compiled into `classic-level`.
     ...filesBelow(join(modules, 'classic-level/deps')).map(

@@ -4,7 +4,7 @@
  */
 import * as fs from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { filesBelow, run, succeeds } from './tools.mjs';
+import { filesBelow, run } from './tools.mjs';
 
 /** Ringload's own, and then those of Node, its libraries, the packages and the console's font. */
 const LICENCES = [
@@ -14,6 +14,7 @@ const LICENCES = [
   'BSD-2-Clause',
   'BSD-3-Clause',
   'CC0-1.0',
+  'GPL-3.0-or-later WITH GCC-exception-3.1',
   'ISC',
   'MIT',
   'OFL-1.1',
@@ -22,14 +23,9 @@ const LICENCES = [
 ].join(' AND ');
 
 /** @returns a function that moves a tree into a wheel, and returns the file */
-export function wheelPacker({ work, source, timeS }, versionSuffix) {
+export function wheelPacker({ work, source, timeS, tools }, versionSuffix) {
   const options = { cwd: join(source, 'python'), env: { SOURCE_DATE_EPOCH: String(timeS) } };
-  const program = createEnvironment(join(work, 'venv'));
-  const python = (...words) => run(program, ['-m', ...words], options);
-  python(
-    ...['pip', 'install', '--quiet', '--disable-pip-version-check', '--no-compile', '--no-deps'],
-    ...['--ignore-installed', '--requirement', join(source, 'scripts/release/requirements.txt')],
-  );
+  const python = (...words) => run(join(tools, 'python'), ['-m', ...words], options);
   const clients = join(work, 'client');
   python('flit_core.wheel', '--outdir', clients);
   const [client] = fs.readdirSync(clients);
@@ -66,14 +62,6 @@ export function removeOtherBuilds(wheel) {
   }
 }
 
-/** It uses the system's pip if there is one, since installing pip takes seconds. @returns its Python */
-function createEnvironment(folder) {
-  const program = join(folder, 'bin/python');
-  run('python3', ['-m', 'venv', '--without-pip', '--system-site-packages', folder]);
-  if (!succeeds(program, ['-c', 'import pip'])) run('python3', ['-m', 'venv', folder]);
-  return program;
-}
-
 function editMetadata(info, { version, tag }) {
   const edit = (name, pattern, text) => {
     const file = join(info, name);
@@ -92,7 +80,7 @@ function editMetadata(info, { version, tag }) {
 
 /** The newest version of glibc that any compiled file names, for the platform tag of PEP 600. */
 function glibcMinorOf(tree) {
-  const compiled = filesBelow(tree).filter((path) => /(?:\.node|\/libexec\/node)$/.test(path));
+  const compiled = filesBelow(tree).filter((path) => /(?:\.node|\/libexec\/[^/]+)$/.test(path));
   const minors = compiled.flatMap((path) =>
     [...fs.readFileSync(path, 'latin1').matchAll(/\0GLIBC_2\.(\d+)/g)].map(([, minor]) => minor),
   );

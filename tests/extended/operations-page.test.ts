@@ -40,7 +40,9 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
   ]);
   await hosts.run('workstation', `cat >train.py <<'END'${TRAIN}END`, { cwd: CHECKOUT });
   // pip on these hosts reaches no registry, and the command needs no other Python package.
-  await hosts.run('workstation', 'export PIP_NO_DEPS=1; rm -f ringload-*.whl', { cwd: CHECKOUT });
+  await hosts.run('workstation', 'export PIP_NO_DEPS=1; rm -f ringload-*.{whl,tar.gz}', {
+    cwd: CHECKOUT,
+  });
 
   const pages = await Promise.all(PAGES.map((page) => readFile(page, 'utf8')));
   const blocks = pages.flatMap((page) => pageBlocks(page));
@@ -69,9 +71,12 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
     }
     t.log(`${((performance.now() - startMs) / 1000).toFixed(1)} s: ${heading}, ${place}`);
   }
-  // The upgrade has built a second wheel with the same number, and pip has installed it.
-  const wheel = await hosts.run('workstation', 'ls ringload-*.whl', { cwd: CHECKOUT });
-  const installed = await hosts.run('node1', '/opt/ringload/bin/pip show ringload');
-  t.is(/^Version: (.*)$/m.exec(installed)?.[1], wheel.split('-')[1]);
+  // The upgrade has built a second tarball, whose files have the time of that build.
+  const listed = 'tar -tvf ringload-*.tar.gz --utc --full-time --wildcards "*/bin/ringload"';
+  const builtAt = await hosts.run(
+    'node1',
+    'date --utc --reference /opt/ringload/bin/ringload "+%F %T"',
+  );
+  t.true((await hosts.run('workstation', listed, { cwd: CHECKOUT })).includes(builtAt.trim()));
   t.true(store.totals().sentBytes >= FILE_COUNT * 100 * KIB);
 });

@@ -77,8 +77,12 @@ for (const [cpu, elfMachine] of Object.entries(PROCESSORS)) {
       diff -r ${tree}/share ${cpu}/share
       tar -xf files/${PACKAGE}; diff -r package ${tree}/lib/node_modules/ringload`);
     const names = await readdir(at(tree, 'lib'), { recursive: true });
-    const compiled = ['../libexec/node', ...names.filter((name) => name.endsWith('.node'))];
-    t.is(compiled.length, 4);
+    const compiled = [
+      '../libexec/node',
+      '../libexec/libatomic.so.1',
+      ...names.filter((name) => name.endsWith('.node')),
+    ];
+    t.is(compiled.length, 5);
     for (const name of compiled) {
       t.is((await readFile(at(tree, 'lib', name))).readUInt16LE(18), elfMachine, name);
     }
@@ -114,6 +118,13 @@ withTools(
   },
 );
 
+withTools("release: libatomic is that of conda-forge's libgcc", async (t) => {
+  for (const cpu of Object.keys(PROCESSORS)) {
+    const original = `${TOOLS}/libgcc-${cpu}/lib/libatomic.so.1`;
+    await t.notThrowsAsync(sh(`cmp "${original}" ${treeOf(cpu)}/libexec/libatomic.so.1 >&2`));
+  }
+});
+
 withTools('release: helm renders the chart, and lists it in an index', async (t) => {
   await sh(`helm lint --strict files/${CHART} >&2`);
   t.regex(await sh(`helm template ringload files/${CHART}`), new RegExp(`/version: "${version}"`));
@@ -144,6 +155,6 @@ requires(missingGuest('arm64'))('release: the files for arm64 load, serve and mo
     cp -a ${treeOf('aarch64')} "$ROOT/tarball"; cp -a aarch64/ringload_program "$ROOT/wheel"`;
   const { seen, log } = await runGuest('arm64', { fill, settings: 'STORY=release' });
   const hash = createHash('md5').update(model).digest('hex');
-  const expected = { host: '6.12 16', node: 'v24', load: 'SUCCEEDED', serve: hash, mount: hash };
+  const expected = { host: '6.12 16', node: 'v26', load: 'SUCCEEDED', serve: hash, mount: hash };
   t.deepEqual(seen, expected, log);
 });

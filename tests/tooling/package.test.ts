@@ -2,50 +2,33 @@
  * The package as people install it: from a file that `npm pack` made, from a git URL, and as a wheel. The
  * command is then used in a folder outside the checkout. The git URL gives what is committed.
  */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { link, mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import test from 'ava';
 import { NO_FUSE } from '../fuse/folder.ts';
 import { inCampaign } from '../support/campaign.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { freePort } from '../support/free-port.ts';
+import {
+  buildWheelInto,
+  CHECKOUT,
+  lastCommit,
+  npmInstall,
+  packInto,
+  run,
+} from '../support/installing.ts';
 import { PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 
-const CHECKOUT = process.cwd();
 const FOLDER = 'datasets/labels';
 const FILE = `${FOLDER}/0007.json`;
 
-/** What npm tells the scripts that it runs is about the checkout, not about the new folder. */
-const NPM_ENVIRONMENT = Object.fromEntries(
-  Object.entries(process.env).filter(
-    ([name]) => !/^(?:npm_(?!config_)|npm_config_local_prefix|INIT_CWD)/.test(name),
-  ),
-);
-
-/** Resolves with stdout, each byte a character. @throws with the output when the command fails. */
-async function run(
-  command: string,
-  args: readonly string[],
-  options: { readonly cwd: string; readonly env?: NodeJS.ProcessEnv },
-): Promise<string> {
-  const { stdout } = await promisify(execFile)(command, args, { ...options, encoding: 'latin1' });
-  return stdout;
-}
-
 inCampaign('package: a packed file installs a command that works', async (t) => {
   await using folder = await tempFolder('package');
-  const packed = await run('npm', ['pack', '--pack-destination', folder.path], {
-    cwd: CHECKOUT,
-    env: NPM_ENVIRONMENT,
-  });
-  const file = packed.trimEnd().split('\n').at(-1)!;
-  const home = await install(folder.path, join(folder.path, file));
+  const home = await npmInstall(folder.path, await packInto(folder.path));
   t.deepEqual(await missingPages(home), []);
   t.deepEqual(
     (await readdir(home)).filter((name) => !PACKAGED.has(name)),
@@ -67,99 +50,117 @@ inCampaign('package: a packed file installs a command that works', async (t) => 
 // npm packs a clone, and installs that file as above.
 inCampaign('package: a git URL installs a command that works', async (t) => {
   await using folder = await tempFolder('package');
-  const commit = await run('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT });
-  await install(folder.path, `git+file://${CHECKOUT}#${commit.trim()}`);
+  await npmInstall(folder.path, `git+file://${CHECKOUT}#${await lastCommit()}`);
   const { loaded, stored } = await loadAndRead(folder.path);
   t.true(loaded === stored);
   t.true(loaded.length > 0);
 });
 
-test.serial('package: the wheel and the tarball work on a host without Node', async (t) => {
-  await using folder = await tempFolder('package');
-  const { version: number } = JSON.parse(await readFile('package.json', 'utf8')) as {
-    version: string;
-  };
-  const here = { cwd: folder.path };
-  const bin = join(folder.path, 'venv/bin');
-  const pip = (...words: string[]): Promise<string> =>
-    run('python3', ['-m', 'pip', '--python', join(bin, 'python'), ...words], here);
-  await run('python3', ['-m', 'venv', '--without-pip', 'venv'], here);
-  // It has the same number and no command: pip has to replace it.
-  await pip('install', '--quiet', '--no-compile', join(CHECKOUT, 'python'));
-  const tag = `py3-none-manylinux_2_28_${machine()}`;
-  const [earlier, released] = [`${number}+20260101000000`, '0.3.0'].map((each) =>
-    join(folder.path, `ringload-${each}-${tag}.whl`),
-  );
-  for (const file of [earlier!, released!]) await writeFile(file, '');
-  const start = new Date().toISOString().replace(/\D/g, '').slice(0, 14);
+test.serial(
+  'package: the wheel and the tarball work on a host without Node and libatomic',
+  async (t) => {
+    await using folder = await tempFolder('package');
+    const { version: number } = JSON.parse(await readFile('package.json', 'utf8')) as {
+      version: string;
+    };
+    const here = { cwd: folder.path };
+    const bin = join(folder.path, 'venv/bin');
+    const pip = (...words: string[]): Promise<string> =>
+      run('python3', ['-m', 'pip', '--python', join(bin, 'python'), ...words], here);
+    await run('python3', ['-m', 'venv', '--without-pip', 'venv'], here);
+    // It has the same number and no command: pip has to replace it.
+    await pip('install', '--quiet', '--no-compile', join(CHECKOUT, 'python'));
+    const tag = `py3-none-manylinux_2_28_${machine()}`;
+    const [earlier, released] = [`${number}+20260101000000`, '0.3.0'].map((each) =>
+      join(folder.path, `ringload-${each}-${tag}.whl`),
+    );
+    for (const file of [earlier!, released!]) await writeFile(file, '');
+    const start = new Date().toISOString().replace(/\D/g, '').slice(0, 14);
 
-  const made = await run('npm', ['run', '--silent', 'wheel', folder.path], {
-    cwd: CHECKOUT,
-    env: NPM_ENVIRONMENT,
-  });
-  const [tarball = '', wheel = ''] = made.trimEnd().split('\n');
-  const [, build = ''] = /\+(\d{14})-/.exec(wheel) ?? [];
-  t.is(wheel, join(folder.path, `ringload-${number}+${build}-${tag}.whl`));
-  t.true(build >= start, 'its version is newer than that of every earlier build');
-  t.deepEqual([existsSync(earlier!), existsSync(released!)], [false, true]);
-  await pip('install', '--quiet', '--no-compile', '--only-binary', ':all:', wheel);
-  t.true((await pip('show', 'ringload')).includes(`Version: ${number}+${build}\n`));
-  await run('tar', ['-xf', tarball], here);
-  const tree = tarball.replace('.tar.gz', '');
-  await symlink(join(tree, 'bin/ringload'), join(bin, 'unpacked'));
-  for (const top of [join(folder.path, 'venv'), tree]) {
-    for (const unit of [
-      'ringload.service',
-      'ringload-fuse@.service',
-      'ringload-needrestart.conf',
-    ]) {
-      t.true(existsSync(join(top, 'share/ringload/systemd', unit)), `${top}: ${unit}`);
+    const { tarball, wheel } = await buildWheelInto(folder.path);
+    const [, build = ''] = /\+(\d{14})-/.exec(wheel) ?? [];
+    t.is(wheel, join(folder.path, `ringload-${number}+${build}-${tag}.whl`));
+    t.true(build >= start, 'its version is newer than that of every earlier build');
+    t.deepEqual([existsSync(earlier!), existsSync(released!)], [false, true]);
+    await pip('install', '--quiet', '--no-compile', '--only-binary', ':all:', wheel);
+    t.true((await pip('show', 'ringload')).includes(`Version: ${number}+${build}\n`));
+    await run('tar', ['-xf', tarball], here);
+    const tree = tarball.replace('.tar.gz', '');
+    await symlink(join(tree, 'bin/ringload'), join(bin, 'unpacked'));
+    for (const top of [join(folder.path, 'venv'), tree]) {
+      for (const unit of [
+        'ringload.service',
+        'ringload-fuse@.service',
+        'ringload-needrestart.conf',
+      ]) {
+        t.true(existsSync(join(top, 'share/ringload/systemd', unit)), `${top}: ${unit}`);
+      }
     }
-  }
-  // All programs of the host but Node and npm.
-  for (const name of await readdir('/usr/bin')) {
-    const isWanted = !/^(?:node|np[mx])/.test(name) && !existsSync(join(bin, name));
-    if (isWanted) await symlink(join('/usr/bin', name), join(bin, name));
-  }
-  const bare = { ...here, env: cleanEnvironment({ PATH: bin }) };
-  await t.throwsAsync(run('node', ['--version'], bare), { code: 'ENOENT' });
+    // All programs of the host but Node and npm.
+    for (const name of await readdir('/usr/bin')) {
+      const isWanted = !/^(?:node|np[mx])/.test(name) && !existsSync(join(bin, name));
+      if (isWanted) await symlink(join('/usr/bin', name), join(bin, name));
+    }
+    const bare = { ...here, env: cleanEnvironment({ PATH: bin }) };
+    await t.throwsAsync(run('node', ['--version'], bare), { code: 'ENOENT' });
 
-  const shown = await run('ringload', ['demo'], bare);
-  t.regex(shown, /led the job to its end[^]*through peers \d and \d[^]*SUCCEEDED/);
-  t.regex(shown, NO_FUSE ? /not on this host/ : /files, with open\(\) and read\(\)/);
-  const version = await run('python', ['-c', 'import ringload; print(ringload.__version__)'], bare);
-  t.true((await run('unpacked', ['--version'], bare)).includes(version.trim()));
-  await t.throwsAsync(run('ringload', ['no-such-command'], bare), { code: 2 });
-  const licences = await readFile(join(tree, 'LICENSES.txt'), 'utf8');
-  for (const name of ['Node.js', 'classic-level', 'LevelDB', 'koffi', 'hashring']) {
-    t.true(licences.includes(name), name);
-  }
+    // Only root can hide a file. For other users, the peer below shows which copy it has loaded.
+    const isRoot = process.getuid?.() === 0;
+    const hidden = (command: string, ...words: string[]): Promise<string> =>
+      isRoot
+        ? run('unshare', ['--mount', 'sh', '-ec', HIDE_LIBATOMIC, 'sh', command, ...words], bare)
+        : run(command, words, bare);
+    if (isRoot) {
+      await link(join(tree, 'libexec/node'), join(bin, 'alone'));
+      await t.throwsAsync(hidden('alone', '--version'), { message: /loading shared.*libatomic/ });
+    }
 
-  const port = String(await freePort());
-  const peer = await Child.start({
-    ...{ command: join(bin, 'ringload'), ...bare },
-    args: ['serve', '--data-dir', 'data', '--rest-port', port, '--s3-port', '0'],
-  });
-  t.teardown(() => peer.stop());
-  const api = new PeerApi(`http://127.0.0.1:${port}`);
-  await waitFor(() => api.ready(), { what: 'the peer', deadlineMs: 60_000 });
-  const page = await fetch(`http://127.0.0.1:${port}/`, { headers: { accept: 'text/html' } });
-  t.regex(await page.text(), /console\/console-\w+\.js/);
-  await peer.stop();
-});
+    const shown = await hidden('ringload', 'demo');
+    t.regex(shown, /led the job to its end[^]*through peers \d and \d[^]*SUCCEEDED/);
+    t.regex(shown, NO_FUSE ? /not on this host/ : /files, with open\(\) and read\(\)/);
+    const version = await run(
+      'python',
+      ['-c', 'import ringload; print(ringload.__version__)'],
+      bare,
+    );
+    t.true((await hidden('unpacked', '--version')).includes(version.trim()));
+    await t.throwsAsync(run('ringload', ['no-such-command'], bare), { code: 2 });
+    const licences = await readFile(join(tree, 'LICENSES.txt'), 'utf8');
+    for (const name of [
+      'Node.js',
+      'GCC RUNTIME LIBRARY EXCEPTION',
+      'classic-level',
+      'LevelDB',
+      'koffi',
+      'hashring',
+    ]) {
+      t.true(licences.includes(name), name);
+    }
+
+    const port = String(await freePort());
+    const peer = await Child.start({
+      ...{ command: join(bin, 'ringload'), ...bare },
+      args: ['serve', '--data-dir', 'data', '--rest-port', port, '--s3-port', '0'],
+    });
+    t.teardown(() => peer.stop());
+    const api = new PeerApi(`http://127.0.0.1:${port}`);
+    await waitFor(() => api.ready(), { what: 'the peer', deadlineMs: 60_000 });
+    const page = await fetch(`http://127.0.0.1:${port}/`, { headers: { accept: 'text/html' } });
+    t.regex(await page.text(), /console\/console-\w+\.js/);
+    const maps = await readFile(`/proc/${peer.pid}/maps`, 'utf8');
+    t.regex(maps, /ringload_program\/libexec\/libatomic\.so\.1$/m);
+    await peer.stop();
+  },
+);
+
+const HIDE_LIBATOMIC = `
+for file in $(/sbin/ldconfig -p | sed -n 's/.*libatomic.so.1 .* => //p'); do mount --bind /dev/null "$file"; done
+exec "$@"`;
 
 const PACKAGED: ReadonlySet<string> = new Set([
   ...['dist', 'docs', 'package.json', 'node_modules'],
   ...['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md'],
 ]);
-
-/** @returns the folder of the installed package. */
-async function install(folder: string, source: string): Promise<string> {
-  await writeFile(join(folder, 'package.json'), '{ "private": true }\n');
-  const args = ['install', '--prefer-offline', '--no-audit', '--no-fund', source];
-  await run('npm', args, { cwd: folder, env: NPM_ENVIRONMENT });
-  return join(folder, 'node_modules/ringload');
-}
 
 /** Files that a page of the package links to and that the package does not have. */
 async function missingPages(home: string): Promise<readonly string[]> {

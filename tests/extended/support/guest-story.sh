@@ -72,7 +72,7 @@ restarts() {
 
 # The tarball runs the peer, and the files of the wheel run its clients. The reads do without the store.
 release() {
-  rm -r /usr/bin/node /node_modules
+  rm -r /usr/bin/node /node_modules /usr/lib/*/libatomic.so.* || return
   seen node "$(/tarball/libexec/node --version | cut -d . -f 1)"
   /tarball/bin/ringload serve --data-dir /tmp/data --cache-dir /tmp/cache=256MiB --mount file:///store &
   until wget -q -O /dev/null http://127.0.0.1:19999/readyz 2>/dev/null; do

@@ -1,6 +1,8 @@
 /** A MinIO server with one drive, on loopback. `tests/extended/install-minio.sh` installs the program. */
 import { existsSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { TlsFiles } from '../../../src/base/tls-files.ts';
 import { Child, cleanEnvironment } from '../../support/child.ts';
 import { freePort } from '../../support/free-port.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
@@ -15,10 +17,15 @@ export function minioMissing(): string | undefined {
   return existsSync(MINIO) ? undefined : 'MinIO: run tests/extended/install-minio.sh';
 }
 
-export async function startMinio(): Promise<RealStore> {
+/** @param tls its certificate, whose authority this process has to trust */
+export async function startMinio(tls?: TlsFiles): Promise<RealStore> {
   const folder = await tempFolder('minio');
   const address = `127.0.0.1:${await freePort()}`;
-  const endpoint = `http://${address}`;
+  const endpoint = `${tls ? 'https' : 'http'}://${address}`;
+  if (tls) {
+    await cp(tls.certFile, join(folder.path, '.minio/certs/public.crt'));
+    await cp(tls.keyFile, join(folder.path, '.minio/certs/private.key'));
+  }
   const child = await Child.start({
     command: MINIO,
     args: ['server', '--quiet', '--address', address, join(folder.path, 'data')],
