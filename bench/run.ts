@@ -15,9 +15,6 @@ interface Benchmark {
   run(args: readonly string[]): Promise<void>;
 }
 
-// Why: the SDK would print a notice about Node versions between the tables.
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-
 const folder = import.meta.dirname;
 const files = await readdir(folder);
 const names = files

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { cleanEnvironment } from '../../tests/support/child.ts';
 import { freePort } from '../../tests/support/free-port.ts';
 import type { SubmitRequest } from '../../tests/support/peer-api.ts';
-import { Peer } from '../../tests/support/peer-process.ts';
+import { nodeOf, Peer } from '../../tests/support/peer-process.ts';
 import { clientEnv, peerEnv } from './conditions.ts';
 import type { Origin } from './origin.ts';
 import type { Contender } from './pairs.ts';
@@ -95,8 +95,9 @@ export function peerContender(options: PeerContenderOptions): Contender {
     run: async () => {
       if (peer === undefined) throw new Error('no peer was prepared');
       if (byCommand === true) {
+        const { program } = peer;
         const words = ['load', origin.path, '--quiet', '--peer', restUrlOf(peer)];
-        await promisify(execFile)(process.execPath, [options.program ?? PROGRAM, ...words], {
+        await promisify(execFile)(nodeOf(program), [program, ...words], {
           env: cleanEnvironment(clientEnv()),
         });
         isLoaded = true;

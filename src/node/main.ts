@@ -35,8 +35,6 @@ export async function runNode(
   reload: () => Promise<LoadedConfig>,
   failpoints?: string,
 ): Promise<number> {
-  // Why: otherwise the SDK prints a notice about Node versions into the output of the peer.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   process.on('exit', exitPastCalls);
   trimMountEnv();
   allowLinkLocal(settings.config.ufs.linkLocalHosts);

@@ -33,7 +33,6 @@ const say = (line: string): void => console.log(withoutSecrets(line, secrets));
 const messageOf = (thrown: unknown): string => (thrown as Error).message;
 const interruption = new AbortController();
 
-process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
 // Ctrl-C also ends a program that reads this output.
 process.stdout.on('error', () => undefined);
 process.exit(await main());

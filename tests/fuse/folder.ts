@@ -12,6 +12,7 @@ import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { listFuseMounts, system, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { cleanEnvironment } from '../support/child.ts';
 import { type Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
+import { nodeOf } from '../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { STEADY_PATIENCE_MS } from '../support/timers.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -66,7 +67,8 @@ export function run(words: readonly string[], options: RunOptions = {}): Promise
 }
 
 export function ringload(words: readonly string[], options?: RunOptions): Promise<Result> {
-  return run([process.execPath, options?.program ?? DEFAULT_PROGRAM, ...words], options);
+  const program = options?.program ?? DEFAULT_PROGRAM;
+  return run([nodeOf(program), program, ...words], options);
 }
 
 export async function load(cluster: Cluster, path: string, replicas = 1): Promise<void> {

@@ -1,5 +1,5 @@
 /** One peer as a real process: started, killed, paused and started again on the same data. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Child, type ChildExit, cleanEnvironment } from './child.ts';
@@ -162,7 +162,7 @@ export class Peer {
     if (this.running) throw new Error(`peer ${this.index} runs already`);
     const { advertiseHost, sourceHost, join: members, mounts } = this.#options;
     const { args, env, place } = this.#options;
-    const [command, ...prefix] = [...(place?.prefix ?? []), process.execPath];
+    const [command, ...prefix] = [...(place?.prefix ?? []), nodeOf(this.program)];
     this.#paused = false;
     this.#serves = false;
     this.#disturbanceCount++;
@@ -272,4 +272,10 @@ export class Peer {
   logs(): string {
     return this.#formerLogs + (this.#child?.logs() ?? '');
   }
+}
+
+/** The `node` beside the `dist` of a program, with which another build runs as it was released, or else this one. */
+export function nodeOf(program: string): string {
+  const beside = join(program, '../../../node');
+  return existsSync(beside) ? beside : process.execPath;
 }
