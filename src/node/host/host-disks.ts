@@ -27,7 +27,7 @@ import { openStateFile } from '../../guests/io/state-file.ts';
 import { FailureFile, failureListPath } from '../../load/job/leader/io/failure-file.ts';
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
 import { openChangeFiles } from '../../write/changes/io/change-files.ts';
-import { catalogFolder } from '../data-dir.ts';
+import { catalogFolder, closeFoldersWithNames } from '../data-dir.ts';
 import { EARLIER_RELEASES } from '../earlier-releases.ts';
 import type { HostOptions } from '../node-options.ts';
 import type { Disks, CachePolicy } from '../platform.ts';
@@ -49,6 +49,7 @@ export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
     openCatalog: () =>
       onDataDir(dataDir, async () => {
         await mkdir(dataDir, { recursive: true, mode: 0o700 });
+        await closeFoldersWithNames(dataDir, guest);
         const folder = catalogFolder(dataDir, guest);
         // The first start makes the catalogue before the log.
         if (!guest && existsSync(raftFolder(dataDir))) await noteIfWiped(folder);

@@ -44,6 +44,6 @@ export class RepairNote implements CatalogRepairs {
 /** For a catalogue that should exist. One that somebody has deleted has lost records, as a repaired one has. */
 export async function noteIfWiped(directoryPath: string): Promise<void> {
   if (existsSync(join(directoryPath, 'CURRENT'))) return;
-  await mkdir(directoryPath, { recursive: true });
+  await mkdir(directoryPath, { recursive: true, mode: 0o700 });
   await new RepairNote(directoryPath).write();
 }

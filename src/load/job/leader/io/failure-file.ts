@@ -41,7 +41,7 @@ export class FailureFile implements FailureSink {
     if (this.#writing) return;
     this.#writing = true;
     try {
-      await mkdir(dirname(this.#path), { recursive: true });
+      await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
       while (this.#waiting.length > 0) {
         const group = this.#waiting;
         this.#waiting = [];
@@ -63,8 +63,12 @@ function append(path: string, text: string): Promise<void> {
   return retryForDescriptor(() => appendFile(path, text), pause);
 }
 
+export function failureListFolder(dataDir: string): string {
+  return join(dataDir, 'job_results');
+}
+
 export function failureListPath(dataDir: string, jobId: JobId): string {
-  return join(dataDir, 'job_results', 'load', jobId);
+  return join(failureListFolder(dataDir), 'load', jobId);
 }
 
 /** Escapes line breaks, which a key may contain: the list has one line per file. */
