@@ -19,6 +19,7 @@ export function throwIfCancelled(signal: StopSignal): void {
 export class Scope {
   /** Names the call in messages, for example `read s3://bucket/key`. */
   readonly action: string;
+  readonly sources: readonly StopSignal[];
   readonly #controller = new StopController();
   #signal: AbortSignal | undefined;
   readonly #undo = new Set<() => void>();
@@ -26,6 +27,7 @@ export class Scope {
 
   constructor(action: string, sources: readonly StopSignal[]) {
     this.action = action;
+    this.sources = sources;
     for (const source of sources) {
       const onAbort = (): void => {
         this.#controller.abort(source.reason);

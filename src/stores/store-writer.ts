@@ -105,6 +105,8 @@ export interface UploadWriter {
 /**
  * A failed call may have changed the store, unless the store refused it. If the store refused it, the
  * details of the error contain the HTTP `status`.
+ *
+ * A writer calls `checkChange` with its signal right before each step that changes an object.
  */
 export interface StoreWriter {
   /**

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import { RingloadError } from '../../src/base/errors.ts';
+import { checkedSignal } from '../../src/stores/change-checks.ts';
 import type { PutRequest, StoreWriter } from '../../src/stores/store-writer.ts';
 import { codeOf, read, type UnderStoreFixture } from './under-store.ts';
 
@@ -79,6 +80,31 @@ export function testWriter({ name, open, oddKeys }: WriterSuite): void {
     const request = { path: `${fixture.root}/a`, sizeBytes: 1, body: Buffer.from('x'), fields: [] };
     t.is(await codeOf(writerOf(fixture).put(request, aborted)), 'cancelled');
     t.is(await codeOf(fixture.store.stat(`${fixture.root}/a`, never)), 'ufs_not_found');
+  });
+
+  test(`${name}: writes: no change that fails its check reaches the store`, async (t) => {
+    await using fixture = await open();
+    const [writer, path, source] = [writerOf(fixture), `${fixture.root}/a`, `${fixture.root}/b`];
+    await Promise.all([put(fixture, 'a', 'later'), put(fixture, 'b', 'source')]);
+    const { version } = await fixture.store.stat(source, never);
+    const content = { path, sizeBytes: 1, body: Buffer.from('x'), fields: [] };
+    const upload = { path, uploadId: await writer.uploads!.create(path, [], never) };
+    const part = await writer.uploads!.putPart({ ...upload, ...content, partNumber: 1 }, never);
+    const parts = [{ partNumber: 1, etag: new Map(part.fields).get('etag') ?? '' }];
+    const signal = checkedSignal(() => Promise.reject(new RingloadError('peer_paused', 'late')));
+    const changes = [
+      () => writer.put(content, signal),
+      () => writer.put({ ...content, body: pieces(2), sizeBytes: 2 * 64 * 1024 }, signal),
+      () => writer.copy?.({ path, source: { path: source, version, range: undefined }, fields: [] }, signal),
+      () => writer.uploads!.complete({ ...upload, parts, fields: [] }, signal),
+      () => writer.delete(path, signal),
+    ];
+    for (const change of changes) {
+      const changing = change();
+      if (changing) t.is(await codeOf(changing), 'peer_paused', String(change));
+      t.is(await bytesOf(fixture, 'a'), 'later', String(change));
+    }
+    await writer.uploads!.abort(upload, never);
   });
 
   test(`${name}: writes: parts come in any order, and the object appears when they are joined`, async (t) => {

@@ -25,7 +25,7 @@ import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './records/member.ts';
 import type { MountChanges } from './records/mount-record.ts';
 import { OWNERS_FORMAT, KEPT_PATHS_FORMAT } from './records/pin-record.ts';
-import { RENAMES_FORMAT } from './records/renames.ts';
+import { LISTED_FORMAT, RENAMES_FORMAT } from './records/renames.ts';
 import { GUESTS_FORMAT } from './records/guests.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
@@ -141,6 +141,7 @@ export function formatNeededBy(command: Command): number {
  */
 export function formatsWantedBy(command: Command): readonly number[] {
   const { kind, request } = command;
+  if (command.kind === 'rename.begin' && command.listed) return [LISTED_FORMAT];
   if (pinsSnapshot(command)) return [TAGS_FORMAT, LOADS_FORMAT];
   if (STARTS_OF_LOADS.includes(kind))
     return [DATA_SETS_FORMAT, SHARED_RECORDS_FORMAT, LOADS_FORMAT];

@@ -2,6 +2,7 @@
  * Requests to the S3 endpoint and their responses as values. They contain no sockets, so that another
  * thread can receive the request and send the response, and tests can create both.
  */
+import type { StopSignal } from '../../base/stop-signal.ts';
 import { randomBytes } from 'node:crypto';
 import { textFor, type Principal } from '../../read/rights/principal.ts';
 import { announcedWaitMs, toRingloadError } from '../../base/errors.ts';
@@ -17,6 +18,8 @@ export interface S3Request {
   /** As received: same order, same upper and lower case, one byte per character. */
   readonly headers: readonly Field[];
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  /** Aborts when the client has left. */
+  readonly gone: StopSignal;
 }
 
 export interface S3Response {

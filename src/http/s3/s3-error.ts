@@ -173,7 +173,7 @@ const CODE_OF_REFUSAL: Record<RefusalReason, S3ErrorCode> = {
   part: 'InvalidPart',
   inconsistent: 'InvalidRequest',
   hidden: 'InvalidRequest',
-  paused: 'ServiceUnavailable',
+  abandoned: 'IncompleteBody',
   unsupported: 'NotImplemented',
 };
 

@@ -6,6 +6,7 @@
  * Every error is an S3 XML document with a request id. Clients are never redirected, because common S3
  * clients follow redirects wrongly.
  */
+import type { StopSignal } from '../../base/stop-signal.ts';
 import { linkResolver } from '../../read/rights/link-rights.ts';
 import { NOBODY } from '../../read/rights/principal.ts';
 import { within, type Clock } from '../../base/clock.ts';
@@ -70,7 +71,7 @@ export class S3Service {
       const { method, body } = request;
       const caller = this.#options.authenticator.authenticate({ method, target, headers });
       principal = principalOf(caller);
-      const routed = await this.#route({ method, target, headers, caller, body });
+      const routed = await this.#route({ method, target, headers, caller, body }, request.gone);
       const response = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
       return { ...response, headers: [...commonHeaders(requestId), ...response.headers] };
     } catch (thrown) {
@@ -100,7 +101,7 @@ export class S3Service {
     };
   }
 
-  async #route(call: Call): Promise<S3Response | LongResponse> {
+  async #route(call: Call, gone: StopSignal): Promise<S3Response | LongResponse> {
     const { method, target } = call;
     const isWrite = method === 'PUT' || method === 'POST' || method === 'DELETE';
     if (method !== 'GET' && method !== 'HEAD' && !isWrite) throw notAllowed();
@@ -113,7 +114,7 @@ export class S3Service {
     // The other GET of a key that comes here is for the parts of an upload.
     if (isWrite || target.key !== '') {
       const { stores, writes, clock } = this.#options;
-      return respondToWrite({ stores, writes: arrivedAt(writes, clock.nowMs()) }, call, bucket);
+      return respondToWrite({ stores, writes: arrivedAt(writes, clock.nowMs(), gone) }, call, bucket);
     }
     const seen = bucketFor(principalOf(call.caller), bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');

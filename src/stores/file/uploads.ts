@@ -16,6 +16,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import type { Timer } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
+import { checkChange } from '../change-checks.ts';
 import { throwIfCancelled, type Scope } from '../cancel.ts';
 import type {
   CompleteRequest,
@@ -140,6 +141,7 @@ export class FileUploads implements UploadWriter {
         const unfinished = `${directory}/${UNFINISHED_PREFIX}${randomUUID()}`;
         try {
           await this.#files.fill(unfinished, { ...request, body: withMd5(), fields: [] }, scope);
+          await checkChange(...scope.sources);
           await scope.race(this.#fs.rename(unfinished, `${directory}/${PART}${partNumber}`));
           await scope.race(this.#fs.syncDirectory(directory));
         } finally {

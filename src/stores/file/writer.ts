@@ -18,6 +18,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomInt, type Random } from '../../base/random.ts';
 import { throwIfCancelled, type Scope } from '../cancel.ts';
+import { checkChange } from '../change-checks.ts';
 import type { UfsLimits } from '../mounts.ts';
 import type { PutRequest, StoreWriter, WriteResponse } from '../store-writer.ts';
 import { putInPlace, removeVersion, type Target } from './conditions.ts';
@@ -85,6 +86,7 @@ export class FileWriter implements StoreWriter {
         version === undefined
           ? this.#fs.unlink(location)
           : this.#removeVersion(place, path, version);
+      await checkChange(signal);
       await scope
         .race(isDirectory ? this.#fs.rmdir(location) : remove())
         .catch((thrown: unknown) => {
@@ -104,6 +106,7 @@ export class FileWriter implements StoreWriter {
       }
       const to = await this.#placeFor(target, scope);
       const locationOf = ({ directory, name }: Target) => `${directory}/${name}`;
+      await checkChange(signal);
       try {
         await scope.race(this.#fs.rename(locationOf(from), locationOf(to)));
       } catch (thrown) {
@@ -141,6 +144,7 @@ export class FileWriter implements StoreWriter {
     await onBegin?.(unfinished);
     try {
       const written = describe(path, await this.#fill(unfinished, request, scope), path);
+      await checkChange(...scope.sources);
       await putInPlace(this.#fs, unfinished, place, request, this.#parts.versions);
       await this.#fs.syncDirectory(place.directory);
       const [{ version } = written] = await this.#parts.versions.agreed([written]);

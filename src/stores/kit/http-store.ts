@@ -8,6 +8,7 @@ import { errorFields, RingloadError, toRingloadError } from '../../base/errors.t
 import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../cancel.ts';
+import { checkChange } from '../change-checks.ts';
 import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../mounts.ts';
 import type { ObjectChecksum } from '../object-sums.ts';
 import {
@@ -160,7 +161,7 @@ export abstract class HttpStore implements UnderStore {
    * As {@link document} for a request that changes the store. Its timeouts cover the time in which the
    * store accepts each piece and responds, and not the time in which the client sends the pieces. It is
    * sent again after a refusal that is cured or passes. If it `isRepeatable` and has no stream, it is
-   * sent again after any failure.
+   * sent again after any failure. No attempt leaves that fails the check of its signal.
    */
   async upload<T = StoreDocument>(
     action: string,
@@ -191,6 +192,15 @@ export abstract class HttpStore implements UnderStore {
     const isRepeatable = request.isRepeatable === true && !stream;
     const sizeBytes = Number(request.headers?.['content-length']);
     const retries = this.client.retriesFor(0);
+    let withheld: RingloadError | undefined;
+    const beforeBody = (): Promise<void> =>
+      checkChange(signal).catch((thrown: unknown) => {
+        throw (withheld = toRingloadError(thrown));
+      });
+    const beforeLast = async (): Promise<void> => {
+      await beforeChange?.();
+      await beforeBody();
+    };
     for (let hasArrived = false; ;) {
       if (!stream) {
         await beforeChange?.().catch((thrown: unknown) => {
@@ -202,8 +212,8 @@ export abstract class HttpStore implements UnderStore {
       const scope = new Scope(action, [outer.signal, end.signal]);
       try {
         const lift = scope.limit(this.clock, timeoutMs);
-        const held = stream && beforeChange && lastAfter(beforeChange, stream, sizeBytes);
-        const sent = this.shaped(held ? { ...request, body: held } : request);
+        const held = stream ? { body: lastAfter(beforeLast, stream, sizeBytes) } : { beforeBody };
+        const sent = this.shaped({ ...request, ...held });
         const pieces = sent.body instanceof Uint8Array ? undefined : sent.body;
         const watched = pieces ? { ...sent, body: this.#watched(pieces, scope, lift) } : sent;
         const result = await this.attempt(watched, scope, read);
@@ -212,6 +222,7 @@ export abstract class HttpStore implements UnderStore {
       } catch (thrown) {
         // A store may refuse a body before it has all of it.
         end.abort();
+        if (withheld) throw withheld;
         const failure = await this.client.failureOf(thrown, action);
         const { error } = failure;
         const mayRepeat = isCured(failure) || isSlowDown(failure) || isRepeatable;

@@ -138,10 +138,10 @@ class GuardedWrites {
     const admitted = paths.filter((path) => over.has(path));
     const deleted = await this.#writes.deleteAll(admitted, { ...options, over });
     admitted.forEach((path, at) => errors.set(path, deleted.errors[at]));
-    const { principal, arrivedMs } = options;
+    const { principal, arrival } = options;
     const overtaken = admitted.filter((path) => isOvertaken(errors.get(path)));
     await each(overtaken, (path) =>
-      this.delete(path, { principal, ...(arrivedMs !== undefined && { arrivedMs }) }, 2),
+      this.delete(path, { principal, arrival }, 2),
     );
     return { ...deleted, errors: paths.map((path) => errors.get(path)) };
   }

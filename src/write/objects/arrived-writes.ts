@@ -1,31 +1,46 @@
-/** Keeps the writes that have waited through a pause of this peer from the store: see `pauses.ts`. */
+/**
+ * Keeps *abandoned* writes from the store: those whose client has left, and those that have waited through a
+ * pause of this peer (`pauses.ts`). Their client has got an error, and may have made later writes.
+ */
+import type { StopSignal } from '../../base/stop-signal.ts';
 import { overriding } from '../../stores/wrap-stores.ts';
-import type { Writes } from './writes.ts';
+import type { Arrival, Writes } from './writes.ts';
 import type { Pauses } from '../once/pauses.ts';
 import type { WriteNotices } from './object-writes.ts';
+import { refusal } from './refusals.ts';
 
-/** The writes of one request. Parts of uploads change no object, and are never refused. */
-export function arrivedAt(writes: Writes, arrivedMs: number): Writes {
+/** The writes of one request. @param gone aborts when its client has left */
+export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Writes {
+  const arrival = { atMs, hasLeft: new Uint8Array(new SharedArrayBuffer(1)) };
+  const leave = (): void => void Atomics.store(arrival.hasLeft, 0, 1);
+  if (gone.aborted) leave();
+  else gone.addEventListener('abort', leave);
   return overriding(writes, () => ({
-    write: (path, body, options) => writes.write(path, body, { ...options, arrivedMs }),
-    copy: (path, source, options) => writes.copy(path, source, { ...options, arrivedMs }),
-    delete: (path, options) => writes.delete(path, { ...options, arrivedMs }),
-    deleteAll: (paths, options) => writes.deleteAll(paths, { ...options, arrivedMs }),
+    write: (path, body, options) => writes.write(path, body, { ...options, arrival }),
+    copy: (path, source, options) => writes.copy(path, source, { ...options, arrival }),
+    delete: (path, options) => writes.delete(path, { ...options, arrival }),
+    deleteAll: (paths, options) => writes.deleteAll(paths, { ...options, arrival }),
     completeUpload: (path, parts, options, onHead) =>
-      writes.completeUpload(path, parts, { ...options, arrivedMs }, onHead),
+      writes.completeUpload(path, parts, { ...options, arrival }, onHead),
   }));
 }
 
-export function refusingAfterPauses(
+export function refusingAbandoned(
   pauses: Pick<Pauses, 'requireNoneSince'>,
   begin: WriteNotices['begin'],
 ): WriteNotices {
+  const requireWanted = async (arrival: Arrival | undefined): Promise<void> => {
+    if (!arrival) return;
+    await pauses.requireNoneSince(arrival.atMs);
+    if (Atomics.load(arrival.hasLeft, 0) === 1)
+      throw refusal('abandoned', 'The client has left before its write was sent.');
+  };
   return {
-    requireNoPause: (arrivedMs) => pauses.requireNoneSince(arrivedMs),
-    begin: async (paths, kind, arrivedMs = Infinity) => {
-      await pauses.requireNoneSince(arrivedMs);
+    requireWanted,
+    begin: async (paths, kind, arrival) => {
+      await requireWanted(arrival);
       const notice = await begin(paths, kind);
-      await pauses.requireNoneSince(arrivedMs).catch(async (thrown: unknown) => {
+      await requireWanted(arrival).catch(async (thrown: unknown) => {
         await notice.end(false);
         throw thrown;
       });

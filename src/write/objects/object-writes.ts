@@ -10,6 +10,7 @@ import { RingloadError, toRingloadError, toWireError, type WireError } from '../
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { MIB } from '../../base/units.ts';
 import type { Principal } from '../../read/rights/principal.ts';
+import { checkedSignal } from '../../stores/change-checks.ts';
 import { deleteIf, NO_BYTES } from '../../stores/copy-object.ts';
 import type {
   PartPage,
@@ -34,7 +35,7 @@ import {
 } from './copies.ts';
 import { checkObjectChecksum, checkParts } from './object-checksum.ts';
 import { Payload, type PayloadTools } from './payload.ts';
-import { overtaken, refusal } from './refusals.ts';
+import { isAfterPause, overtaken, refusal } from './refusals.ts';
 import { attributeFields, checksumField, conditionFields, optionalField } from './store-fields.ts';
 import { writerFor } from './write-rights.ts';
 import { WriteThrough, type WriteKeeper } from './write-through.ts';
@@ -44,10 +45,10 @@ import type * as W from './writes.ts';
 
 /** The log of changes, as a write uses it. */
 export interface WriteNotices {
-  /** Resolves when the store may be touched. @throws peer_paused */
-  begin(paths: readonly string[], kind: NoticeKind, arrivedMs?: number): Promise<WriteNotice>;
-  /** For a write that goes on sending to the store after its beginning. @throws peer_paused */
-  requireNoPause(arrivedMs: number): Promise<void>;
+  /** Resolves when the store may be touched. @throws as `requireWanted` */
+  begin(paths: readonly string[], kind: NoticeKind, arrival?: W.Arrival): Promise<WriteNotice>;
+  /** Before each request to the store. @throws peer_paused; a refusal if the client has left */
+  requireWanted(arrival: W.Arrival | undefined): Promise<void>;
 }
 export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
@@ -65,7 +66,7 @@ const SMALL_BODY_BYTES = MIB;
 /** A store may refuse inherited tags, so such a body is in memory, to be sent again without them. */
 const INHERITING_MAX_BYTES = 16 * MIB;
 const DELETES_IN_FLIGHT = 16;
-/** If a client disconnects, its body fails; a write with a whole body is completed. */
+/** For requests that change no object. */
 const NEVER_ABORTS = new AbortController().signal;
 
 type Bytes = Pick<PutRequest, 'body' | 'sizeBytes'>;
@@ -103,8 +104,9 @@ export class ObjectWrites implements W.Writes {
     const { sizeBytes } = body;
     const directory = sizeBytes === 0 && !part ? directoryOf(path) : undefined;
     const writer = this.#writerOf(directory ?? path, options);
+    const signal = this.#signalOf(options);
     if (directory !== undefined) {
-      const make = () => writer.put({ path, ...NO_BYTES, fields: [] }, NEVER_ABORTS);
+      const make = () => writer.put({ path, ...NO_BYTES, fields: [] }, signal);
       return this.#noticed([directory], { ...options, kind: 'write' }, make);
     }
     const uploads = part && uploadsOf(writer);
@@ -116,21 +118,20 @@ export class ObjectWrites implements W.Writes {
       inherits ? INHERITING_MAX_BYTES : OBJECT_MAX_BYTES,
       this.#options,
     );
-    const beforeLast = part ? undefined : () => this.#requireNoPause(options);
     const bytes =
       sizeBytes <= SMALL_BODY_BYTES || inherits
         ? await payload.collect()
-        : payload.pieces(beforeLast);
+        : payload.pieces();
     const sum = options.takesAnyEtag === true ? payload.checksum : undefined;
     const etagSeed = sum && `${sum.name} ${sum.value} ${sizeBytes}`;
     // An upload has no checksums in the store, so that parts with any kind of them fit.
     if (!part && payload.checksum) fields.push(checksumField(payload.checksum));
     const store = (body: Bytes['body']): Promise<W.Written> => {
       const request = { path, sizeBytes, body, fields };
-      if (uploads) return asPart(uploads.putPart({ ...request, ...part, etagSeed }, NEVER_ABORTS));
+      if (uploads) return asPart(uploads.putPart({ ...request, ...part, etagSeed }, signal));
       const put = () =>
         this.#withAttributes(path, options, (attributes, seenVersion) =>
-          writer.put({ ...request, fields: [...attributes, ...fields], seenVersion }, NEVER_ABORTS),
+          writer.put({ ...request, fields: [...attributes, ...fields], seenVersion }, signal),
         );
       // One look at the old object serves for what is inherited, and for the comparison of a condition.
       const change = () => (inherits ? writer.inTurn?.(path, put) : undefined) ?? put();
@@ -158,10 +159,11 @@ export class ObjectWrites implements W.Writes {
       throw refusal('inconsistent', message);
     }
     const store = this.#options.stores.storeOf(source.path);
+    const signal = this.#signalOf(options);
     const ways = part
-      ? partWays({ path, writer, uploads: uploadsOf(writer) }, part, NEVER_ABORTS)
-      : objectWays({ path, writer }, { store, source }, options, NEVER_ABORTS);
-    const copy = () => copyBytes(store, { ...source, range }, ways, NEVER_ABORTS);
+      ? partWays({ path, writer, uploads: uploadsOf(writer) }, part, signal)
+      : objectWays({ path, writer }, { store, source }, options, signal);
+    const copy = () => copyBytes(store, { ...source, range }, ways, signal);
     const written = await (part
       ? asPart(copy())
       : this.#noticed([path], writeOf(options, path, source.sizeBytes), copy));
@@ -175,12 +177,13 @@ export class ObjectWrites implements W.Writes {
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
     const deletion = deletionOf(options, () => [path]);
+    const signal = this.#signalOf(options);
     return this.#noticed([directory ?? path], deletion, async () => {
-      if (ifMatch === undefined || directory !== undefined) return deleteOver(writer, path, over);
+      if (ifMatch === undefined || directory !== undefined) return deleteOver(writer, path, over, signal);
       const isWanted = ({ version }: UfsObject): boolean =>
         ['*', version, `"${version}"`].includes(ifMatch);
       const store = this.#options.stores.storeOf(path);
-      if (await deleteIf(store, writer, path, isWanted, NEVER_ABORTS)) return { fields: [] };
+      if (await deleteIf(store, writer, path, isWanted, signal)) return { fields: [] };
       throw new RingloadError('ufs_changed', `The object has another ETag than ${ifMatch}.`, {
         details: { status: 412 },
       });
@@ -201,14 +204,12 @@ export class ObjectWrites implements W.Writes {
       }
     }
     const untouched = new Set<string>();
+    const signal = this.#signalOf(options);
     let paused: RingloadError | undefined;
     const remove = async ([path, writer]: [string, StoreWriter]): Promise<void> => {
-      // Clients repeat a request that fails, but not a key that fails in it.
-      await this.#requireNoPause(options).catch(
-        (thrown: unknown) => (paused = toRingloadError(thrown)),
-      );
-      if (paused) return;
-      await deleteOver(writer, path, over?.get(path)).catch((thrown: unknown) => {
+      await deleteOver(writer, path, over?.get(path), signal).catch((thrown: unknown) => {
+        // Clients repeat a request that fails, but not a key that fails in it.
+        if (isAfterPause(thrown)) paused = toRingloadError(thrown);
         if (leftUntouched(thrown)) untouched.add(path);
         errors.set(path, toWireError(thrown));
       });
@@ -253,7 +254,7 @@ export class ObjectWrites implements W.Writes {
     ];
     const onHead = (head: WriteResponse): void => onFields?.(head.fields);
     const written = await this.#noticed([path], writeOf(options, path), () =>
-      uploads.complete({ path, uploadId, parts, fields, onHead }, NEVER_ABORTS),
+      uploads.complete({ path, uploadId, parts, fields, onHead }, this.#signalOf(options)),
     );
     return this.#through(path, options).stored({ kind: 'parts', uploadId, parts }, written);
   }
@@ -286,11 +287,9 @@ export class ObjectWrites implements W.Writes {
     return kept.forBytes((more) => write([...metadataOf(old), ...more], old.version));
   }
 
-  /** @throws a refusal */
-  async #requireNoPause({ arrivedMs = Infinity }: W.ByPrincipal): Promise<void> {
-    await this.#options.notices.requireNoPause(arrivedMs).catch((thrown: unknown) => {
-      throw refusal('paused', toRingloadError(thrown).message);
-    });
+  /** It never aborts, because the log has to learn the outcome of a request that has left. */
+  #signalOf({ arrival }: W.ByPrincipal): AbortSignal {
+    return checkedSignal(() => this.#options.notices.requireWanted(arrival));
   }
 
   #writerOf(path: string, { principal }: W.ByPrincipal): StoreWriter {
@@ -308,11 +307,11 @@ export class ObjectWrites implements W.Writes {
    */
   async #noticed<T extends object>(
     paths: readonly string[],
-    { kind, arrivedMs, over, untouched, leaves }: Effect<NoInfer<T>>,
+    { kind, arrival, over, untouched, leaves }: Effect<NoInfer<T>>,
     change: () => Promise<T>,
     mayHaveChanged: () => boolean = () => true,
   ): Promise<T & W.Ordered> {
-    const notice = await this.#options.notices.begin(paths, kind, arrivedMs);
+    const notice = await this.#options.notices.begin(paths, kind, arrival);
     let result: T;
     try {
       result = await change();
@@ -345,9 +344,9 @@ function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect
 }
 
 /** @throws as the writer; {@link overtaken} */
-async function deleteOver(writer: StoreWriter, path: string, over: W.Over): Promise<WriteResponse> {
+async function deleteOver(writer: StoreWriter, path: string, over: W.Over, signal: AbortSignal): Promise<WriteResponse> {
   if (over === null) return { fields: [] };
-  return writer.delete(path, NEVER_ABORTS, over).catch((thrown: unknown) => {
+  return writer.delete(path, signal, over).catch((thrown: unknown) => {
     throw toRingloadError(thrown).code === 'ufs_changed' ? overtaken(path) : thrown;
   });
 }

@@ -65,12 +65,8 @@ export class Payload {
     return checksum && value !== undefined ? { name: checksum.name, value } : undefined;
   }
 
-  /**
-   * The bytes of the body. Can be read once.
-   * @param beforeLast a further check
-   * @throws a refusal
-   */
-  async *pieces(beforeLast?: () => Promise<void>): AsyncGenerator<Uint8Array> {
+  /** The bytes of the body. Can be read once. @throws a refusal */
+  async *pieces(): AsyncGenerator<Uint8Array> {
     let held: Uint8Array | undefined;
     try {
       for await (const piece of this.#source()) {
@@ -84,7 +80,6 @@ export class Payload {
       const error = toRingloadError(thrown);
       throw reasonOf(error) ? error : refusal('length', `The body has ended: ${error.message}.`);
     }
-    await beforeLast?.();
     this.#verify();
     if (held) yield held;
   }

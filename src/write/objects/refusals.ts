@@ -13,8 +13,8 @@ export type RefusalReason =
   | 'part'
   /** The values are right one by one, but not together. */
   | 'inconsistent'
-  /** The peer has stood still before the end of the body. */
-  | 'paused'
+  /** Its client has left, so nobody gets this error. */
+  | 'abandoned'
   /** It would destroy a version that readers do not get: see `hidden/rule.ts`. */
   | 'hidden'
   | 'unsupported';
@@ -42,6 +42,5 @@ export function isOvertaken(error: unknown): boolean {
 }
 
 export function isAfterPause(thrown: unknown): boolean {
-  const error = toRingloadError(thrown);
-  return error.code === 'peer_paused' || reasonOf(error) === 'paused';
+  return toRingloadError(thrown).code === 'peer_paused';
 }

@@ -55,10 +55,18 @@ export interface Part {
   readonly partNumber: number;
 }
 
+/** Of a client's request: see `arrived-writes.ts`. */
+export interface Arrival {
+  /** By the clock of the main thread. */
+  readonly atMs: number;
+  /** One byte that all threads share. */
+  readonly hasLeft: Uint8Array;
+}
+
 export interface ByPrincipal {
   readonly principal: Principal;
-  /** When the request arrived, by the clock of the main thread. Absent: no pause of the peer refuses it. */
-  readonly arrivedMs?: number;
+  /** Absent: the write is never abandoned. */
+  readonly arrival?: Arrival | undefined;
 }
 
 /**

@@ -1,48 +1,40 @@
 /**
- * One attempt to move all that a directory has to another name in its store.
+ * One attempt to move what a directory had before its rename to another name in its store.
  *
  * A store that can do so renames it. Otherwise all files are copied, and only then deleted, each in the
- * version that was copied. An attempt needs to know nothing of an earlier one: it moves what the source
- * still has.
+ * version that was copied. A copy replaces no file, and a source whose new name has other bytes stays.
  *
- * A copy replaces no file. It may come long after the client has given up, and a peer without a quorum
- * takes writes to both names. A source whose new name has other bytes stays.
+ * An attempt is *late* if it follows another one, or has waited for the store, a quorum or its own paused peer.
+ * Its client may have got an error, and may have written to both names since. So a late attempt compares the
+ * source with the first listing (`listed-tree.ts`) before it takes anything away, and takes no copy back.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { backoff, sleep } from '../../base/clock.ts';
 import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import type { Rename } from '../../cluster/state/records/renames.ts';
+import type { Listed, Rename } from '../../cluster/state/records/renames.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import { browseStore } from '../../stores/browse.ts';
 import { NO_BYTES } from '../../stores/copy-object.ts';
 import { directoryTimeOf, keptTimeField, TIME_STEP_MS } from '../../stores/directory-time.ts';
-import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
+import { PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
+import { kindOf } from '../../stores/table.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
-import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
+import { allOf, fileCountIn, listedOf, treeOf, unchangedIn, type Tree } from './listed-tree.ts';
+import { interrupted, isOutdated, Move, unlessOutdated, type MoveParts, type Request } from './move.ts';
 import { versionIn } from '../changes/write-results.ts';
 import { etagOf } from '../objects/writes.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
-const PAGE_COUNT = 1000;
 /** Files that share one intent. */
 const BATCH_COUNT = 256;
-const RUNNING_MAX_COUNT = 16;
 /** How long one request is repeated while the store is away. */
 const PATIENCE_MS = 3_600_000;
 const QUORUM_POLL_MS = 250;
+/** A listing may tell the time of a file more exactly than a lookup does. */
+const TIME_ERROR_MS = 1000;
 
-interface Tree {
-  readonly files: UfsObject[];
-  /** Each with a slash at its end, and after the one that has it. */
-  readonly directories: string[];
-  /** Those that exist without their files. */
-  readonly marked: string[];
-  /** The times of their markers. */
-  readonly markedAtMs: Map<string, number>;
-}
-
-type Asks = <T>(request: (store: UnderStore) => Promise<T>) => Promise<T>;
+type Deleted = Pick<UfsObject, 'path' | 'version'> & Partial<Pick<UfsObject, 'mtimeMs'>>;
 
 /** A rename moves what the store has. It would publish a hidden version, and leave a deleted file behind. */
 interface SnapshotView {
@@ -50,13 +42,16 @@ interface SnapshotView {
   publishedBelow(directory: string): AsyncIterable<string>;
 }
 
-/** @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin */
+/**
+ * @returns all that the rename may move
+ * @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin
+ */
 export async function checkDirectory(
   store: UnderStore,
   rename: Rename,
   signal: AbortSignal,
   shown?: SnapshotView,
-): Promise<void> {
+): Promise<Tree> {
   const { source, target } = rename;
   const prefix = `${target}/`;
   const [tree, page, isFile] = await Promise.all([
@@ -91,17 +86,36 @@ export async function checkDirectory(
     const message = `the current snapshot shows ${path}, which the store has deleted`;
     throw new RingloadError('ufs_changed', message);
   }
-  if (paths.length > 1 || tree.marked.length > 0) return;
+  if (paths.length > 1 || tree.marked.length > 0) return tree;
   // An empty directory may show only in its parent.
   const beside = { prefix: source, delimiter: '/', after: `${source}.\u{10ffff}`, limit: 1 };
-  if ((await browseStore(store, beside)).groups.includes(`${source}/`)) return;
+  if ((await browseStore(store, beside)).groups.includes(`${source}/`)) return tree;
   throw new RingloadError('ufs_not_found', `the directory ${source} does not exist`);
 }
 
 export class DirectoryMove extends Move {
-  /** @param isFirst no earlier attempt has deleted a file, so a failed copy can be taken back */
-  async run(isFirst: boolean): Promise<void> {
-    await this.#move(isFirst);
+  /** Absent: another process has opened the rename, in a cluster format that keeps no listing. */
+  readonly #listed: Listed | undefined;
+  readonly #firstTree: Tree | undefined;
+  #isLate: boolean;
+
+  constructor(rename: Rename, parts: MoveParts, listed?: Listed) {
+    super(rename, parts);
+    const { checked } = parts;
+    this.#firstTree = checked && 'files' in checked ? checked : undefined;
+    this.#listed = listed ?? (this.#firstTree && listedOf(this.#firstTree));
+    this.#isLate = !this.#firstTree;
+  }
+
+  async run(): Promise<void> {
+    const listed = this.#listed;
+    if (!listed) throw interrupted('its peer was lost, and no other one knows its files');
+    const tree = this.#firstTree ?? (await this.#unchanged(listed));
+    if (!(await this.#renameAtOnce(tree, listed))) {
+      const copied = await this.#copyAll(tree);
+      await this.#deleteFiles(copied);
+      await this.#deleteDirectories(this.#isLate ? await this.#unchanged(listed) : tree);
+    }
     // The caches may have files that the store had dropped. A change of their names makes the peers look them up.
     await this.ask(async () => {
       for await (const paths of this.parts.cachedBelow(this.rename.source))
@@ -111,73 +125,85 @@ export class DirectoryMove extends Move {
           () => Promise.resolve(),
         );
     });
+    if (this.#isLate) await this.#requireAllArrived(listed);
   }
 
-  async #move(isFirst: boolean): Promise<void> {
+  /** @throws partially_failed */
+  async #requireAllArrived(listed: Listed): Promise<void> {
     const { source, target } = this.rename;
-    const list = () => treeOf(source, (request) => this.ask(request), Infinity);
-    let tree = await list();
-    if (this.parts.store().writer.renameDirectory) {
-      const paths = tree.files.flatMap(({ path }) => [path, this.moved(path)]);
-      const rename = ({ writer }: WritableStore) =>
-        Promise.resolve(writer.renameDirectory?.(source, target, this.parts.signal));
-      try {
-        if (await this.noticed([source, target, ...paths], () => this.ask(rename))) {
-          for (const file of tree.files) this.arrived(file, `"${file.version}"`);
-          return;
-        }
-      } catch (thrown) {
-        // The source was there when the rename began, and a request whose response is lost has taken it.
-        if (toRingloadError(thrown).code === 'ufs_not_found') return;
-        throw thrown;
-      }
-      tree = await list();
-    }
-    const copies = await this.#copyAll(tree, isFirst);
-    await this.#delete([...copies.keys()], tree.directories);
+    const lackingCount = fileCountIn(listed) - (await this.#list(target)).files.length;
+    if (lackingCount <= 0) return;
+    const message = `${target} lacks ${lackingCount} of its files, because ${source} was changed while its rename was interrupted`;
+    throw new RingloadError('partially_failed', message);
   }
 
-  /** @returns the ETag of each copy, by its source */
-  async #copyAll(tree: Tree, isFirst: boolean) {
+  /** False: the files have to be copied. */
+  async #renameAtOnce({ files }: Tree, listed: Listed): Promise<boolean> {
+    const { source, target } = this.rename;
+    if (!this.parts.store().writer.renameDirectory) return false;
+    const rename: Request<boolean | undefined> = async ({ writer }, signal) => {
+      if (this.#isLate && !isDeepStrictEqual(listedOf(await this.#list(source)), listed)) return;
+      return writer.renameDirectory?.(source, target, signal);
+    };
+    const paths = files.flatMap(({ path }) => [path, this.moved(path)]);
+    const isRenamed = await this.noticed([source, target, ...paths], () => this.ask(rename)).catch(
+      (thrown: unknown) => {
+        // The source was there when the rename began, and a request whose response is lost has taken it.
+        if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+      },
+    );
+    if (isRenamed) for (const file of files) this.arrived(file, `"${file.version}"`);
+    // Copies in a file system would follow symbolic links.
+    return isRenamed ?? kindOf(source)?.isDirectory === true;
+  }
+
+  #list(root: string): Promise<Tree> {
+    return treeOf(root, (request) => this.ask(request), Infinity);
+  }
+
+  async #unchanged(listed: Listed): Promise<Tree> {
+    return unchangedIn(await this.#list(this.rename.source), listed);
+  }
+
+  /** @returns the files that have a copy */
+  async #copyAll(tree: Tree): Promise<UfsObject[]> {
     const { files, directories, marked } = tree;
     const { signal, clock, logger } = this.parts;
     const times = await this.#timesToKeep(tree);
     const copies = new Map<UfsObject, string>();
-    const copy = async (file: UfsObject, round = 1): Promise<void> => {
+    const copy = async (file: UfsObject): Promise<void> => {
       try {
         copies.set(file, await this.copy(file));
       } catch (thrown) {
-        if (!isOutdated(thrown) || round >= COPY_MAX_COUNT) throw thrown;
-        // The source may have changed since the listing, as by a late delete of an earlier attempt.
-        const now = await this.stat(file.path);
-        if (!now) return;
+        if (!isOutdated(thrown)) throw thrown;
         const there = await this.stat(this.moved(file.path));
-        if (!there) return copy(now, round + 1);
-        if (await this.#isCopy(now, there)) copies.set(now, `"${there.version}"`);
+        if (there && (await this.#isCopy(file, there))) copies.set(file, `"${there.version}"`);
+        // Its client still waits, and can begin a rename that lists the new version.
+        else if (!there && !this.#isLate && (await this.stat(file.path))) throw thrown;
       }
     };
     const mark = async (path: string): Promise<void> => {
       const mtimeMs = times.get(path);
       const fields = mtimeMs === undefined ? [] : [keptTimeField(mtimeMs)];
-      const written = await this.ask(({ writer }) =>
-        writer.put({ path, ...NO_BYTES, fields }, signal),
+      const written = await this.ask(({ writer }, checked) =>
+        writer.put({ path, ...NO_BYTES, fields }, checked),
       );
       this.left.set(path, { sizeBytes: 0, etag: etagOf(written) });
     };
     try {
       await this.#each(files, ({ path }) => this.moved(path), copy);
       if (times.size > 0) await sleep(clock, TIME_STEP_MS, signal);
-      const isBare = files.length + marked.length === 0 && isFirst;
+      const isBare = files.length + marked.length === 0 && tree === this.#firstTree;
       const kept = (isBare ? directories : marked).map((path) => this.moved(path));
       await this.#each(kept, (path) => path, mark);
-      return copies;
+      return [...copies.keys()];
     } catch (thrown) {
-      if (!isFirst || signal.aborted) throw thrown;
+      if (this.#isLate || signal.aborted) throw thrown;
       const made = [...copies].map(([{ path }, etag]) => {
         return { path: this.moved(path), version: versionIn(etag) };
       });
       const places = directories.map((path) => this.moved(path));
-      await this.#delete(made, places).catch((cause: unknown) => {
+      await this.#deleteFiles(made).then(() => this.#deleteDirectories({ directories: places })).catch((cause: unknown) => {
         logger.warn('copies of a failed rename stay', { ...this.rename, ...errorFields(cause) });
       });
       throw thrown;
@@ -211,21 +237,29 @@ export class DirectoryMove extends Move {
     return isCopy;
   }
 
-  async #delete(files: readonly Pick<UfsObject, 'path' | 'version'>[], directories: string[]) {
-    const { signal, logger } = this.parts;
-    const remove = async (file: (typeof files)[number]): Promise<void> => {
-      if (await this.remove(file)) return;
-      logger.warn('a file was replaced in the store during a rename, and stays', {
+  async #deleteFiles(files: readonly Deleted[]): Promise<void> {
+    const remove = async (file: Deleted): Promise<void> => {
+      const isGone = await this.ask(async (store, signal) => {
+        await this.confirm();
+        const now = this.#isLate && (await store.stat(file.path, signal).catch(unlessOutdated));
+        const isNewer = now && now.mtimeMs - (file.mtimeMs ?? -Infinity) >= TIME_ERROR_MS;
+        return isNewer !== true && this.remove(store, file, signal);
+      });
+      if (isGone) return;
+      this.parts.logger.warn('a file was replaced in the store during a rename, and stays', {
         path: file.path,
       });
     };
     await this.#each(files, ({ path }) => path, remove);
+  }
+
+  async #deleteDirectories({ directories }: Pick<Tree, 'directories'>): Promise<void> {
     await this.noticed(directories, async () => {
       // Some stores keep a directory that is not empty, so the deepest ones go first.
       const depthOf = (path: string): number => path.split('/').length;
       for (const depth of new Set(directories.map(depthOf).reverse())) {
         const level = directories.filter((path) => depthOf(path) === depth);
-        await allOf(level, (path) => this.ask(({ writer }) => writer.delete(path, signal)));
+        await allOf(level, (path) => this.ask(({ writer }, signal) => writer.delete(path, signal)));
         for (const path of level) this.left.set(path, null);
       }
     });
@@ -243,20 +277,21 @@ export class DirectoryMove extends Move {
   }
 
   /** Repeats a request while the store is away, or refuses credentials that may be renewed. */
-  protected async ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
+  protected async ask<T>(request: Request<T>): Promise<T> {
     const { store, signal, clock, logger } = this.parts;
     const untilMs = clock.nowMs() + PATIENCE_MS;
     for (let round = 1; ; round++) {
       signal.throwIfAborted();
       try {
-        const result = await request(store());
+        const sinceMs = this.#isLate ? clock.nowMs() : this.parts.sinceMs;
+        const result = await request(store(), this.signalSince(sinceMs));
         this.isStalled = false;
         return result;
       } catch (thrown) {
         const { retryable, code } = toRingloadError(thrown);
         const mayPass = retryable || code === 'ufs_credentials' || code === 'cancelled';
         if (!mayPass || signal.aborted || clock.nowMs() > untilMs) throw thrown;
-        this.isStalled = true;
+        this.isStalled = this.#isLate = true;
         logger.warn('a rename waits for its store', { ...this.rename, ...errorFields(thrown) });
       }
       await sleep(clock, backoff(round, 200, 10_000), signal);
@@ -267,52 +302,8 @@ export class DirectoryMove extends Move {
   protected async confirm(): Promise<void> {
     const { confirm, clock, signal } = this.parts;
     while (!(await confirm())) {
-      this.isStalled = true;
+      this.isStalled = this.#isLate = true;
       await sleep(clock, QUORUM_POLL_MS, signal);
     }
   }
-}
-
-/** Level by level, because only such a listing shows empty directories. @throws payload_too_large */
-async function treeOf(root: string, ask: Asks, maxCount: number): Promise<Tree> {
-  const tree: Tree = { files: [], directories: [`${root}/`], marked: [], markedAtMs: new Map() };
-  const { files, directories, marked, markedAtMs } = tree;
-  const read = async (prefix: string): Promise<void> => {
-    let isEmpty = prefix !== `${root}/`;
-    for (let after: string | undefined, done = false; !done;) {
-      const request = { prefix, delimiter: '/', after, limit: PAGE_COUNT };
-      const page = await ask((store) => browseStore(store, request));
-      for (const object of page.objects) {
-        if (object.path === prefix && object.sizeBytes === 0) {
-          marked.push(prefix);
-          markedAtMs.set(prefix, object.mtimeMs);
-        } else files.push(object);
-      }
-      directories.push(...page.groups);
-      if (files.length + directories.length - 1 > maxCount) {
-        const message = `${root} has more than ${maxCount} files and directories: move them one by one`;
-        throw new RingloadError('payload_too_large', message);
-      }
-      isEmpty &&= page.objects.length + page.groups.length === 0;
-      after = page.cursor ?? lastOf(page.objects.at(-1)?.path, page.groups.at(-1)) ?? after;
-      ({ done } = page);
-    }
-    if (isEmpty) marked.push(prefix);
-  };
-  for (let at = 0; at < directories.length;) {
-    const level = directories.slice(at);
-    at = directories.length;
-    await allOf(level, read);
-  }
-  files.sort((a, b) => comparePaths(a.path, b.path));
-  return tree;
-}
-
-/** After a failure it begins no more work, and throws when none is under way. */
-async function allOf<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
-  const failures: unknown[] = [];
-  await forEachAtOnce(items, RUNNING_MAX_COUNT, async (item) => {
-    if (failures.length === 0) await work(item).catch((thrown: unknown) => failures.push(thrown));
-  });
-  if (failures.length > 0) throw failures[0];
 }

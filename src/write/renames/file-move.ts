@@ -11,10 +11,8 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { UnderStore } from '../../stores/under-store.ts';
-import type { CopiedFile } from './byte-work.ts';
-import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated } from './move.ts';
-import type { CheckedFile, WritableStore } from './move.ts';
-import { versionIn } from '../changes/write-results.ts';
+import { interrupted, isOutdated, Move } from './move.ts';
+import type { CheckedFile, Request } from './move.ts';
 
 /**
  * This one look at the source serves the copy too, which takes no other version.
@@ -33,28 +31,29 @@ export async function checkFile(
 }
 
 export class FileMove extends Move {
-  async run(isFirst: boolean): Promise<void> {
+  async run(): Promise<void> {
     const { source, target } = this.rename;
     const { checked } = this.parts;
-    if (!isFirst || !checked) throw interrupted('its peer or its quorum was lost');
+    if (!checked || !('file' in checked)) throw interrupted('its peer or its quorum was lost');
     await this.noticed([source, target], async () => {
       const { file, described } = checked;
       const replaced = await this.stat(target);
       const { over = replaced?.version } = this.parts;
       if ((over ?? undefined) !== replaced?.version) throw this.#overtaken();
       const facts = { over: replaced?.version, isOverSeen: true, described };
-      const etag = await this.copy(file, facts).catch(async (thrown: unknown) => {
+      await this.copy(file, facts).catch(async (thrown: unknown) => {
         if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
           throw thrown;
         throw this.#overtaken();
       });
-      await this.#delete(file, etag, 1);
+      await this.confirm();
+      await this.ask((store, signal) => this.remove(store, file, signal));
     });
   }
 
-  protected async ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
+  protected async ask<T>(request: Request<T>): Promise<T> {
     try {
-      return await request(this.parts.store());
+      return await request(this.parts.store(), this.signalSince(this.parts.sinceMs));
     } catch (thrown) {
       const { retryable, message } = toRingloadError(thrown);
       throw retryable ? interrupted(message) : thrown;
@@ -72,17 +71,4 @@ export class FileMove extends Move {
     if (this.parts.isExclusive) return new RingloadError('conflict', `${target} exists`);
     return interrupted(`${target} was written or deleted meanwhile`);
   }
-
-  /** What a write that was under way has stored moves too. A further version stays under the old name. */
-  async #delete(copied: CopiedFile, etag: string, round: number): Promise<void> {
-    if (await this.remove(copied)) return;
-    const newer = round < COPY_MAX_COUNT && (await this.stat(copied.path));
-    if (!newer) return;
-    const next = await this.copy(newer, { over: versionIn(etag) }).catch(unlessOutdated);
-    if (next !== undefined) await this.#delete(newer, next, round + 1);
-  }
-}
-
-function interrupted(reason: string): RingloadError {
-  return new RingloadError('cancelled', `the rename was given up, and needs a new id: ${reason}`);
 }

@@ -1,19 +1,24 @@
-/** What the attempts to rename a file and a directory share: the steps in the store, and their results. */
+/**
+ * What the attempts to rename a file and a directory share: the steps in the store, and their results.
+ *
+ * A rename moves only the versions that it saw before it was opened. No request leaves after a pause of this
+ * peer unless the attempt has looked again, since its client may have given up and written the same bytes anew.
+ */
 import type { Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
 import type { Over } from '../objects/writes.ts';
+import { checkedSignal } from '../../stores/change-checks.ts';
 import { deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import type { DescribedObject, UfsObject, UnderStore } from '../../stores/under-store.ts';
 import type { WriteOrder } from '../changes/write-order.ts';
 import type { LeftFile } from '../changes/write-results.ts';
+import type { Pauses } from '../once/pauses.ts';
+import type { Tree } from './listed-tree.ts';
 import type { ByteWork, CopiedFile, CopyFacts } from './byte-work.ts';
-
-/** Versions of one file whose copy is tried. */
-export const COPY_MAX_COUNT = 3;
 
 export type WritableStore = UnderStore & { readonly writer: StoreWriter };
 
@@ -31,8 +36,11 @@ export interface MoveParts {
   readonly over: Over;
   /** A target that exists ends the rename of a file for good. */
   readonly isExclusive?: boolean | undefined;
-  /** Absent for a directory, and unless this peer has just opened the rename. */
-  readonly checked: CheckedFile | undefined;
+  /** The source as this peer saw it. Absent unless it has just opened the rename. */
+  readonly checked: CheckedFile | Tree | undefined;
+  /** Before that look, or else when the attempt has begun. */
+  readonly sinceMs: number;
+  readonly pauses: Pick<Pauses, 'requireNoneSince'>;
   /** The paths of the cached files below a directory, page by page. */
   readonly cachedBelow: (directory: string) => AsyncIterable<readonly string[]>;
   readonly writes: Pick<WriteOrder, 'begin'>;
@@ -52,6 +60,9 @@ export interface NewVersion {
   readonly etag: string;
 }
 
+/** @param signal for a change */
+export type Request<T> = (store: WritableStore, signal: AbortSignal) => Promise<T>;
+
 export abstract class Move {
   /** The store or the quorum has failed since the last request that has succeeded. */
   isStalled = false;
@@ -70,10 +81,19 @@ export abstract class Move {
     this.parts = parts;
   }
 
-  /** @param isFirst no earlier attempt has changed the store */
-  abstract run(isFirst: boolean): Promise<void>;
+  abstract run(): Promise<void>;
 
-  protected abstract ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T>;
+  protected abstract ask<T>(request: Request<T>): Promise<T>;
+
+  /** For changes that rely on what was true at that time. After a pause they fail with `cancelled`. */
+  protected signalSince(sinceMs: number): AbortSignal {
+    const { pauses, signal } = this.parts;
+    const check = (): Promise<void> =>
+      pauses.requireNoneSince(sinceMs).catch(() => {
+        throw interrupted('its peer has stood still');
+      });
+    return checkedSignal(check, signal);
+  }
 
   /** Resolves if this attempt may touch the store. */
   protected abstract confirm(): Promise<void>;
@@ -88,23 +108,21 @@ export abstract class Move {
    * @throws ufs_changed, ufs_not_found if one of the names has something else
    */
   protected async copy(file: CopiedFile, facts: CopyFacts = {}): Promise<string> {
-    const [path, { bytes, signal }] = [this.moved(file.path), this.parts];
-    const etag = await this.ask(() => bytes.copy({ file, path, ...facts }, signal));
+    const [path, { bytes }] = [this.moved(file.path), this.parts];
+    const etag = await this.ask((_, signal) => bytes.copy({ file, path, ...facts }, signal));
     this.arrived(file, etag);
     return etag;
   }
 
-  /**
-   * A peer that has stood still may have lost the rename, and equal bytes may have been written since.
-   * @returns false if the store has another version
-   */
-  protected remove(file: Pick<UfsObject, 'path' | 'version'>): Promise<boolean> {
-    return this.ask(async (store) => {
-      await this.confirm();
-      const isDeleted = await deleteVersion(store, file, this.parts.signal);
-      if (isDeleted) this.left.set(file.path, null);
-      return isDeleted;
-    });
+  /** A part of a {@link Request}. @returns false if the store has another version */
+  protected async remove(
+    store: WritableStore,
+    file: Pick<UfsObject, 'path' | 'version'>,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const isDeleted = await deleteVersion(store, file, signal);
+    if (isDeleted) this.left.set(file.path, null);
+    return isDeleted;
   }
 
   protected async noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
@@ -127,6 +145,10 @@ export abstract class Move {
   protected moved(path: string): string {
     return this.rename.target + path.slice(this.rename.source.length);
   }
+}
+
+export function interrupted(reason: string): RingloadError {
+  return new RingloadError('cancelled', `the rename was given up, and needs a new id: ${reason}`);
 }
 
 export function isOutdated(thrown: unknown): boolean {

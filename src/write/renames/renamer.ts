@@ -36,11 +36,12 @@ import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { checkDirectory, DirectoryMove } from './directory-move.ts';
 import { checkFile, FileMove } from './file-move.ts';
+import { listedOf } from './listed-tree.ts';
 import type { Move, MoveParts, NewVersion, WritableStore } from './move.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 
-export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'cachedBelow'> {
+export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'cachedBelow' | 'pauses'> {
   readonly runner: Runner;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   /** @param arrivedMs of the client's request, which a pause of this peer refuses */
@@ -74,10 +75,13 @@ export interface RenameProgress {
 
 /** How long a request waits for the end. */
 const RESPONSE_MS = 1000;
+/** A client that has not asked for so long has given up, and the source may have its later files. */
+const UNASKED_MAX_MS = 5000;
 const RETRY_MS = 250;
 /** Members claim one after the other, so that the first one mostly is the only one. */
 const CLAIM_STEP_MS = 500;
 const REMEMBERED_MAX_COUNT = 64;
+const ASKED_MAX_COUNT = 4096;
 /** Renames of principals that a peer has open. The state of every peer has them all. */
 const OPEN_MAX_COUNT = 64;
 
@@ -87,9 +91,10 @@ export class Renamer {
   readonly #unsubscribe: () => void;
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
+  readonly #askedAtMs = new BoundedMap<string, number>(ASKED_MAX_COUNT);
   readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
   /** Renames whose proposal is under way, each with what the store has shown of its names. */
-  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked' | 'isExclusive'>>();
+  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked' | 'sinceMs' | 'isExclusive'>>();
   /** By number: the attempts that this peer runs. */
   readonly #moves = new Map<number, Move>();
   /** By number and attempt: what this peer runs, or is about to claim. */
@@ -127,6 +132,7 @@ export class Renamer {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
+    this.#askedAtMs.set(key, clock.nowMs());
     const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal, reads);
     this.#opening.set(key, opening);
     const reported = opening.finally(() => {
@@ -181,7 +187,7 @@ export class Renamer {
   /** Resolves when the state has the rename. */
   async #open(order: RenameOrder, arrivedMs: number, reads?: MountReads): Promise<true> {
     const { isExclusive = false, ...rename } = order;
-    const { commit, runner, shown, guard } = this.#options;
+    const { commit, runner, shown, guard, clock } = this.#options;
     const { signal } = this.#closed;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
@@ -193,10 +199,10 @@ export class Renamer {
       const after = this.#log.last;
       let over: Over;
       let checked: MoveParts['checked'];
-      const store = this.#storeOf(rename);
+      const [store, sinceMs] = [this.#storeOf(rename), clock.nowMs()];
       refusal = await Promise.all([
         isOfDirectory(rename)
-          ? checkDirectory(store, rename, signal, shown)
+          ? checkDirectory(store, rename, signal, shown).then((tree) => (checked = tree))
           : checkFile(store, rename, signal).then((file) => (checked = file)),
         isExclusive
           ? (over = null)
@@ -207,9 +213,12 @@ export class Renamer {
       );
       if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource(rename.source)))
         this.#mixed.set(keyOf(rename), { isMixed: true });
-      this.#proposing.set(keyOf(rename), { over, checked, isExclusive });
+      if (clock.nowMs() - (this.#askedAtMs.get(keyOf(rename)) ?? -Infinity) > UNASKED_MAX_MS)
+        throw new RingloadError('deadline_exceeded', 'the rename has not begun: ask again at once');
+      this.#proposing.set(keyOf(rename), { over, checked, sinceMs, isExclusive });
+      const listed = checked && 'files' in checked && { listed: listedOf(checked) };
       try {
-        if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);
+        if (!refusal) await commit({ kind: 'rename.begin', ...rename, ...listed, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
       } finally {
         this.#proposing.delete(keyOf(rename));
@@ -263,7 +272,7 @@ export class Renamer {
   }
 
   async #run(renameRecord: RenameRecord, signal: AbortSignal): Promise<void> {
-    const { writes, bytes, cachedBelow, catchUp, clock, logger } = this.#options;
+    const { writes, bytes, cachedBelow, pauses, catchUp, clock, logger } = this.#options;
     const { id, source, target, version, number, attempt } = renameRecord;
     // A newer attempt in the state aborts the signal.
     const confirm = async (): Promise<boolean> => {
@@ -272,10 +281,14 @@ export class Renamer {
       return isCurrent;
     };
     const store = () => this.#storeOf(renameRecord);
-    const { over, checked, isExclusive } = this.#proposing.get(keyOf(renameRecord)) ?? {};
+    // A proposal may reach the log long after its client was told of a failure.
+    const opened = attempt === 1 ? this.#proposing.get(keyOf(renameRecord)) : undefined;
+    const { over, checked, sinceMs = clock.nowMs(), isExclusive } = opened ?? {};
     const parts = {
       over,
       checked,
+      sinceMs,
+      pauses,
       isExclusive,
       store,
       writes,
@@ -286,21 +299,18 @@ export class Renamer {
       clock,
       logger,
     };
-    const [kind, Mover] = isOfDirectory(renameRecord)
-      ? ['directory', DirectoryMove]
-      : ['file', FileMove];
-    const move = new Mover({ id, source, target, version }, parts);
+    const rename = { id, source, target, version };
+    const [kind, move] = isOfDirectory(rename)
+      ? ['directory', new DirectoryMove(rename, parts, renameRecord.listed)]
+      : ['file', new FileMove(rename, parts)];
     // The end of the rename aborts it too.
     signal.addEventListener(
       'abort',
       () => this.#moves.get(number) === move && this.#moves.delete(number),
     );
-    // A proposal may reach the log long after its client was told of a failure.
-    const isFirst =
-      attempt === 1 && (isOfDirectory(renameRecord) || this.#proposing.has(keyOf(renameRecord)));
-    if (!isFirst) logger.info(`ending the rename of a ${kind}`, { source, target });
+    if (!opened) logger.info(`ending the rename of a ${kind}`, { source, target });
     this.#moves.set(number, move);
-    const failure = await move.run(isFirst).then(() => undefined, toWireError);
+    const failure = await move.run().then(() => undefined, toWireError);
     signal.throwIfAborted();
     if (failure) {
       const fields = { source, target, ...errorFields(fromWireError(failure)) };

@@ -309,7 +309,7 @@ test('a copy that the store refuses leaves the source whole, and no target', asy
   t.deepEqual([await keysBelow('kept'), await keysBelow('never')], [NAMES, []]);
 });
 
-test('a source that changes after the listing is copied as it is then', async (t) => {
+test('a source that changes after the listing fails the rename, and the next one takes it', async (t) => {
   await fill('listed');
   const held = hold('PUT', 'copied/');
   const renaming = rename('s3://demo/listed', 's3://demo/copied');
@@ -317,7 +317,9 @@ test('a source that changes after the listing is copied as it is then', async (t
   await put('listed/b/27', 'newer');
   await s3.deleteObject({ Bucket: 'demo', Key: 'listed/b/29' });
   release();
-  t.is(await renaming, 200);
+  t.is(await renaming, 409);
+  t.deepEqual([await keysBelow('listed'), await keysBelow('copied')], [NAMES.slice(0, -1), []]);
+  t.is(await rename('s3://demo/listed', 's3://demo/copied', 'admin', 'two'), 200);
   t.deepEqual([await keysBelow('listed'), await keysBelow('copied')], [[], NAMES.slice(0, -1)]);
   t.is(await textOf('copied/b/27'), 'newer');
 });
@@ -456,7 +458,7 @@ for _ in range(2): write('new', b'bytes'); os.rename('new', 'twin')
   t.deepEqual(await keysBelow('calm'), ['parts', 'twin', 'whole', 'y', 'z']);
 });
 
-test('a file that is replaced after its copy moves too, and another version does not', async (t) => {
+test('a file that is replaced after its copy stays, and another version does not move', async (t) => {
   await put('replaced/from', 'old');
   await using folder = await mount(`${roots.S3}/replaced`);
   const { ETag = '' } = await s3.headObject({ Bucket: 'demo', Key: 'replaced/from' });
@@ -466,10 +468,10 @@ test('a file that is replaced after its copy moves too, and another version does
       await put('replaced/from', 'newer');
     return undefined;
   };
-  await python(folder, `os.rename('from', 'to'); same(tree('.'), {'.': {'to': b'newer'}})`);
+  await python(folder, `os.rename('from', 'to'); same(tree('.'), {'.': {'from': b'newer', 'to': b'old'}})`);
   const outdated = `s3://demo/replaced/last&version=${ETag.replaceAll('"', '')}`;
-  t.is(await rename('s3://demo/replaced/to', outdated), 409);
-  t.deepEqual(await keysBelow('replaced'), ['to']);
+  t.is(await rename('s3://demo/replaced/from', outdated), 409);
+  t.deepEqual(await keysBelow('replaced'), ['from', 'to']);
 });
 
 test('a rename outlives its daemon, shows no part, and keeps a source that was replaced', async (t) => {

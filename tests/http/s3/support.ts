@@ -44,7 +44,7 @@ export const PAYLOAD_TOOLS = { newSum: newRunningSum, unframe: unframeChunks };
 export function unheardWrites(stores: UnderStores): ObjectWrites {
   const notices = {
     begin: async () => ({ end: () => Promise.resolve(true) }),
-    requireNoPause: async () => undefined,
+    requireWanted: async () => undefined,
   };
   return new ObjectWrites({ stores, notices, ...PAYLOAD_TOOLS, clock: new ManualClock() });
 }
@@ -188,7 +188,7 @@ export class S3World implements AsyncDisposable {
 
   #notices(): WriteNotices {
     return {
-      requireNoPause: async () => undefined,
+      requireWanted: async () => undefined,
       begin: async (paths) => {
         this.notices.push(...paths.map((path) => `begin ${path}`));
         return {

@@ -21,6 +21,7 @@ import type {
 import type { Chance } from '../raft/chance.ts';
 import type { Life } from './life.ts';
 import type { World } from './world.ts';
+import { checkChange } from '../../../src/stores/change-checks.ts';
 import type { StoreWriter } from '../../../src/stores/store-writer.ts';
 
 export interface Version extends UfsObject {
@@ -204,12 +205,14 @@ export class SimUfs {
       put: () => Promise.reject(new Error('no bytes go through a simulated peer')),
       copy: async ({ path, source, fields }, signal) => {
         await this.#reach(life, signal, `copy ${source.path}`);
+        await checkChange(signal);
         expect(path, fields.find(([name]) => name === 'if-match')?.[1].slice(1, -1));
         this.onWrite(path, expect(source.path, source.version)?.bytes, life);
         return { fields: [['etag', `"${this.current(path)!.version}"`]] };
       },
       delete: async (path, signal, version) => {
         await this.#reach(life, signal, `delete ${path}`);
+        await checkChange(signal);
         if (expect(path, version ?? this.current(path)?.version))
           this.onWrite(path, undefined, life);
         return { fields: [] };

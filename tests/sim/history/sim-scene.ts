@@ -407,7 +407,8 @@ export class SimScene extends SimCluster implements Scene {
     bytesOf: () => Uint8Array | undefined,
   ): Promise<void> {
     return this.#send(peer, sending, async ({ renames }, life) => {
-      const notice = await renames.notices.begin([pathOf(key)], 'write', life.clock.nowMs());
+      const arrival = { atMs: life.clock.nowMs(), hasLeft: new Uint8Array(1) };
+      const notice = await renames.notices.begin([pathOf(key)], 'write', arrival);
       const wayMs = () => sleep(life.clock, this.#chance.between(1, 30));
       let mayHaveChanged = false;
       try {

@@ -1,6 +1,7 @@
 /** Writes into an under store in memory, for tests and simulators. */
 import { RingloadError } from '../../../src/base/errors.ts';
 import { throwIfCancelled } from '../../../src/stores/cancel.ts';
+import { checkChange } from '../../../src/stores/change-checks.ts';
 import type {
   CompleteRequest,
   PartPage,
@@ -45,12 +46,14 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     const { path, fields } = request;
     const bytes = await collect(request, signal);
     await this.#target.called('write', path, signal);
+    await checkChange(signal);
     this.#checkConditions(path, fields);
     return { fields: [['etag', `"${this.#target.put(path, bytes)}"`]] };
   }
 
   async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     await this.#target.called('delete', path, signal);
+    await checkChange(signal);
     if (version !== undefined && this.#target.find(path) !== undefined)
       this.#checkConditions(path, [['if-match', `"${version}"`]]);
     this.#target.delete(path);
@@ -68,6 +71,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     const upload = this.#find(request);
     const bytes = await collect(request, signal);
     await this.#target.called('write', request.path, signal);
+    await checkChange(signal);
     const etag = `"part-${++this.#count}"`;
     upload.parts.set(request.partNumber, { etag, bytes });
     return { fields: [['etag', etag]] };
@@ -77,6 +81,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     const { path, parts, fields, uploadId } = request;
     const upload = this.#find(request);
     await this.#target.called('write', path, signal);
+    await checkChange(signal);
     const pieces = parts.map(({ partNumber, etag }) => {
       const part = upload.parts.get(partNumber);
       if (part?.etag === etag) return part.bytes;

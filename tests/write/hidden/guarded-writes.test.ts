@@ -66,7 +66,7 @@ async function open(handedOut: HandedOut = { readAgoMs: 0 }) {
   });
   const inner = new ObjectWrites({
     stores,
-    notices: { begin, requireNoPause: async () => undefined },
+    notices: { begin, requireWanted: async () => undefined },
     clock,
     ...PAYLOAD_TOOLS,
   });

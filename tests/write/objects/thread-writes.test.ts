@@ -38,7 +38,7 @@ function open(t: ExecutionContext) {
   const writes = writesOver(thread, {
     ...parts,
     notices: {
-      requireNoPause: async () => undefined,
+      requireWanted: async () => undefined,
       begin: async (_paths, kind) => ({
         end: async (outcome) =>
           seen.ends.push(`${kind} ${typeof outcome === 'object' ? 'confirmed' : outcome}`) > 0,

@@ -4,7 +4,7 @@ import { StallWatch } from '../../../src/base/stall-watch.ts';
 import { ANYONE as principal } from '../../../src/read/rights/principal.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
-import { arrivedAt, refusingAfterPauses } from '../../../src/write/objects/arrived-writes.ts';
+import { arrivedAt, refusingAbandoned } from '../../../src/write/objects/arrived-writes.ts';
 import { ObjectWrites } from '../../../src/write/objects/object-writes.ts';
 import { isAfterPause } from '../../../src/write/objects/refusals.ts';
 import { Pauses } from '../../../src/write/once/pauses.ts';
@@ -64,14 +64,21 @@ test('pauses: a busy host takes changes, but not after a much longer pause or a 
   t.is(await after(4000), 'peer_paused');
 });
 
-for (const moment of ['arrival', 'intent', 'body', 'deletes']) {
-  test(`pauses: the store gets no more of a write after a pause at its ${moment}`, async (t) => {
+const CASES = ['arrival', 'intent', 'body', 'deletes'].flatMap((moment) => [
+{ moment, cause: 'a pause' },
+{ moment, cause: 'its client has left' },
+]);
+
+for (const { moment, cause } of CASES) {
+  test(`pauses: the store gets no more of a write after ${cause} at its ${moment}`, async (t) => {
     const { clock, pauses, after } = open();
-    const reach = (name: string): void => void (name === moment && after(9000));
+    const client = new AbortController();
+    const abandon = () => (cause === 'a pause' ? after(9000) : client.abort());
+    const reach = (name: string): void => void (name === moment && abandon());
     const { under } = new ReadWorld();
     under.takeWrites();
     let [openCount, callCount] = [0, 0];
-    const notices = refusingAfterPauses(pauses, async () => {
+    const notices = refusingAbandoned(pauses, async () => {
       reach('intent');
       openCount++;
       return { end: async () => openCount-- > 0 };
@@ -80,6 +87,7 @@ for (const moment of ['arrival', 'intent', 'body', 'deletes']) {
     const writes = arrivedAt(
       new ObjectWrites({ stores, notices, clock, ...PAYLOAD_TOOLS }),
       clock.nowMs(),
+      client.signal,
     );
     async function* bytes(): AsyncGenerator<Uint8Array> {
       yield new Uint8Array(MIB);
@@ -91,15 +99,15 @@ for (const moment of ['arrival', 'intent', 'body', 'deletes']) {
     };
     reach('arrival');
     const paths = Array.from({ length: 100 }, (_, at) => `s3://b/${at}`);
+    for (const path of paths) under.put(path, new Uint8Array(1));
     const writing =
       moment === 'deletes'
         ? writes.deleteAll(paths, { principal })
         : writes.write('s3://b/late', { bytes: bytes(), sizeBytes: 2 * MIB }, { principal });
-    t.true(isAfterPause(await t.throwsAsync(writing)));
+    if (cause === 'a pause') t.true(isAfterPause(await t.throwsAsync(writing)));
+    else await writing.catch(() => undefined);
     t.is(openCount, 0);
-    t.true(callCount <= 16);
-    await t.throwsAsync(under.stat('s3://b/late', new AbortController().signal), {
-      code: 'ufs_not_found',
-    });
+    const { objects } = await under.list({ root: 's3://b', limit: 200 }, new AbortController().signal);
+    t.deepEqual(objects.map(({ path }) => path), paths.toSorted());
   });
 }

@@ -166,7 +166,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'rename.begin':
     case 'rename.claim':
     case 'rename.end': {
-      const renames = renamesAfter(state.renames, command);
+      const renames = renamesAfter(state.renames, command, state.format);
       return { state: renames ? { ...state, renames } : state, result: { ok: true, value: {} } };
     }
     case 'cache.free':

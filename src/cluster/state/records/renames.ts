@@ -11,6 +11,8 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 
 /** The first cluster format with renames. */
 export const RENAMES_FORMAT = 6;
+/** The first cluster format in which an open rename has its {@link Listed}. */
+export const LISTED_FORMAT = 12;
 export const ENDED_MAX_COUNT = 256;
 
 export interface Rename {
@@ -28,7 +30,15 @@ export interface Runner {
   readonly generation: number;
 }
 
+/** What a directory had before its rename: a short hash for each entry. See `listed-tree.ts`. */
+export interface Listed {
+  readonly files: string;
+  readonly directories: string;
+}
+
 export interface RenameRecord extends Rename {
+  /** Only while the rename of a directory is open. */
+  readonly listed?: Listed | undefined;
   readonly number: number;
   readonly runner: Runner;
   /** From 1, and one more for each runner that has taken it over. */
@@ -51,7 +61,7 @@ export const NO_RENAMES: RenameLog = { last: 0, forgotten: 0, records: [] };
 /** None is refused. One that comes too late changes nothing, which its proposer sees in the state. */
 export type RenameCommand =
   /** `after`: the newest rename when the runner began to check source and target. */
-  | ({ readonly kind: 'rename.begin'; readonly runner: Runner; readonly after: number } & Rename)
+  | ({ readonly kind: 'rename.begin'; readonly runner: Runner; readonly after: number } & Rename & Pick<RenameRecord, 'listed'>)
   | ({ readonly kind: 'rename.claim'; readonly runner: Runner } & Attempt)
   | ({ readonly kind: 'rename.end'; readonly failure?: WireError } & Attempt);
 
@@ -88,12 +98,13 @@ export function isOvertaken(log: RenameLog, after: number, touches: Touches): bo
 }
 
 /** Undefined: the command changes nothing. */
-export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog | undefined {
+export function renamesAfter(log: RenameLog, command: RenameCommand, format: number): RenameLog | undefined {
   if (command.kind === 'rename.begin') {
     const { id, source, target, version, runner, after } = command;
     if (recordOf(log, command) || isOvertaken(log, after, overlapping(source, target))) return;
     const rename = { id, source, target, ...(version !== undefined && { version }) };
-    const record = { ...rename, number: log.last + 1, runner, attempt: 1 };
+    const listed = format >= LISTED_FORMAT && command.listed && { listed: command.listed };
+    const record = { ...rename, ...listed, number: log.last + 1, runner, attempt: 1 };
     return { ...log, last: record.number, records: [...log.records, record] };
   }
   const renameRecord = log.records.find(({ number }) => number === command.number);
@@ -106,9 +117,10 @@ export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog 
   const ended = others.filter((it) => it.end && isOfDirectory(it) === isOfDirectory(renameRecord));
   const dropped = ended.length < ENDED_MAX_COUNT ? undefined : ended[0];
   const end = command.failure ? { failure: command.failure } : {};
+  const { listed: _, ...kept } = renameRecord;
   return {
     ...log,
     forgotten: Math.max(log.forgotten, dropped && isOfDirectory(dropped) ? dropped.number : 0),
-    records: [...others.filter((each) => each !== dropped), { ...renameRecord, end }],
+    records: [...others.filter((each) => each !== dropped), { ...kept, end }],
   };
 }

@@ -255,7 +255,7 @@ export const WRITE_ROUTES = [
   route('POST /v1/writes/rename', {
     right: { role: 'load', paths: 'own' },
     change: 'unkeyed',
-    summary: 'Rename a file or a directory within its store. Repeat the request until it is done',
+    summary: 'Rename a file or a directory within its store. Repeat the request at once until it is done',
     headers: OF_MOUNT,
     input: {
       path: file.describe('the new name; for a directory a missing or empty one'),
@@ -315,7 +315,7 @@ function operationOn({ ctx, deps, caller }: Call, path: string, ...sources: stri
   const writes = deps.services.write([path, ...sources], isOverLoopback(ctx.req.socket));
   return async <T>(operation: Operation<T>): Promise<T> => {
     try {
-      return await operation(arrivedAt(writes, ctx.state.arrivedMs), caller);
+      return await operation(arrivedAt(writes, ctx.state.arrivedMs, ctx.state.gone), caller);
     } catch (thrown) {
       throw writeErrorOf(thrown);
     }

@@ -6,7 +6,7 @@ import type { WriteNotices } from '../../../write/objects/object-writes.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { Pauses } from '../../../write/once/pauses.ts';
-import { refusingAfterPauses } from '../../../write/objects/arrived-writes.ts';
+import { refusingAbandoned } from '../../../write/objects/arrived-writes.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
 import { renamerOfHost } from '../../../peers/host-renamer.ts';
@@ -31,7 +31,7 @@ export function openRenameParts(context: Context): RenameParts {
   const { local, cluster } = context.wiring;
   return {
     renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock) : openRenamer(context),
-    notices: refusingAfterPauses(pauses, (paths, kind) =>
+    notices: refusingAbandoned(pauses, (paths, kind) =>
       reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
     ),
   };
@@ -59,6 +59,7 @@ function openRenamer(context: Context): Renamer {
         consensus: cluster.consensus,
         clock,
       }),
+    pauses,
     state,
     stores,
     writes: order.writes,

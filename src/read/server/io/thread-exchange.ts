@@ -2,6 +2,7 @@
  * One request that a serving thread has forwarded, and its response, as the main thread sees them. A body
  * goes in pieces, and the thread reports how each of them ended.
  */
+import { StopController, type StopSignal } from '../../../base/stop-signal.ts';
 import type { MessagePort } from 'node:worker_threads';
 import { fromWireError, type RingloadError } from '../../../base/errors.ts';
 import type { Field } from '../../../base/http/header-map.ts';
@@ -26,6 +27,8 @@ export interface ThreadRequest {
   readonly headers: readonly Field[];
   /** Absent where the request has none. A stream ends early with an error when the client leaves. */
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  /** Aborts when the response was sent, or the client has left. */
+  readonly gone: StopSignal;
 }
 
 export interface ExchangeUses {
@@ -43,7 +46,7 @@ export class ThreadExchange {
   readonly #uses: ExchangeUses;
   /** Goes with the next piece. Absent: the thread has it. */
   #head: (WholeResponse & { readonly length: number }) | undefined;
-  #isOver = false;
+  readonly #gone = new StopController();
   /** Waits for the end of the piece that was given out. */
   #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
 
@@ -56,7 +59,7 @@ export class ThreadExchange {
     };
     const body = bytes ?? (hasBody ? new RemoteChunks(handOver, GONE) : undefined);
     const headers = pairsOf(message.headers);
-    this.request = { method, target, headers, ...(body && { body }) };
+    this.request = { method, target, headers, gone: this.#gone, ...(body && { body }) };
   }
 
   ended(end: PieceEnd): void {
@@ -64,7 +67,7 @@ export class ThreadExchange {
   }
 
   over(): void {
-    this.#isOver = true;
+    this.#gone.abort(GONE);
     this.#onEnd?.('gone');
     this.onOver();
   }
@@ -138,7 +141,7 @@ export class ThreadExchange {
 
   /** @throws the error if no byte has left yet */
   #fail(error: RingloadError, sentBytes: number): void {
-    if (this.#isOver) return;
+    if (this.#gone.aborted) return;
     if (sentBytes === 0) throw error;
     logCut(this.#uses.logger, error);
     this.cut();
@@ -152,12 +155,12 @@ export class ThreadExchange {
   }
 
   #post(message: ToThread): void {
-    if (this.#isOver) portOf(message)?.close();
+    if (this.#gone.aborted) portOf(message)?.close();
     else this.#uses.post(message);
   }
 
   #nextEnd(): Promise<PieceEnd | 'gone'> {
-    if (this.#isOver) return Promise.resolve('gone');
+    if (this.#gone.aborted) return Promise.resolve('gone');
     return new Promise((resolve) => {
       this.#onEnd = (end) => {
         this.#onEnd = undefined;

@@ -2,6 +2,7 @@
 import { request as requestPlain, type ClientRequest, type IncomingMessage } from 'node:http';
 import { request as requestSecure } from 'node:https';
 import { pipeline } from 'node:stream/promises';
+import { TLSSocket } from 'node:tls';
 import { proxyHeaders } from '../../../base/net/endpoint.ts';
 import type { ResponseHead } from '../../../base/net/http-head.ts';
 import type { StoreRequest } from '../protocol.ts';
@@ -21,6 +22,7 @@ export function sendByNode(
   { method = 'GET', origin, target, headers, body }: StoreRequest,
   { url, sockets, connectTimeoutMs }: Way,
   signal: AbortSignal,
+  beforeBody?: () => Promise<void>,
 ): Promise<IncomingMessage> {
   const isPlain = url.protocol === 'http:';
   const proxy = sockets.network.proxies.of(url);
@@ -38,11 +40,25 @@ export function sendByNode(
       reject(proxy ? Object.assign(error, { proxy: proxy.name }) : error);
     });
     limitConnecting(outgoing, connectTimeoutMs);
-    whenExpected(outgoing, () => {
+    const sendBody = (): void => {
       if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
       else pipeline(orReject(body, reject), outgoing).catch(reject);
+    };
+    whenExpected(outgoing, () => {
+      if (!beforeBody) return sendBody();
+      whenConnected(outgoing, () => {
+        beforeBody().then(sendBody, (thrown: unknown) => outgoing.destroy(thrown as Error));
+      });
     });
   });
+}
+
+function whenConnected(outgoing: ClientRequest, go: () => void): void {
+  const { socket } = outgoing;
+  if (!socket) outgoing.once('socket', () => whenConnected(outgoing, go));
+  else if (socket instanceof TLSSocket && !socket.getFinished()) socket.once('secureConnect', go);
+  else if (socket.connecting) socket.once('connect', go);
+  else go();
 }
 
 function limitConnecting(outgoing: ClientRequest, timeoutMs: number): void {

@@ -69,6 +69,8 @@ export interface SendOptions {
   readonly hasOwnQuota?: boolean;
   /** True: also a HEAD goes through Node's client, which costs more and has a timeout for connecting. */
   readonly usesNodeClient?: boolean;
+  /** Awaited when the request has its connection, and the store cannot carry it out yet. */
+  readonly beforeBody?: (() => Promise<void>) | undefined;
 }
 
 /** A response that is no success. */
@@ -165,7 +167,7 @@ export class StoreClient {
         this.#urlOf(sign.origin ?? request.origin),
         request.method === 'HEAD' && !usesNodeClient
           ? this.#sendHead(request, sign, scope)
-          : this.#exchange(request, sign, scope),
+          : this.#exchange(request, sign, scope, options),
         ([{ status, headers }, sent]) => ({ status, headers, body: sent }),
       );
       this.protocol.observe?.(head);
@@ -327,12 +329,13 @@ export class StoreClient {
     unsigned: StoreRequest,
     sign: Signer,
     scope: Scope,
+    { beforeBody }: SendOptions = {},
   ): Promise<[ResponseHead, Body]> {
     const signed = this.#signed(unsigned, sign);
     const request = { ...signed, headers: { ...USUAL_HEADERS, ...signed.headers } };
     const { connectTimeoutMs } = this.#limits;
     const way = { url: this.#urlOf(signed.origin), sockets: this.sockets, connectTimeoutMs };
-    const response = await scope.race(sendByNode(request, way, scope.signal), (late) =>
+    const response = await scope.race(sendByNode(request, way, scope.signal, beforeBody), (late) =>
       late.destroy(),
     );
     return [headOf(response), response];

@@ -8,6 +8,7 @@ import {
 } from '../../../../src/cluster/state/cluster-state.ts';
 import {
   ENDED_MAX_COUNT,
+  LISTED_FORMAT,
   type RenameCommand,
 } from '../../../../src/cluster/state/records/renames.ts';
 
@@ -45,6 +46,16 @@ test('one member claims a rename, and the runner before it cannot end it', (t) =
   const state = after(begin('a', 'x', 0), claim('second'), claim('third'), end(1));
   t.like(state.renames.records[0], { runner: { peer: 'second' }, attempt: 2, end: undefined });
   t.deepEqual(parseState(serializeState(state)).renames, state.renames);
+});
+
+test('a rename has its listing while it is open, in a format that all members keep it in', (t) => {
+  const listed = { files: 'abcdefgh', directories: '' };
+  const openIn = (format: number) =>
+    apply({ ...EMPTY_STATE, format }, { ...begin('a', 'x', 0), listed } as RenameCommand).state;
+  const state = parseState(serializeState(openIn(LISTED_FORMAT)));
+  t.deepEqual(state.renames.records[0]?.listed, listed);
+  t.false('listed' in apply(state, end(1)).state.renames.records[0]!);
+  t.false('listed' in openIn(LISTED_FORMAT - 1).renames.records[0]!);
 });
 
 test('old outcomes of renames are dropped, and a check from before them counts for nothing', (t) => {

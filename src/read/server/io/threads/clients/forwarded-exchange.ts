@@ -245,7 +245,7 @@ export class ForwardedExchange {
     this.#response.socket?.setTimeout(this.#parts.writeStallMs);
   }
 
-  /** A request that has arrived whole is carried out, even if its client has left. */
+  /** A request that has arrived whole goes to the main thread, even if its client has left. */
   #over(): void {
     if (this.#isOver) return;
     this.#forward(true);
