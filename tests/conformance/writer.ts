@@ -95,7 +95,11 @@ export function testWriter({ name, open, oddKeys }: WriterSuite): void {
     const changes = [
       () => writer.put(content, signal),
       () => writer.put({ ...content, body: pieces(2), sizeBytes: 2 * 64 * 1024 }, signal),
-      () => writer.copy?.({ path, source: { path: source, version, range: undefined }, fields: [] }, signal),
+      () =>
+        writer.copy?.(
+          { path, source: { path: source, version, range: undefined }, fields: [] },
+          signal,
+        ),
       () => writer.uploads!.complete({ ...upload, parts, fields: [] }, signal),
       () => writer.delete(path, signal),
     ];

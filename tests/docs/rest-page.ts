@@ -65,7 +65,7 @@ Every peer answers every request on its REST port (19999 unless \`peer.restPort\
 - A refused or failed request is answered with a \`Problem\` (\`application/problem+json\`). [errors.md](errors.md) lists its codes and statuses.
 - A request may carry \`X-Request-Id\`; the answer repeats it, and the peer's log names it.
 - A client that may repeat a change should send an \`Idempotency-Key\`. The change then [happens once](semantics/writes.md#repeated-requests).
-- A peer that has just woken from a pause [refuses changes](semantics/writes.md#changes-at-a-paused-peer) with 503. Send them again.
+- A peer that has just woken from a pause [refuses changes](semantics/writes.md#abandoned-changes) with 503. Send them again.
 - A request may name its cluster in \`X-Ringload-Cluster\`. A [peer of another cluster](semantics/writes.md#a-peer-of-another-cluster) then answers 421.
 - A peer works on a few large requests at once: listings, statuses of jobs, streams. Others wait up to 5 s for their turn, and are then answered with 503 and \`Retry-After\`.
 - Once there is an access file, a request needs \`Authorization: Bearer TOKEN\` of a principal with the role of the route, or a greater one: [security.md](../operate/security.md).`;

@@ -114,7 +114,11 @@ export class S3Service {
     // The other GET of a key that comes here is for the parts of an upload.
     if (isWrite || target.key !== '') {
       const { stores, writes, clock } = this.#options;
-      return respondToWrite({ stores, writes: arrivedAt(writes, clock.nowMs(), gone) }, call, bucket);
+      return respondToWrite(
+        { stores, writes: arrivedAt(writes, clock.nowMs(), gone) },
+        call,
+        bucket,
+      );
     }
     const seen = bucketFor(principalOf(call.caller), bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');

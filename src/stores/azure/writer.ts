@@ -241,7 +241,9 @@ export class BlobWriter implements StoreWriter, UploadWriter {
 
   async #delete(path: string, signal: AbortSignal, etag?: string): Promise<void> {
     const request = this.#protocol.to(path, 'DELETE', etag ? { 'if-match': etag } : {});
-    await this.#store.upload(`delete ${path}`, { ...request, isRepeatable: true }, signal).catch(unlessMissing);
+    await this.#store
+      .upload(`delete ${path}`, { ...request, isRepeatable: true }, signal)
+      .catch(unlessMissing);
   }
 
   #put(path: string, headers: Headers, content: Content, query?: string): Upload {

@@ -104,7 +104,9 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
   async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     const condition = conditionOf(path, version === undefined ? [] : [['if-match', version]]);
     const request = { ...this.store.protocol.json(resourceAt(path), condition), method: 'DELETE' };
-    await this.store.upload(`delete ${path}`, { ...request, isRepeatable: true }, signal).catch(unlessMissing);
+    await this.store
+      .upload(`delete ${path}`, { ...request, isRepeatable: true }, signal)
+      .catch(unlessMissing);
     return { fields: [] };
   }
 

@@ -140,9 +140,7 @@ class GuardedWrites {
     admitted.forEach((path, at) => errors.set(path, deleted.errors[at]));
     const { principal, arrival } = options;
     const overtaken = admitted.filter((path) => isOvertaken(errors.get(path)));
-    await each(overtaken, (path) =>
-      this.delete(path, { principal, arrival }, 2),
-    );
+    await each(overtaken, (path) => this.delete(path, { principal, arrival }, 2));
     return { ...deleted, errors: paths.map((path) => errors.get(path)) };
   }
 

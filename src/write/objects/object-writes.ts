@@ -119,9 +119,7 @@ export class ObjectWrites implements W.Writes {
       this.#options,
     );
     const bytes =
-      sizeBytes <= SMALL_BODY_BYTES || inherits
-        ? await payload.collect()
-        : payload.pieces();
+      sizeBytes <= SMALL_BODY_BYTES || inherits ? await payload.collect() : payload.pieces();
     const sum = options.takesAnyEtag === true ? payload.checksum : undefined;
     const etagSeed = sum && `${sum.name} ${sum.value} ${sizeBytes}`;
     // An upload has no checksums in the store, so that parts with any kind of them fit.
@@ -179,7 +177,8 @@ export class ObjectWrites implements W.Writes {
     const deletion = deletionOf(options, () => [path]);
     const signal = this.#signalOf(options);
     return this.#noticed([directory ?? path], deletion, async () => {
-      if (ifMatch === undefined || directory !== undefined) return deleteOver(writer, path, over, signal);
+      if (ifMatch === undefined || directory !== undefined)
+        return deleteOver(writer, path, over, signal);
       const isWanted = ({ version }: UfsObject): boolean =>
         ['*', version, `"${version}"`].includes(ifMatch);
       const store = this.#options.stores.storeOf(path);
@@ -344,7 +343,12 @@ function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect
 }
 
 /** @throws as the writer; {@link overtaken} */
-async function deleteOver(writer: StoreWriter, path: string, over: W.Over, signal: AbortSignal): Promise<WriteResponse> {
+async function deleteOver(
+  writer: StoreWriter,
+  path: string,
+  over: W.Over,
+  signal: AbortSignal,
+): Promise<WriteResponse> {
   if (over === null) return { fields: [] };
   return writer.delete(path, signal, over).catch((thrown: unknown) => {
     throw toRingloadError(thrown).code === 'ufs_changed' ? overtaken(path) : thrown;

@@ -20,7 +20,14 @@ import { PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
 import { allOf, fileCountIn, listedOf, treeOf, unchangedIn, type Tree } from './listed-tree.ts';
-import { interrupted, isOutdated, Move, unlessOutdated, type MoveParts, type Request } from './move.ts';
+import {
+  interrupted,
+  isOutdated,
+  Move,
+  unlessOutdated,
+  type MoveParts,
+  type Request,
+} from './move.ts';
 import { versionIn } from '../changes/write-results.ts';
 import { etagOf } from '../objects/writes.ts';
 
@@ -203,9 +210,11 @@ export class DirectoryMove extends Move {
         return { path: this.moved(path), version: versionIn(etag) };
       });
       const places = directories.map((path) => this.moved(path));
-      await this.#deleteFiles(made).then(() => this.#deleteDirectories({ directories: places })).catch((cause: unknown) => {
-        logger.warn('copies of a failed rename stay', { ...this.rename, ...errorFields(cause) });
-      });
+      await this.#deleteFiles(made)
+        .then(() => this.#deleteDirectories({ directories: places }))
+        .catch((cause: unknown) => {
+          logger.warn('copies of a failed rename stay', { ...this.rename, ...errorFields(cause) });
+        });
       throw thrown;
     }
   }

@@ -42,7 +42,9 @@ export function fileCountIn({ files }: Listed): number {
 
 /** The entries that are as they were listed. */
 export function unchangedIn(tree: Tree, listed: Listed): Tree {
-  const hashes = new Set((listed.files + listed.directories).match(RegExp(`.{${HASH_LENGTH}}`, 'g')));
+  const hashes = new Set(
+    (listed.files + listed.directories).match(RegExp(`.{${HASH_LENGTH}}`, 'g')),
+  );
   const isListed = (path: string): boolean => hashes.has(hashOfDirectory(tree, path));
   return {
     files: tree.files.filter((file) => hashes.has(hashOfFile(file))),
@@ -61,7 +63,10 @@ function hashOfDirectory({ markedAtMs }: Tree, path: string): string {
 }
 
 function hashOf(facts: readonly unknown[]): string {
-  return createHash('sha256').update(JSON.stringify(facts)).digest('base64url').slice(0, HASH_LENGTH);
+  return createHash('sha256')
+    .update(JSON.stringify(facts))
+    .digest('base64url')
+    .slice(0, HASH_LENGTH);
 }
 
 /** Level by level, because only such a listing shows empty directories. @throws payload_too_large */
@@ -100,7 +105,10 @@ export async function treeOf(root: string, ask: Asks, maxCount: number): Promise
 }
 
 /** After a failure it begins no more work, and throws when none is under way. */
-export async function allOf<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+export async function allOf<T>(
+  items: readonly T[],
+  work: (item: T) => Promise<unknown>,
+): Promise<void> {
   const failures: unknown[] = [];
   await forEachAtOnce(items, RUNNING_MAX_COUNT, async (item) => {
     if (failures.length === 0) await work(item).catch((thrown: unknown) => failures.push(thrown));

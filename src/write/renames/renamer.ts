@@ -41,7 +41,10 @@ import type { Move, MoveParts, NewVersion, WritableStore } from './move.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 
-export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'cachedBelow' | 'pauses'> {
+export interface RenamerOptions extends Pick<
+  MoveParts,
+  'writes' | 'bytes' | 'cachedBelow' | 'pauses'
+> {
   readonly runner: Runner;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   /** @param arrivedMs of the client's request, which a pause of this peer refuses */
@@ -94,7 +97,10 @@ export class Renamer {
   readonly #askedAtMs = new BoundedMap<string, number>(ASKED_MAX_COUNT);
   readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
   /** Renames whose proposal is under way, each with what the store has shown of its names. */
-  readonly #proposing = new Map<string, Pick<MoveParts, 'over' | 'checked' | 'sinceMs' | 'isExclusive'>>();
+  readonly #proposing = new Map<
+    string,
+    Pick<MoveParts, 'over' | 'checked' | 'sinceMs' | 'isExclusive'>
+  >();
   /** By number: the attempts that this peer runs. */
   readonly #moves = new Map<number, Move>();
   /** By number and attempt: what this peer runs, or is about to claim. */
@@ -218,7 +224,8 @@ export class Renamer {
       this.#proposing.set(keyOf(rename), { over, checked, sinceMs, isExclusive });
       const listed = checked && 'files' in checked && { listed: listedOf(checked) };
       try {
-        if (!refusal) await commit({ kind: 'rename.begin', ...rename, ...listed, runner, after }, arrivedMs);
+        if (!refusal)
+          await commit({ kind: 'rename.begin', ...rename, ...listed, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
       } finally {
         this.#proposing.delete(keyOf(rename));

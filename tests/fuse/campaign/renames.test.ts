@@ -468,7 +468,10 @@ test('a file that is replaced after its copy stays, and another version does not
       await put('replaced/from', 'newer');
     return undefined;
   };
-  await python(folder, `os.rename('from', 'to'); same(tree('.'), {'.': {'from': b'newer', 'to': b'old'}})`);
+  await python(
+    folder,
+    `os.rename('from', 'to'); same(tree('.'), {'.': {'from': b'newer', 'to': b'old'}})`,
+  );
   const outdated = `s3://demo/replaced/last&version=${ETag.replaceAll('"', '')}`;
   t.is(await rename('s3://demo/replaced/from', outdated), 409);
   t.deepEqual(await keysBelow('replaced'), ['from', 'to']);

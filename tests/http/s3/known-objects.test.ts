@@ -202,7 +202,12 @@ test('known objects: the thread makes listings and their errors, as the main thr
   for (const query of ['', 'list-type=2&delimiter=/', 'max-keys=1&marker=a', 'max-keys=x']) {
     const target = `/b?${query}`;
     const { status, body } = await ask(world, target);
-    const expected = await world.service.respond({ method: 'GET', target, headers: [], gone: new AbortController().signal });
+    const expected = await world.service.respond({
+      method: 'GET',
+      target,
+      headers: [],
+      gone: new AbortController().signal,
+    });
     t.deepEqual([status, withoutId(body)], [expected.status, withoutId(expected.body)]);
   }
   t.is(world.forwardedCount, 0);

@@ -6,9 +6,11 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import test from 'ava';
-import type { RingloadError } from '../../../src/base/errors.ts';
+import { RingloadError } from '../../../src/base/errors.ts';
+import { checkedSignal } from '../../../src/stores/change-checks.ts';
 import { HttpStore } from '../../../src/stores/kit/http-store.ts';
 import {
   checkExtent,
@@ -191,6 +193,28 @@ for (const way of ['stream', 'lanes'] as const) {
     await using wrong = await serve([sendFile], authority.issue({ names: ['localhost'] }));
     await using refused = await open(wrong.origin.replace('store.test', '127.0.0.1'), {}, env);
     await t.throwsAsync(refused.read(), { message: /certificate is not for / });
+  });
+
+  test(`kit, ${way}: each attempt of a change is checked, on new and on used connections`, async (t) => {
+    await using folder = await tempFolder('kit');
+    await using proxy = await startHttpProxy();
+    const authority = new CertificateAuthority();
+    const SSL_CERT_FILE = join(folder.path, 'ca.pem');
+    await writeFile(SSL_CERT_FILE, authority.cert);
+    const identity = authority.issue({ names: ['store.test'] });
+    for (const [tls, env] of [[], [identity], [identity, { HTTPS_PROXY: proxy.url }]] as const) {
+      await using server = await serve([status(429)], tls);
+      await using writer = await open(server.origin, {}, { SSL_CERT_FILE, ...env });
+      const checked = checkedSignal(async () => {
+        if (server.requests.length > 1) throw new RingloadError('peer_paused', 'it is late');
+      });
+      const bytes = Buffer.from('x');
+      const body = way === 'stream' ? Readable.from([bytes]) : bytes;
+      const headers = { 'content-length': '1' };
+      const request = { origin: server.origin, target: '/file', method: 'PUT', headers, body };
+      await t.throwsAsync(writer.store.upload('write', request, checked), { code: 'peer_paused' });
+      t.is(server.requests.length, 2);
+    }
   });
 
   test(`kit, ${way}: a body that breaks off is resumed`, async (t) => {

@@ -65,8 +65,8 @@ test('pauses: a busy host takes changes, but not after a much longer pause or a 
 });
 
 const CASES = ['arrival', 'intent', 'body', 'deletes'].flatMap((moment) => [
-{ moment, cause: 'a pause' },
-{ moment, cause: 'its client has left' },
+  { moment, cause: 'a pause' },
+  { moment, cause: 'its client has left' },
 ]);
 
 for (const { moment, cause } of CASES) {
@@ -107,7 +107,13 @@ for (const { moment, cause } of CASES) {
     if (cause === 'a pause') t.true(isAfterPause(await t.throwsAsync(writing)));
     else await writing.catch(() => undefined);
     t.is(openCount, 0);
-    const { objects } = await under.list({ root: 's3://b', limit: 200 }, new AbortController().signal);
-    t.deepEqual(objects.map(({ path }) => path), paths.toSorted());
+    const { objects } = await under.list(
+      { root: 's3://b', limit: 200 },
+      new AbortController().signal,
+    );
+    t.deepEqual(
+      objects.map(({ path }) => path),
+      paths.toSorted(),
+    );
   });
 }

@@ -5,7 +5,11 @@ import { peerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { StallWatch } from '../../../src/base/stall-watch.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
-import { LISTED_FORMAT, renamesAfter, type RenameCommand } from '../../../src/cluster/state/records/renames.ts';
+import {
+  LISTED_FORMAT,
+  renamesAfter,
+  type RenameCommand,
+} from '../../../src/cluster/state/records/renames.ts';
 import { Pauses } from '../../../src/write/once/pauses.ts';
 import { Renamer, type RenamerOptions } from '../../../src/write/renames/renamer.ts';
 import { ReadWorld } from '../../read/engine/support.ts';
@@ -25,13 +29,20 @@ function open(format = LISTED_FORMAT) {
   };
   const commit = async (command: RenameCommand) => {
     const { renames } = state.current;
-    state.current = { ...state.current, renames: renamesAfter(renames, command, format) ?? renames };
+    state.current = {
+      ...state.current,
+      renames: renamesAfter(renames, command, format) ?? renames,
+    };
     for (const listener of [...listeners]) listener();
     return true;
   };
   const stores = { mounts: ['s3://b'], storeOf: () => under };
   const clock = new ManualClock();
-  const stalls = new StallWatch(clock, () => undefined, () => undefined);
+  const stalls = new StallWatch(
+    clock,
+    () => undefined,
+    () => undefined,
+  );
   /** The next process of the only peer. */
   const start = (generation: number, more: Partial<RenamerOptions> = {}) =>
     new Renamer({
@@ -54,7 +65,10 @@ function open(format = LISTED_FORMAT) {
     });
   /** Lets time pass until the work has ended. */
   const during = async <T>(work: Promise<T>): Promise<T> => {
-    const ended = work.then(() => true, () => true);
+    const ended = work.then(
+      () => true,
+      () => true,
+    );
     while (!(await Promise.race([ended, turn()]))) clock.advance(50);
     return work;
   };
@@ -76,7 +90,10 @@ function withCheckpoint(format?: number) {
     for (const name of ['model', 'new']) put(`tmp/${name}`, `${name}-2`, LATER_MS);
   };
   const keys = async (): Promise<string> => {
-    const { objects } = await world.under.list({ root: 's3://b', limit: 99 }, new AbortController().signal);
+    const { objects } = await world.under.list(
+      { root: 's3://b', limit: 99 },
+      new AbortController().signal,
+    );
     return objects.map(({ path }) => path.slice('s3://b/'.length)).join(' ');
   };
   /** Runs the fault at the first such call of the store. */

@@ -61,7 +61,8 @@ export const NO_RENAMES: RenameLog = { last: 0, forgotten: 0, records: [] };
 /** None is refused. One that comes too late changes nothing, which its proposer sees in the state. */
 export type RenameCommand =
   /** `after`: the newest rename when the runner began to check source and target. */
-  | ({ readonly kind: 'rename.begin'; readonly runner: Runner; readonly after: number } & Rename & Pick<RenameRecord, 'listed'>)
+  | ({ readonly kind: 'rename.begin'; readonly runner: Runner; readonly after: number } & Rename &
+      Pick<RenameRecord, 'listed'>)
   | ({ readonly kind: 'rename.claim'; readonly runner: Runner } & Attempt)
   | ({ readonly kind: 'rename.end'; readonly failure?: WireError } & Attempt);
 
@@ -98,7 +99,11 @@ export function isOvertaken(log: RenameLog, after: number, touches: Touches): bo
 }
 
 /** Undefined: the command changes nothing. */
-export function renamesAfter(log: RenameLog, command: RenameCommand, format: number): RenameLog | undefined {
+export function renamesAfter(
+  log: RenameLog,
+  command: RenameCommand,
+  format: number,
+): RenameLog | undefined {
   if (command.kind === 'rename.begin') {
     const { id, source, target, version, runner, after } = command;
     if (recordOf(log, command) || isOvertaken(log, after, overlapping(source, target))) return;

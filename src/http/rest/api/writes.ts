@@ -255,7 +255,8 @@ export const WRITE_ROUTES = [
   route('POST /v1/writes/rename', {
     right: { role: 'load', paths: 'own' },
     change: 'unkeyed',
-    summary: 'Rename a file or a directory within its store. Repeat the request at once until it is done',
+    summary:
+      'Rename a file or a directory within its store. Repeat the request at once until it is done',
     headers: OF_MOUNT,
     input: {
       path: file.describe('the new name; for a directory a missing or empty one'),

@@ -45,10 +45,9 @@ export function sendByNode(
       else pipeline(orReject(body, reject), outgoing).catch(reject);
     };
     whenExpected(outgoing, () => {
-      if (!beforeBody) return sendBody();
-      whenConnected(outgoing, () => {
-        beforeBody().then(sendBody, (thrown: unknown) => outgoing.destroy(thrown as Error));
-      });
+      const withhold = (thrown: unknown) => outgoing.destroy(thrown as Error);
+      if (beforeBody) whenConnected(outgoing, () => void beforeBody().then(sendBody, withhold));
+      else sendBody();
     });
   });
 }

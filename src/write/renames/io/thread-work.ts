@@ -20,7 +20,10 @@ export function byteWorkOver(threads: ThreadCalls): ByteWork {
     copy: (order, signal) => {
       const number = ++lastNumber;
       signals.set(number, signal);
-      const { result } = threads.call(COPY, [order, number], { signal, spread: spreadOf(order.path) });
+      const { result } = threads.call(COPY, [order, number], {
+        signal,
+        spread: spreadOf(order.path),
+      });
       return result.finally(() => signals.delete(number));
     },
     areSame: (pair, signal) => threads.call(ARE_SAME, pair, { signal, spread: {} }).result,
