@@ -208,13 +208,8 @@ function t(httpStatus: number, exitCode: number, retryable: boolean, meaning: st
 /** In place of a system's error code: a disk or a `file://` store has not answered a call in time. */
 export const HUNG = 'EHUNG';
 
-const TOO_OLD = 'this needs a newer version of Ringload on';
-
 /** The refusal of a command whose cluster format these peers do not read. */
 export function tooOld(peers: string, format: number): RingloadError {
-  return new RingloadError('conflict', `${TOO_OLD} ${peers}`, { details: { format } });
-}
-
-export function isTooOld({ code, message }: RingloadError): boolean {
-  return code === 'conflict' && message.startsWith(TOO_OLD);
+  const message = `this needs a newer version of Ringload on ${peers}`;
+  return new RingloadError('conflict', message, { details: { format } });
 }

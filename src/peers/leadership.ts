@@ -28,6 +28,8 @@ export interface LeadershipOptions {
   readonly network: PeerNetwork;
   readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly commit: (command: Command) => Promise<void>;
+  /** So no duty of a leader meets a format before that of the previous release. */
+  readonly raiseFormat: () => Promise<void>;
   readonly clusterId: ClusterId;
   /** The announcement of this peer, for the case that it founds the cluster. */
   readonly founder: Announcement;
@@ -148,9 +150,10 @@ export class Leadership {
 
   /** True when everything that was committed before the term is applied, and the cluster is founded. */
   async #isReady(term: Term): Promise<boolean> {
-    const { consensus, state, logger } = this.#options;
+    const { consensus, state, raiseFormat, logger } = this.#options;
     try {
       await consensus.readBarrier(BARRIER_DEADLINE_MS);
+      await raiseFormat();
       if (state.current.clusterId === undefined && this.#term === term) await this.#found();
       return true;
     } catch (thrown) {

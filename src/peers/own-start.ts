@@ -6,7 +6,6 @@
 import type { NoteFile } from '../base/model/note-file.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentCache } from '../cache/segment-cache.ts';
-import { sharesRecords } from '../cluster/state/cluster-format.ts';
 import { activeJobsIn } from '../cluster/state/records/job-record.ts';
 import type { Repairer, RepairRest } from '../repair/repairer.ts';
 import type { ClusterParts } from './cluster-parts.ts';
@@ -62,7 +61,7 @@ export class OwnStart {
     const { state, repairer, generation, catalog, file } = this.#options;
     const isTold = this.isTold;
     this.#isJudged = true;
-    if (!isTold || catalog.damageCount || !sharesRecords(state.current)) return;
+    if (!isTold || catalog.damageCount) return;
     const [rest, lateFree] = [
       isLoading(state.current) ? undefined : repairer.rest,
       lateFreeOf(state.current),
@@ -78,7 +77,7 @@ export class OwnStart {
     if (isLive && !this.#isJudged && this.#isWhole !== undefined) {
       const note = this.#isWhole ? file?.found : undefined;
       this.#isJudged = true;
-      if (!this.#isWhole && sharesRecords(current)) news.tell();
+      if (!this.#isWhole) news.tell();
       if (note?.rest) repairer.resume(note.rest);
       this.#causes ??= new RepairCauses(repairer, note?.lateFree);
     }

@@ -9,7 +9,6 @@ import {
 } from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
-import { sharesRecords } from '../cluster/state/cluster-format.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestMoves' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };
@@ -75,7 +74,7 @@ export function lateFreeOf({ frees }: ClusterState): number {
  * rely on the copies at the others at once.
  */
 function awaitsNews(state: ClusterState): boolean {
-  return sharesRecords(state) && ![...state.members.values()].some(({ slow }) => slow);
+  return ![...state.members.values()].some(({ slow }) => slow);
 }
 
 /** A member that restarts may have lost data, because of a new disk or a power cut. */

@@ -24,7 +24,7 @@ export const COMMON_SETTINGS = {
 } as const satisfies Settings;
 
 /** The settings of cluster format 2, in the order of their stored bytes. This list never changes. */
-export const FORMAT_2_SETTINGS: readonly string[] = [
+const FORMAT_2_SETTINGS: readonly string[] = [
   'endpoint',
   'region',
   'forcePathStyle',

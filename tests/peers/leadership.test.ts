@@ -69,6 +69,7 @@ function world(options: { members?: readonly Member[]; isFounded?: boolean } = {
       trace.push(`commit ${command.kind}`);
       return Promise.resolve();
     },
+    raiseFormat: () => Promise.resolve(),
     clusterId: CLUSTER,
     founder: announcementOf('a'),
     clock,

@@ -60,7 +60,7 @@ test('repair causes: segments are checked where the verdict does not prove their
   t.deepEqual(requestsOf({ state: 'FAILED' }), [segments]);
   t.deepEqual(requestsOf({ certified: ['a'] }), [segments]);
   const restart = (world: World): unknown => world.announce('b', { generation: 2 });
-  t.deepEqual(requestsOf({ meanwhile: restart }), ['all', segments]);
+  t.deepEqual(requestsOf({ meanwhile: restart }), ['moves', segments]);
 });
 
 test('repair causes: a peer that is only admitted causes no walk', (t) => {

@@ -1,21 +1,17 @@
-/** One version for the package, the chart and Python, and one table of the cluster formats. */
+/** One version for the package, the chart and Python, and for the page on upgrades. */
 import { execFileSync } from 'node:child_process';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
-import {
-  CLUSTER_FORMAT,
-  FIRST_FORMAT,
-  PREVIOUS_RELEASE,
-} from '../../src/cluster/state/cluster-format.ts';
+import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
 import { writtenPages } from '../docs/written-pages.ts';
 import { nameOf, PREVIOUS, RELEASES } from '../released/releases.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 const CHART = 'deploy/kubernetes/ringload/Chart.yaml';
 const PYTHON = 'python/src/ringload/__init__.py';
-const TABLE_PAGE = 'docs/operate/upgrade.md';
+const UPGRADE_PAGE = 'docs/operate/upgrade.md';
 
 const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
 
@@ -44,18 +40,13 @@ test('version: a new one is copied into the chart and Python', async (t) => {
   t.deepEqual(await copiesIn(folder.path), ['7.8.9', '7.8.9', '7.8.9']);
 });
 
-test('version: the page on upgrades has every format and release, and no page names a commit', async (t) => {
-  const page = await readFile(TABLE_PAGE, 'utf8');
-  const rows = [...page.matchAll(/^\| (\d+) \| (\S+) \|/gm)];
-  const since = new Map(rows.map(([, format, release]) => [Number(format), release]));
-  t.deepEqual(
-    [...since.keys()],
-    Array.from({ length: CLUSTER_FORMAT - FIRST_FORMAT }, (_, index) => FIRST_FORMAT + 1 + index),
+test('version: the page on upgrades has the releases and their formats, and no page names a commit', async (t) => {
+  const page = await readFile(UPGRADE_PAGE, 'utf8');
+  t.true(
+    page.includes(
+      `This version reads format ${CLUSTER_FORMAT}, and ${PREVIOUS.version} reads format ${PREVIOUS_RELEASE.format}.`,
+    ),
   );
-  for (const [format, release] of since) {
-    const isReleased = RELEASES.some((each) => each.version === release);
-    t.true(format > PREVIOUS_RELEASE.format ? release === version : isReleased, `${format}`);
-  }
   t.true(page.includes(`This version is ${version}.`));
   t.true(page.includes(`upgrade from ${PREVIOUS.version} one peer at a time`));
   const naming = (await writtenPages()).filter(({ text }) =>

@@ -9,7 +9,7 @@
  * change versions under its readers. A full load still counts after a load with `fit` or of metadata has only
  * added files.
  */
-import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
@@ -100,7 +100,7 @@ export class IfMissing {
 
   /** @throws pending; not_found or snapshot_lost if the path's snapshot lacks it; as `load` */
   async submit(asked: JobSpec, attempt: Attempt, load: Load): Promise<Submitted> {
-    for (let count = 1, hasOldPeers = false; ; count++) {
+    for (let count = 1; ; count++) {
       const isCurrent = await untilCaughtUp(this.#options).then(
         () => true,
         () => false,
@@ -109,7 +109,7 @@ export class IfMissing {
       // The submit gives the first result again, or refuses the versioned path.
       if (attempt.isDecided || rootsOf(asked).some((path) => snapshotPlaceOf(path)))
         return load(asked, { lackingUpTo: state.changes.last });
-      const rule = !hasOldPeers && asked.snapshot ? { followsRemoval: true as const } : {};
+      const rule = asked.snapshot ? { followsRemoval: true as const } : {};
       const look = { state, asked, rule, conditionsOf: this.#conditions(isCurrent) };
       const sources = await Promise.all(rootsOf(asked).map((path) => this.#sourceOf(look, path)));
       const lacks = sources.filter((it) => 'kind' in it);
@@ -129,7 +129,7 @@ export class IfMissing {
       }
       try {
         const isAfterRemoval = recordsAround(state, spec.path).some((it) => it.wasSnapshot);
-        const spares = !hasOldPeers && lacks.some((it) => it.compared) && { sparesCached: true };
+        const spares = lacks.some((it) => it.compared) && { sparesCached: true };
         const answer = await load(
           { ...spec, ...spares },
           {
@@ -144,8 +144,7 @@ export class IfMissing {
         // Such a load would only renew the proof that the path is complete.
         if (error.code === 'forbidden' && lacks.every((it) => it.compared?.missingCount === 0))
           return withoutLoad();
-        if (isTooOld(error) && !hasOldPeers) hasOldPeers = true;
-        else if (error.code !== 'pending' || count >= LOOK_MAX_COUNT) throw thrown;
+        if (error.code !== 'pending' || count >= LOOK_MAX_COUNT) throw thrown;
       }
     }
   }

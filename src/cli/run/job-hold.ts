@@ -1,7 +1,7 @@
 /** The share of this host in the hold that gives all hosts of a job one snapshot. `apply-job-hold.ts` has the rule. */
 import { shell } from '../../base/text/shell.ts';
 import { createHash, randomBytes } from 'node:crypto';
-import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { pause } from '../../client/peer-caller.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
@@ -39,10 +39,10 @@ export class JobHold {
 
   /**
    * @param current the id that this host would take by itself
-   * @returns the id of the job's snapshot @throws conflict while a peer of 0.7.0 runs
+   * @returns the id of the job's snapshot
    */
   async join(path: string, current: string): Promise<string> {
-    const id = await this.#take(path, 'current', current);
+    const id = await this.#take(path, 'current');
     if (id !== current) {
       this.#context.terminal.message(`this host takes snapshot ${id}, as the job's other hosts do`);
     }
@@ -54,28 +54,21 @@ export class JobHold {
    * @param own the id of this host's import @throws conflict if the job has another snapshot
    */
   async joinWithImport(path: string, own: string): Promise<string> {
-    const id = await this.#take(path, own, own);
+    const id = await this.#take(path, own);
     if (id === own) return id;
     const message = `the job has snapshot ${id} of ${path}, but the lock file of this host gives ${own}; give all hosts the same lock file, and a new job another name with --job`;
     throw new RingloadError('conflict', message);
   }
 
-  /** @param wanted what the job gets if it has no snapshot yet @param current its id, as this host knows it */
-  async #take(path: string, wanted: string, current: string): Promise<string> {
+  /** @param wanted what the job gets if it has no snapshot yet */
+  async #take(path: string, wanted: string): Promise<string> {
     const { waitMaxMs = Infinity } = this.#cluster;
     const untilMs = performance.now() + waitMaxMs;
     await this.#untilLeader(path);
     const waiting = { wait: true, waitMaxMs: untilMs - performance.now() };
     // Before the request, whose response may never come.
     this.#paths.set(path, undefined);
-    const id = await whilePending(this.#context, waiting, () => this.#ask(path, wanted)).catch(
-      (thrown: unknown) => {
-        if (!isOfOldPeer(toRingloadError(thrown))) throw thrown;
-        this.#paths.delete(path);
-        const message = `the hosts of a job cannot agree on a snapshot until all peers and guests are upgraded: give each host ${shell`--load ${path},snapshot=${current}`}`;
-        throw new RingloadError('conflict', message, { cause: thrown });
-      },
-    );
+    const id = await whilePending(this.#context, waiting, () => this.#ask(path, wanted));
     this.#paths.set(path, id);
     // It ends with the job.
     this.#renew(path, id).catch(() => undefined);
@@ -128,10 +121,4 @@ export class JobHold {
     const lease = `${this.#leaseMs}ms`;
     return (await this.#client.snapshots.hold({ path, id, holder: this.#holder, lease, job })).id;
   }
-}
-
-/** A peer of 0.7.0 does not know the field, and a newer one does not begin the format beside it. */
-function isOfOldPeer(error: RingloadError): boolean {
-  if (isTooOld(error)) return true;
-  return error.code === 'invalid_argument' && /^field .job. is unknown/.test(error.message);
 }

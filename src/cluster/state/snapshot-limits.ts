@@ -5,7 +5,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { shareOf, type LimitsOf } from '../../base/model/principal-limits.ts';
 import { formatSize, MIB } from '../../base/units.ts';
-import { DATA_SETS_FORMAT, membersHolding } from './cluster-format.ts';
+import { DATA_SETS_FORMAT, PREVIOUS_RELEASE } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { sizeOf } from './record-size.ts';
 import { isActiveState, type RecordedSpec } from './records/job-record.ts';
@@ -42,9 +42,8 @@ export function checkSnapshotLimits(
 ): void {
   const { path, owner = '', snapshot } = spec;
   if (!snapshot) return;
-  // The submit would begin the format.
-  const mayBegin = membersHolding(now, DATA_SETS_FORMAT).length === 0;
-  const state = mayBegin ? { ...now, format: Math.max(now.format, DATA_SETS_FORMAT) } : now;
+  // The submit would raise the format.
+  const state = { ...now, format: Math.max(now.format, PREVIOUS_RELEASE.format) };
   const limit = snapshotLimitText(state, spec);
   if (limit) throw new RingloadError('conflict', `snapshot of ${path}: ${limit}`);
   const own = limitsOf(owner)?.maxKept === undefined ? [] : snapshotRootsOf(state, owner);

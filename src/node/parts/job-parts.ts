@@ -164,6 +164,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     coordinator,
     duties,
     commit,
+    raiseFormat: () => cluster.proposer.raiseFormat(),
     clusterId: cluster.membership.clusterId,
     founder: cluster.announcement,
     clock,

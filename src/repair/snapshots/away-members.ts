@@ -6,7 +6,6 @@
  */
 import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { isOnRing, isPresent } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { PeerNetwork } from '../../cluster/peer-network.ts';
@@ -100,8 +99,6 @@ export class AwayMembers {
       ...away.map(({ id }) => (this.isDown(id) ? `${id} down` : id)),
       // A new snapshot has all its copies, unless one of their peers has just gone.
       ...(away.some(isOnRing) ? [this.#switchCount] : []),
-      // Before format 9 a member that starts does not tell of its losses.
-      ...(sharesRecords(state.current) ? [] : [epoch, starts]),
     ];
     const now = { copies: copies.join(), starts, ring: epoch };
     const changed = CHANGES.find((what) => (this.#seen[what] ?? now[what]) !== now[what]);

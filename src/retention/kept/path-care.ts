@@ -20,7 +20,6 @@ import type { StopSignal } from '../../base/stop-signal.ts';
 import type { Span } from '../../cache/file-catalog.ts';
 import { spansOf } from '../../cache/sums/spans.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { knowsDataSets, sharesRecords } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   currentCountOf,
@@ -136,8 +135,6 @@ export class PathCare {
     const judged = load.state === 'SUCCEEDED' ? await this.judgeNames(load) : undefined;
     const names = judged ? await this.#lackOfNames(load, judged) : findingOfUnfinished(load);
     if (names.lacks === 'names' || load.metadataOnly) return names;
-    if (!sharesRecords(this.#options.state.current))
-      return { ...names, lacks: 'proof', reason: 'bytes are counted from cluster format 9 on' };
     const { missing, thin, ...later } = await this.#askAll('count');
     if (missing)
       return {
@@ -182,7 +179,6 @@ export class PathCare {
 
   /** Whether later loads have only added files. It looks at all files of the load, even if only some are pinned. */
   async #hasItsFiles(load: PathRecord): Promise<boolean | undefined> {
-    if (!knowsDataSets(this.#options.state.current)) return undefined;
     const { sum } = await new PathCare(this.#options, watchedLoadOf(load), this.#signal).#askAll(
       'sum',
     );
@@ -195,8 +191,8 @@ export class PathCare {
    */
   async askWitnesses(): Promise<string | undefined> {
     const { load } = this.#watched;
-    const isHeld = load?.state === 'SUCCEEDED' && knowsDataSets(this.#options.state.current);
-    const facts = isHeld ? lossFactsOf((await this.#factsOf(load)).facts) : undefined;
+    const facts =
+      load?.state === 'SUCCEEDED' ? lossFactsOf((await this.#factsOf(load)).facts) : undefined;
     return this.#textOf((await this.#askAll('names', facts)).refusal);
   }
 
@@ -208,7 +204,7 @@ export class PathCare {
     const { facts } = known;
     let verdict = verdictByCount(facts);
     if (!verdict) {
-      const told = knowsDataSets(state) ? await this.#askAll('testify', lossFactsOf(facts)) : {};
+      const told = await this.#askAll('testify', lossFactsOf(facts));
       verdict = verdictByWitnesses(facts, told.testimony);
     }
     // The witnesses of an earlier release prove nothing, but the names of the load may still add up.

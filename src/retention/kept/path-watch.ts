@@ -22,7 +22,6 @@ import {
   pathStateText,
 } from '../../base/model/path-state.ts';
 import { StopController, type StopSignal } from '../../base/stop-signal.ts';
-import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { repeatCommandOf } from '../../cluster/state/load-command.ts';
 import { overlap, missedBy } from '../../cluster/state/records/holdings.ts';
@@ -236,7 +235,7 @@ export class PathWatch {
   }
 
   #restores({ isKept: kept }: WatchedPath): boolean {
-    return kept && this.#options.restores && sharesRecords(this.#options.state.current);
+    return kept && this.#options.restores;
   }
 
   #mayHaveLost({ watched: { load, isPart } }: Entry): boolean {

@@ -12,7 +12,6 @@ import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
-import { knowsDataSets } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   currentCountOf,
@@ -62,11 +61,11 @@ export class Recounts {
   /**
    * Starts a round if the state calls for one. Writes do not hurry the rounds, which get rarer while writes
    * go on.
-   * @param now undefined if another peer leads
+   * @param state undefined if another peer leads
    */
-  follow(now: ClusterState | undefined): void {
+  follow(state: ClusterState | undefined): void {
     const before = this.#state;
-    const state = (this.#state = now && knowsDataSets(now) ? now : undefined);
+    this.#state = state;
     if (!state || isSame(before, state)) return;
     const hasLoadEnded = before?.loadedPaths !== state.loadedPaths && before?.jobs !== state.jobs;
     const isUrgent =

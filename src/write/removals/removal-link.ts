@@ -9,7 +9,6 @@ import {
   type ScanRequest,
 } from '../../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../../cache/segment-cache.ts';
-import { knowsDataSets } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { hasCatalogue } from '../../cluster/state/records/holdings.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
@@ -132,9 +131,8 @@ export class RemovalLink implements Caches {
   }
 
   async areWitnessed(owners: readonly PeerId[]): Promise<boolean> {
-    const { calls, ring, state } = this.#options;
-    const mayAsk = knowsDataSets(state.current) && owners.every(ring.readPlacement().isReachable);
-    return mayAsk && areWitnessed(calls, owners);
+    const { calls, ring } = this.#options;
+    return owners.every(ring.readPlacement().isReachable) && areWitnessed(calls, owners);
   }
 
   unreachable(): readonly PeerId[] {

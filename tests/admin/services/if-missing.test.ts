@@ -1,8 +1,7 @@
 /** Loads with `ifMissing`, among peers with real consensus and repair, on virtual time. */
 import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
-import { errorText, RingloadError, tooOld } from '../../../src/base/errors.ts';
-import { DATA_SETS_FORMAT, formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
+import { errorText, RingloadError } from '../../../src/base/errors.ts';
 import { unfinishedLoadOf } from '../../../src/cluster/state/records/loaded-paths.ts';
 import type { Submitted } from '../../../src/contract/values.ts';
 import { checkSchedules } from '../../../src/findings/schedule-checks.ts';
@@ -328,21 +327,6 @@ test('if missing: a change of an evicted file or below a snapshot ends no load',
   });
   t.deepEqual(await startAndWait(opened), ['SUCCEEDED']);
   await story.expect(t);
-});
-
-test('if missing: while format 11 is refused, a start beside cached files loads plainly', async (t) => {
-  const opened = await openModels(t);
-  await opened.evict([PATHS[0]!]);
-  const { proposer } = opened.story.second.services!.cluster;
-  const commit = proposer.commit.bind(proposer);
-  let refusedCount = 0;
-  proposer.commit = (command, ...rest) => {
-    if (formatNeededBy(command) <= DATA_SETS_FORMAT) return commit(command, ...rest);
-    refusedCount++;
-    return Promise.reject(tooOld('a peer', formatNeededBy(command)));
-  };
-  t.deepEqual(await startAndWait(opened), ['SUCCEEDED']);
-  t.is(refusedCount, 1);
 });
 
 test('if missing: a plain load that joins a start gets the versions of the store', async (t) => {

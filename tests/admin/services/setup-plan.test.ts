@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import test from 'ava';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { apply } from '../../../src/cluster/state/apply/apply.ts';
-import { formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
 import { formatSetupFile, SetupFile } from '../../../src/admin/config/sources/setup-file.ts';
 import { requireAdminOrHost } from '../../../src/http/rest/access/use.ts';
 import { planSetup, setupOf } from '../../../src/admin/services/setup/setup-plan.ts';
@@ -217,7 +216,6 @@ test('setup: a schedule of snapshots keeps its maker, and its pause until it is 
   const plan = (fields: object, by: string, state = world.state) =>
     planSetup(state, { schedules: [{ ...entry, ...fields }] }, { ...OPTIONS, prune: false, by });
   const { command } = plan({}, 'ann')[0]!;
-  t.is(formatNeededBy(command), 6);
   world.value(command);
   const exported = setupOf(world.state);
   t.deepEqual(exported.schedules, [{ ...entry, owner: 'ann' }]);

@@ -6,14 +6,13 @@ import {
   parseSelectors,
   withCopiesOf,
 } from '../../../src/base/model/copies.ts';
-import { jobId, peerId } from '../../../src/base/ids.ts';
-import { formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
+import { peerId } from '../../../src/base/ids.ts';
 import { withoutPeers } from '../../../src/load/job/placement.ts';
 import { lackOfSelected } from '../../../src/load/job/leader/feasibility.ts';
 import { parseJobSpec } from '../../../src/load/job/spec/parse-spec.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
 import { mergeRecords } from '../../../src/versions/record-order.ts';
-import { announcement, World } from '../../cluster/state/support.ts';
+import { World } from '../../cluster/state/support.ts';
 import { recordOf } from '../../repair/support/world.ts';
 
 const specOf = (fields: object) =>
@@ -115,18 +114,4 @@ test('copies: labels are in the state from format 5 on, and a change raises the 
   announce(world, 'b', ['team=b']);
   t.is<number, number>(world.state.epoch, epoch + 1);
   t.false(announce(world, 'b', ['team']));
-});
-
-test('copies: commands with labels or selectors need format 5', (t) => {
-  const spec = specOf({ replicas: 'all' });
-  const member = announcement('a', { labels: ['team=a'] });
-  t.is(formatNeededBy({ kind: 'member.announce', member, atMs: 0 }), 5);
-  t.is(
-    formatNeededBy({ kind: 'job.submit', jobId: jobId('j'), spec, activeMaxCount: 1, atMs: 0 }),
-    5,
-  );
-  t.is(
-    formatNeededBy({ kind: 'schedule.set', id: 's', settings: { spec, everyMs: 1 }, atMs: 0 }),
-    5,
-  );
 });

@@ -1,7 +1,5 @@
 import test from 'ava';
 import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
-import { formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
-import { changedMount } from '../../../src/cluster/state/records/mount-record.ts';
 import { LiveStores } from '../../../src/cluster/state/live-stores.ts';
 import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.ts';
@@ -45,21 +43,4 @@ test('live stores: readers see only the snapshot directories of other stores, as
   t.deepEqual(shown(first.without('s3://b/d').with(setOf(`${FIXED}/d`))), [`${FIXED}/d`]);
   const around = SnapshotSets.of([setOf('s3://b')]);
   t.deepEqual([shown(around, 's3://b/f'), shown(around, `${LIVE}/f`)], [['s3://b'], []]);
-});
-
-test('live stores: only this value of writes needs a format that 0.7.0 does not read', (t) => {
-  const isNew = (writes: string): boolean[] =>
-    (
-      [
-        { kind: 'mount.add', mount: changedMount({ path: LIVE }, { writes }) },
-        { kind: 'mount.set', path: LIVE, changes: { writes } },
-      ] as const
-    ).map((command) => formatNeededBy(command) > 10);
-  t.deepEqual(
-    [isNew('live'), isNew('through')],
-    [
-      [true, true],
-      [false, false],
-    ],
-  );
 });

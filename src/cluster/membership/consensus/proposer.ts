@@ -13,7 +13,6 @@ import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 import { apply } from '../../state/apply/apply.ts';
 import { areZonesDue } from '../../state/apply/apply-member.ts';
 import {
-  FIRST_FORMAT,
   formatNeededBy,
   formatsWantedBy,
   membersHolding,
@@ -24,8 +23,6 @@ import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Command, CommandOf, CommandResult } from '../../state/commands.ts';
 import { presentIds } from '../../state/records/member.ts';
 import { accountOf } from '../../state/apply/owner-limits.ts';
-import { OWNERS_FORMAT } from '../../state/records/pin-record.ts';
-import { isPrincipal, SHARES_FORMAT } from '../../state/shares.ts';
 import { checkRoom } from '../../state/state-limits.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
 import { JoinPace } from '../entering/join-pace.ts';
@@ -69,7 +66,7 @@ export class Proposer {
     const { propose, proposeInFormat } = options.calls;
     const take = (command: Command, format: number): Promise<CommandResult> =>
       this.#propose(redated(command, options.clock.wallMs()), format);
-    propose.handle((command) => take(command, FIRST_FORMAT));
+    propose.handle((command) => take(command, PREVIOUS_RELEASE.format));
     proposeInFormat.handle(({ command, format }) => take(command, format));
   }
 
@@ -117,6 +114,11 @@ export class Proposer {
     unwrap(await this.#propose(command, formatNeededBy(command)));
   }
 
+  /** Only on the leader. Resolves when the cluster uses at least the format of the previous release. */
+  raiseFormat(deadlineMs = this.#options.calls.proposeInFormat.deadlineMs): Promise<void> {
+    return this.#useFormat(PREVIOUS_RELEASE.format, deadlineMs);
+  }
+
   /** The result that the command would have in this peer's state, which may be old. Changes nothing. */
   foresee(command: Command): CommandResult {
     return apply(this.#options.state(), this.#limited(command)).result;
@@ -143,30 +145,25 @@ export class Proposer {
     const format = formatNeededBy(command);
     // Why one long attempt: it ends when the leadership does, and a retry would append a second copy.
     if (to === self) return this.#propose(command, format, leftMs);
-    const deadlineMs = Math.min(calls.propose.deadlineMs, leftMs);
-    return format === FIRST_FORMAT
-      ? calls.propose.ask(to, command, deadlineMs)
-      : calls.proposeInFormat.ask(to, { command, format }, deadlineMs);
+    const deadlineMs = Math.min(calls.proposeInFormat.deadlineMs, leftMs);
+    return calls.proposeInFormat.ask(to, { command, format }, deadlineMs);
   }
 
   async #propose(
     given: Command,
     format: number,
-    deadlineMs = this.#options.calls.propose.deadlineMs,
+    deadlineMs = this.#options.calls.proposeInFormat.deadlineMs,
   ): Promise<CommandResult> {
     const { state } = this.#options;
     refuseOldAnnouncement(given);
     const command = this.#limited(given);
+    await this.raiseFormat(deadlineMs);
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
     // No command begins a format that a guest does not read.
-    const isNew = format > Math.max(state().format, PREVIOUS_RELEASE.format);
-    if (isNew && (await this.#options.hasOldGuests())) throw tooOld('the guests', format);
-    await this.#useFormat(command.limits ? Math.max(format, OWNERS_FORMAT) : format, deadlineMs);
-    const owner = command.kind === 'cache.free' ? command.owner : accountOf(state(), command);
-    if (state().format < SHARES_FORMAT && isPrincipal(owner)) {
-      await this.#useFormat(SHARES_FORMAT, deadlineMs);
-    }
+    if (format > state().format && (await this.#options.hasOldGuests()))
+      throw tooOld('the guests', format);
+    await this.#useFormat(format, deadlineMs);
     for (const wanted of formatsWantedBy(command))
       if (state().format < wanted && (await this.#isReadByAll(wanted)))
         await this.#useFormat(wanted, deadlineMs);
@@ -181,7 +178,6 @@ export class Proposer {
   }
 
   async #isReadByAll(format: number): Promise<boolean> {
-    if (format <= PREVIOUS_RELEASE.format) return true;
     const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
     return !isHeld() && !(await this.#options.hasOldGuests()) && !isHeld();
   }
@@ -189,9 +185,8 @@ export class Proposer {
   /** Never rejects: the next command makes another attempt. */
   #placeByZone(): Promise<unknown> {
     const command = { kind: 'cluster.place', placement: 'zones' } as const;
-    const { deadlineMs } = this.#options.calls.propose;
-    return (this.#placing ??= this.#useFormat(formatNeededBy(command), deadlineMs)
-      .then(() => this.#append(command, deadlineMs))
+    const { deadlineMs } = this.#options.calls.proposeInFormat;
+    return (this.#placing ??= this.#append(command, deadlineMs)
       .catch(() => undefined)
       .finally(() => (this.#placing = undefined)));
   }
@@ -206,13 +201,11 @@ export class Proposer {
     }
     const others: PeerId[] = [];
     const shared = { ...command, others };
-    const format = formatNeededBy(shared);
     if (presentIds(state().members).length <= FREED_ALONE_MAX_COUNT) {
       return this.#append(command, deadlineMs);
     }
-    const result = sleep(clock, FREED_WAIT_MS).then(async () => {
+    const result = sleep(clock, FREED_WAIT_MS).then(() => {
       this.#freed.delete(command.number);
-      await this.#useFormat(format, deadlineMs);
       return this.#append(shared, deadlineMs);
     });
     this.#freed.set(command.number, { others, result });

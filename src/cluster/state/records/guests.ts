@@ -7,9 +7,6 @@ import { pathsUpwards } from '../rule-book.ts';
 import { rootsOf, type RecordedSpec } from './job-record.ts';
 import type { LastingFilters } from '../../../base/model/load-filters.ts';
 
-/** The first cluster format with guests. */
-export const GUESTS_FORMAT = 7;
-
 /** Where a guest looks for files whose records select it. */
 export interface Selection {
   /** An empty text stands for all mounts. */

@@ -8,9 +8,6 @@
  */
 import type { JobId } from '../../../base/ids.ts';
 
-/** The first cluster format with owners of pins, and with limits in commands. */
-export const OWNERS_FORMAT = 6;
-
 /** The first one in which pins are narrowed, are set without a load, and are restored. */
 export const KEPT_PATHS_FORMAT = 9;
 

@@ -9,8 +9,6 @@ import type { WireError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 
-/** The first cluster format with renames. */
-export const RENAMES_FORMAT = 6;
 /** The first cluster format in which an open rename has its {@link Listed}. */
 export const LISTED_FORMAT = 12;
 export const ENDED_MAX_COUNT = 256;

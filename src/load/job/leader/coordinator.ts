@@ -24,10 +24,8 @@ import type { Placement } from '../../../base/model/placement.ts';
 import type { ResultFrame, RoomRivals } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
 import type { JobSpec } from '../spec/spec.ts';
-import { LOADS_FORMAT } from '../../../cluster/state/records/changes.ts';
 import { passNumberOf, type PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
-import { sharesRecords, relatesJobs } from '../../../cluster/state/cluster-format.ts';
 import { commonRootOf } from '../listing/roots.ts';
 import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
 import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
@@ -241,7 +239,7 @@ export class Coordinator {
       const driver = new JobDriver({
         ...this.#options,
         logger,
-        compare: comparesRanges(state, job) ? this.#options.compare : undefined,
+        compare: comparesRanges(job) ? this.#options.compare : undefined,
         keepsCopies: job.keepsCopies,
         spareCached: spec.sparesCached ? spareCached?.bind(undefined, job.id) : undefined,
         isFirstLoad: isFirstLoad(state, spec),
@@ -251,7 +249,6 @@ export class Coordinator {
         afterChange: state.changes.last,
         takeNumber: () => this.#takeNumber(job, term),
         markMissed: async (paths, missed) => {
-          if ((this.#state?.format ?? 0) < LOADS_FORMAT) return;
           await this.#options.commit({
             kind: 'job.missed',
             jobId: job.id,
@@ -268,8 +265,6 @@ export class Coordinator {
           freezes: job.isShared === true,
           inheritsCount: spec.replicaCount > (job.ownCopies ?? spec).replicaCount,
           advisesFit: advisesFit(state, spec),
-          takesTurns: relatesJobs(state),
-          recordsChecksums: sharesRecords(state),
           accepts: compileFilters(spec),
           placement,
           hasStandIns: [...state.jobs.values()].some(
@@ -301,7 +296,7 @@ export class Coordinator {
 
   #takeNumber({ id: jobId, run, spec }: JobRecord, term: Term): Promise<PassNumber> | undefined {
     const before = this.#state;
-    if (!before || before.format < LOADS_FORMAT || spec.from) return undefined;
+    if (!before || spec.from) return undefined;
     const committed = this.#options.commit({ kind: 'job.pass', jobId, run, term });
     return committed.then(() => passNumberOf(this.#state ?? before, jobId));
   }
@@ -371,9 +366,9 @@ export class Coordinator {
 }
 
 /** Whether unchanged files go without tasks. */
-function comparesRanges(state: ClusterState, job: JobRecord): boolean {
+function comparesRanges(job: JobRecord): boolean {
   const spec = job.spec as JobSpec;
-  if (!sharesRecords(state) || spec.reload || spec.verify) return false;
+  if (spec.reload || spec.verify) return false;
   return !spec.snapshot || job.isShared === true;
 }
 

@@ -3,7 +3,7 @@ import { sleep } from '../../../../src/base/clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, type PeerId } from '../../../../src/base/ids.ts';
 import { CLUSTER_FORMAT } from '../../../../src/cluster/state/cluster-format.ts';
-import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
+import type { Command } from '../../../../src/cluster/state/commands.ts';
 import { PREVIOUS_RELEASE } from '../../../../src/cluster/state/cluster-format.ts';
 import { apply } from '../../../../src/cluster/state/apply/apply.ts';
 import type { Member } from '../../../../src/cluster/state/records/member.ts';
@@ -22,11 +22,11 @@ import {
 
 const COMMAND: Command = { kind: 'member.drain', id: idOf('x'), atMs: 1 };
 
-async function pair(members: readonly Member[] = []) {
+async function pair(members: readonly Member[] = [], format: number = PREVIOUS_RELEASE.format) {
   const world = new MemoryWorld();
   const peers = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
   const leader: { id: PeerId | undefined } = { id: idOf('b') };
-  const shared = { state: stateOf(members), hasOldGuests: false };
+  const shared = { state: stateOf(members, { format }), hasOldGuests: false };
   const [a, b] = peers.map(({ id, calls }) => {
     const consensus = new FakeConsensus();
     const { clock } = world;
@@ -63,8 +63,7 @@ test('commit: on the leader it is proposed here, elsewhere at the leader', async
 });
 
 test('commit: the leader dates the pins of a peer with a wrong clock, and keeps their length', async (t) => {
-  const { world, a, b, shared } = await pair();
-  shared.state = { ...shared.state, format: CLUSTER_FORMAT };
+  const { world, a, b } = await pair();
   b.consensus.onPropose = () => Promise.resolve({ ok: true, value: null });
   const [beforeMs, atMs] = [world.clock.wallMs(), world.clock.wallMs() - 7_200_000];
   const spec = { path: 's3://b/d', replicaCount: 1 };
@@ -180,13 +179,7 @@ test('commit as leader: never leaves this peer', async (t) => {
   await world.close();
 });
 
-/** A command that needs cluster format 2. */
-const NEWER: CommandOf<'cluster.useFormat'> = {
-  kind: 'cluster.useFormat',
-  format: 2,
-  starts: [],
-  advice: '',
-};
+const RULE: Command = { kind: 'rule.set', path: 's3://b/d', changes: { pinned: true } };
 const reading = (name: string, format: number, given: Partial<Member> = {}): Member =>
   memberOf(name, { reads: { format, generation: 1 }, ...given });
 
@@ -206,17 +199,17 @@ test('commit: a format that the previous release lacks waits for its last member
   await world.close();
 });
 
-test('commit: the cluster changes its format first, whatever release a member that is down had', async (t) => {
-  const { world, a, b, shared } = await pair([memberOf('a'), memberOf('c', { state: 'down' })]);
+test('commit: the cluster is first raised to the format of the previous release, whatever its members once read', async (t) => {
+  const { world, a, b, shared } = await pair([memberOf('a'), memberOf('c', { state: 'down' })], 1);
   b.consensus.onPropose = (text) => {
     const { state, result } = apply(shared.state, JSON.parse(text) as Command);
     shared.state = state;
     return Promise.resolve(result);
   };
-  await world.settle(a.proposer.commit(NEWER, 5000));
-  t.is(shared.state.format, 2);
+  await world.settle(a.proposer.commit(RULE, 5000));
+  t.is(shared.state.format, PREVIOUS_RELEASE.format);
   t.is(b.consensus.proposed.length, 2, 'the cluster uses the format, then the command follows');
-  await world.settle(a.proposer.commit(NEWER, 5000));
+  await world.settle(a.proposer.commit(RULE, 5000));
   t.is(b.consensus.proposed.length, 3, 'the command alone');
   await world.close();
 });
@@ -241,7 +234,7 @@ test('commit: a guest of the previous release prevents only the formats that it 
 });
 
 test('commit: a member that starts again meanwhile is looked at again', async (t) => {
-  const { world, b, shared } = await pair([reading('a', 2), reading('b', 2)]);
+  const { world, b, shared } = await pair([reading('a', 2), reading('b', 2)], 1);
   b.consensus.onPropose = (text) => {
     // The restart of a came first into the log.
     if (b.consensus.proposed.length === 1)
@@ -250,8 +243,8 @@ test('commit: a member that starts again meanwhile is looked at again', async (t
     shared.state = state;
     return Promise.resolve(result);
   };
-  await world.settle(b.proposer.commit(NEWER, 5000));
-  t.is(shared.state.format, 2);
+  await world.settle(b.proposer.commit(RULE, 5000));
+  t.is(shared.state.format, PREVIOUS_RELEASE.format);
   t.is(b.consensus.proposed.length, 3);
   await world.close();
 });
@@ -262,7 +255,7 @@ test('commit: a peer that is too old is neither admitted nor announced, and hear
   for (const kind of ['member.admit', 'member.announce'] as const) {
     const error = await errorOf(world.settle(a.proposer.commit({ kind, member, atMs: 0 }, 5000)));
     t.is(error.code, 'peer_refused');
-    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.7\.0 first/);
+    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.8\.0 first/);
   }
   t.deepEqual(b.consensus.proposed, []);
   await world.close();
@@ -287,7 +280,9 @@ test('commit: the leader lets a bounded number of peers join at a time', async (
   t.is(storm.lastIndexOf('admitted'), JOINING_MAX_COUNT - 1);
   t.is(b.consensus.proposed.length, JOINING_MAX_COUNT);
   t.deepEqual(await admit('p0', 'p20'), ['admitted', 'overloaded'], 'a retry keeps its turn');
-  shared.state = stateOf([memberOf('p0'), memberOf('p1', { state: 'joining' })]);
+  shared.state = stateOf([memberOf('p0'), memberOf('p1', { state: 'joining' })], {
+    format: reads.format,
+  });
   t.deepEqual(await admit('p20', 'p21'), ['admitted', 'overloaded']);
   await world.until('turns to end', () => world.clock.nowMs() > 16_000);
   t.deepEqual(await admit('p21'), ['admitted'], 'dead joiners block nobody for long');

@@ -4,7 +4,6 @@ import {
   absentHostsOf,
   type JobHoldResult,
 } from '../../../../src/cluster/state/apply/apply-job-hold.ts';
-import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../../src/cluster/state/commands.ts';
 import { ROOT, Snapshots } from './snapshot-world.ts';
@@ -74,9 +73,8 @@ test('job holds: a rollback does not concern a job whose name never comes again'
   t.is(play(story, { isUnique: true }).story, story);
 });
 
-test('job holds: they need format 11, are stored, and belong to their principal', (t) => {
+test('job holds: they are stored, and belong to their principal', (t) => {
   const { world } = play('A1=a +b');
-  t.is(formatNeededBy(holdOf('A1')), 11);
   t.deepEqual(parseState(serializeState(world.state)).snapshots.get(ROOT), world.set);
   t.deepEqual(world.value(holdOf('B1', {}, 'other')), { id: world.set.current });
 });

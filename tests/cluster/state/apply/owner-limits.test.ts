@@ -2,7 +2,6 @@
 import test from 'ava';
 import { jobId } from '../../../../src/base/ids.ts';
 import type { PrincipalLimits } from '../../../../src/base/model/principal-limits.ts';
-import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../../src/cluster/state/records/job-record.ts';
@@ -236,13 +235,6 @@ test('limits: a load counts beside the snapshots that it will keep, also after a
   for (const name of ['a', 'b', 'c1', 'c2']) publish(name, 30);
   t.is(w.keptBytes, 90);
   t.throws(() => publish('d', 41), { message: /maxKept/ });
-});
-
-test('limits: only limits and owned pins need the new cluster format', (t) => {
-  const w = new Team({ maxJobs: 1 });
-  const bob = { owner: 'bob' };
-  const commands = [w.load('a', undefined, bob), w.load('a', 1000, bob), w.load('a')];
-  t.deepEqual(commands.map(formatNeededBy), [1, 6, 6]);
 });
 
 test('queue: owners get equal shares of the places, and take turns at a single one', (t) => {

@@ -6,7 +6,6 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, type JobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { ENDED_JOB_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-submit.ts';
-import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, RunStart } from '../../../../src/cluster/state/commands.ts';
 import {
@@ -146,13 +145,11 @@ test('schedules: a forgotten job keeps its place in the order that decides betwe
   t.is(jobPositions(w.state.jobs)(jobId(randomUUID())), undefined);
 });
 
-test('schedules: need format 4, are in snapshots, and end with their mount', (t) => {
+test('schedules: are in snapshots, and end with their mount', (t) => {
   t.notRegex(serializeState(new World().found('a').state), /schedules|lastRun/);
   const w = new Scheduled();
   w.value({ kind: 'mount.add', mount: { path: 's3://b' } });
   w.cycle();
-  const commands: Command[] = [w.set(), w.run(), { kind: 'schedule.remove', id: 's' }];
-  t.deepEqual(commands.map(formatNeededBy), [4, 4, 4]);
   t.deepEqual(parseState(serializeState(w.state)), w.state);
   w.value({ kind: 'mount.remove', path: 's3://b', kept: [], atMs: 1 });
   t.is(w.state.schedules.size, 0);

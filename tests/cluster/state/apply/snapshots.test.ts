@@ -7,7 +7,6 @@ import {
   snapshotPathOf,
   snapshotPlaceOf,
 } from '../../../../src/base/model/snapshot-path.ts';
-import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
 import { currentOf, isDeadSpace } from '../../../../src/cluster/state/records/snapshot-record.ts';
@@ -81,10 +80,6 @@ test('snapshot state: a run of a schedule with the same files pushes out no snap
     start,
     atMs: 5,
   };
-  t.is(formatNeededBy(set), 6);
-  const growing = { ...spec, ignoreNew: true } as const;
-  t.is(formatNeededBy({ ...set, settings: { spec: growing, everyMs: 1000 } }), 10);
-  t.is(formatNeededBy({ ...start, kind: 'job.submit', spec: growing, atMs: 5 }), 10);
   world.value(set);
   const run = world.state.schedules.get('s')?.jobId ?? '';
   world.value(world.succeed(run, 'b'));
@@ -154,7 +149,6 @@ test('snapshot state: a step is taken once, and only while it is announced', (t)
 
 test('snapshot state: loads and mounts that would break the arrangement are refused', (t) => {
   const world = new Snapshots().found('p1').publish('a');
-  t.is(formatNeededBy(world.load('b')), 6);
   t.is(world.code(world.load('b', `${ROOT}/sub`)), 'conflict');
   t.is(world.code(world.load('b', 's3://b')), 'conflict');
   t.is(world.code(world.load('b', `${ROOT}-2`)), undefined);

@@ -4,8 +4,6 @@ import { jobId } from '../../../../src/base/ids.ts';
 import { snapshotPathOf } from '../../../../src/base/model/snapshot-path.ts';
 import {
   DATA_SETS_FORMAT,
-  formatNeededBy,
-  formatsWantedBy,
   startsOf,
   TAGS_FORMAT,
 } from '../../../../src/cluster/state/cluster-format.ts';
@@ -190,11 +188,7 @@ test('tags: the pin of an id that has outlasted its snapshot follows the files',
 test('tags: format 10 keeps its rules, and the pins of that time count from format 11 on', (t) => {
   const world = new Versions(DATA_SETS_FORMAT).publish('a');
   const first = pin(world.pathOf('current'));
-  t.deepEqual([formatNeededBy(tag('paper')), formatNeededBy(first)], [TAGS_FORMAT, 1]);
-  t.true(formatsWantedBy(first).includes(TAGS_FORMAT));
-  t.false(formatsWantedBy(pin(ROOT)).includes(TAGS_FORMAT));
   world.value(first);
-  t.regex(checkVersionedPins(world.state)[0]?.text ?? '', /does not keep its snapshot yet/);
   t.is(world.publish('bc').kept, 'bc');
   world.value(pin(world.pathOf('current')));
   const starts = startsOf(world.state);

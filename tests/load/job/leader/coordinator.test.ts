@@ -305,16 +305,19 @@ for (const [what, path] of [
       fileFilterRegex: 'none',
     };
     cluster.value({ kind: 'job.submit', jobId: jobId('i'), spec, activeMaxCount: 9, atMs: 0 });
-    let frees = 0;
+    const lastFrees: number[] = [];
     world.before = ({ kind }) =>
-      kind === 'job.finish' && ++frees <= 2 ? cluster.free(path) : undefined;
+      kind === 'job.finish' && lastFrees.push(cluster.state.lastFree) <= 2
+        ? cluster.free(path)
+        : undefined;
     lead();
     await pass(500);
     t.is(cluster.stateOf('i'), 'SUCCEEDED');
     const verdicts = world.commits.flatMap((command) =>
       command.kind === 'job.finish' ? [command.afterFree] : [],
     );
-    t.deepEqual(verdicts, [0, 1, 2]);
+    t.is(new Set(lastFrees).size, 3);
+    t.deepEqual(verdicts, lastFrees);
   });
 }
 

@@ -360,8 +360,12 @@ export class RunWorld {
           this.give({ kind: 'discarded', path: effect.file.path });
         });
         return;
-      case 'hash':
       case 'record':
+        this.#later(run, this.delayMs('batch'), () => {
+          this.give({ kind: 'recorded', path: effect.record.path, error: undefined });
+        });
+        return;
+      case 'hash':
         throw new Error('the objects of this world have no hashes');
       case 'remove-deleted':
         throw new Error('the runs of this world keep deleted files');

@@ -27,7 +27,6 @@ import type { RunEffect } from '../run/run-events.ts';
 export interface OriginChecksOptions {
   readonly jobId: JobId;
   readonly spec: JobSpec;
-  readonly recordsChecksums: boolean | undefined;
   readonly hashes: Pick<HashChecks, 'verdictOn'>;
   readonly placement: () => Placement;
   /** Objects that did not match their checksums in earlier passes. This class adds to the set. */
@@ -120,7 +119,7 @@ export class OriginChecks {
     const { hashCheck, isMarked, recorded } = file;
     const sound = { comparison: hashCheck?.sum.toString() ?? 'sound' };
     const news = hashCheck?.value !== undefined || isMarked ? sound : undefined;
-    const isAsked = this.#options.recordsChecksums && file.checksumState === 'known';
+    const isAsked = file.checksumState === 'known';
     const comparison = isAsked && file.whole?.toJSON().digest;
     if (!comparison || recorded.includes(comparison)) return news;
     return file.isChecked ? { comparison } : { ...news, isUncomparable: true };

@@ -34,10 +34,7 @@ import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
 import { PassListing, type PassListingOptions } from './pass-listing.ts';
 import { missingVersionError } from '../../locks/missing-version.ts';
 
-export interface PassOptions
-  extends
-    PassListingOptions,
-    Pick<RunStart, 'placement' | 'random' | 'recordsChecksums' | 'takesTurns'> {
+export interface PassOptions extends PassListingOptions, Pick<RunStart, 'placement' | 'random'> {
   readonly ref: PassRef;
   readonly firstTaskId: number;
   /** Segments may be on non-owners, so peers are asked before the under store. */
@@ -110,7 +107,7 @@ export class Pass {
   }
 
   #openFailures(): TaskFailures {
-    const { limits, spec, incidents, failJob, takesTurns, emit } = this.#options;
+    const { limits, spec, incidents, failJob, emit } = this.#options;
     return new TaskFailures({
       limits,
       assigner: this.#assigner,
@@ -118,7 +115,7 @@ export class Pass {
       incidents,
       fullPeers: this.fullPeers,
       failJob,
-      contend: takesTurns ? (rivals) => emit({ kind: 'contend', ...rivals }) : undefined,
+      contend: (rivals) => emit({ kind: 'contend', ...rivals }),
       endsSpares: () => this.#options.endsSpares?.() ?? false,
       waitsForRoom: (task, error) => this.#replacements.waitsForRoom(task, error),
       failFile: (file, error) => {
@@ -134,7 +131,7 @@ export class Pass {
   }
 
   #openChecks(): [HashChecks, OriginChecks] {
-    const { ref, spec, limits, corrupt, emit, firstTaskId, recordsChecksums } = this.#options;
+    const { ref, spec, limits, corrupt, emit, firstTaskId } = this.#options;
     const placement = (): Placement => this.#placement;
     const restart = this.#startOver.bind(this);
     const fail = this.#failFile.bind(this);
@@ -142,7 +139,7 @@ export class Pass {
     const hashes = new HashChecks({ name, shape: spec, limits, placement, emit, restart, fail });
     const parts = { jobId: ref.jobId, spec, hashes, placement, corrupt, emit, fail };
     const isInForce = (file: PassFile): boolean => this.#replacements.isInForce(file);
-    return [hashes, new OriginChecks({ ...parts, recordsChecksums, isInForce, refetch: restart })];
+    return [hashes, new OriginChecks({ ...parts, isInForce, refetch: restart })];
   }
 
   #unitSettled(unit: Unit): void {

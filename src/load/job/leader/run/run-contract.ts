@@ -41,10 +41,6 @@ export interface RunLimits extends AssignerLimits {
 export interface RunStart {
   /** The run makes a snapshot that shares its records. Default false. */
   readonly freezes?: boolean;
-  /** Records get the result of a comparison with a checksum. Default false, as before cluster format 9. */
-  readonly recordsChecksums?: boolean | undefined;
-  /** It waits for room that other jobs hold. Default false, likewise. */
-  readonly takesTurns?: boolean | undefined;
   /** It does not wait for silent peers, because fewer copies would do. Default false. */
   readonly inheritsCount?: boolean;
   /** If it is too large, its error advises a load of a part. Default false. */

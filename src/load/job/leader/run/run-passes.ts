@@ -238,14 +238,12 @@ export class RunPasses {
 
   #open(options: Partial<PassOptions> & Pick<PassOptions, 'listingDone' | 'firstTaskId'>): Pass {
     const { start, owners, emit, failJob } = this.#options;
-    const { ref, spec, limits, accepts, random, recordsChecksums, takesTurns } = start;
+    const { ref, spec, limits, accepts, random } = start;
     const { placement } = owners;
     return new Pass({
       spec,
       accepts,
       random,
-      recordsChecksums,
-      takesTurns,
       limits,
       placement,
       window: this.window,

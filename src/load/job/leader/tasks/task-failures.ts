@@ -24,8 +24,8 @@ export interface TaskFailuresOptions {
   readonly endsSpares: () => boolean;
   /** Called when the owner's cache is full. True: the unit waits for room. */
   readonly waitsForRoom: (task: PassTask, error: WireError) => boolean;
-  /** Absent: a task fails for room that other jobs hold. */
-  readonly contend: ((rivals: RoomRivals) => void) | undefined;
+  /** Called when other jobs hold the room that a task lacks. */
+  readonly contend: (rivals: RoomRivals) => void;
   /** Called when the object has changed or is gone. */
   readonly restat: (task: PassTask, error: WireError) => void;
 }
@@ -117,7 +117,7 @@ export class TaskFailures {
   fail(task: PassTask, error: WireError, nowMs: number): void {
     const { contend, assigner } = this.#options;
     const { rivals, hasSurplus } = error.details ?? {};
-    if (typeof rivals === 'string' && contend) {
+    if (typeof rivals === 'string') {
       contend({ rivals: rivals.split(',') as JobId[], hasSurplus: hasSurplus === true });
       this.#note(task, error);
       assigner.waitForStore(task.unit, nowMs);
