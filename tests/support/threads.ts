@@ -102,10 +102,7 @@ export function leaveFilesToThread(
 ): () => Promise<void> {
   const refusal = { status: 500, headers: [] };
   let started: Promise<ClientServer> | undefined;
-  const handover = new Handover(server, {
-    ...{ name: role, rules: portRules(role) },
-    ...{ enter: unused, listenerFd: unused, onThreadAccepts: unused },
-  });
+  const handover = new Handover(server, { name: role, rules: portRules(role) });
   handover.threads = {
     isClosed: false,
     adopt: (socket, port) => {

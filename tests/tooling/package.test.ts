@@ -39,12 +39,12 @@ inCampaign('package: a packed file installs a command that works', async (t) => 
   t.true(loaded === stored);
   t.true(loaded.length > 0);
   t.is(sending.includes('by sendfile'), process.platform === 'linux', sending);
-  // As on a system for which it has no build: npm leaves an optional package out.
   await rm(join(folder.path, 'node_modules/koffi'), { recursive: true });
-  await rm(join(folder.path, 'data'), { recursive: true });
-  const without = await loadAndRead(folder.path);
-  t.true(without.loaded === stored);
-  t.regex(without.sending, process.platform === 'linux' ? /koffi does not load/ : /is copied/);
+  const serve = ['serve', '--data-dir', join(folder.path, 'other'), '--rest-port', '0'];
+  const options = { cwd: folder.path, env: cleanEnvironment({ RINGLOAD_S3_PORT: '0' }) };
+  await t.throwsAsync(run(join(folder.path, 'node_modules/.bin/ringload'), serve, options), {
+    message: /a peer needs the package koffi/,
+  });
 });
 
 // npm packs a clone, and installs that file as above.

@@ -227,10 +227,7 @@ export interface MemoryUse {
 /** @param whyCopying undefined: the peer uses `sendfile` */
 export function checkSending(whyCopying: string | undefined): CheckResult {
   if (whyCopying === undefined) return ok(SENDING, 'repeated reads leave by sendfile');
-  const text = `every byte is copied to its socket: ${whyCopying}`;
-  // Every other reason is a choice, or the nature of the system.
-  if (!whyCopying.includes('koffi')) return ok(SENDING, text);
-  return note(SENDING, text, 'install Ringload with its optional dependencies');
+  return ok(SENDING, `every byte is copied to its socket: ${whyCopying}`);
 }
 
 /** Checks what the system lets this process use: open files, memory, processors, system calls. */

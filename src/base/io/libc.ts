@@ -1,6 +1,6 @@
 import { loadKoffi, type CFunction } from './koffi.ts';
 
-/** A function of the C library. Undefined if the library lacks it, or the optional package `koffi` is missing. */
+/** A function of the C library. Undefined if the library lacks it, or `koffi` has no build for this system. */
 export function cFunction(prototype: string): CFunction | undefined {
   try {
     return loadKoffi().load(null).func(prototype);

@@ -4,7 +4,6 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
-import { BoundedMap } from '../collections/bounded-map.ts';
 import type { ErrorCode } from '../errors.ts';
 import { KEEP_ALIVE_S, sendLastResponse, SILENT_MAX_MS } from '../http/closing.ts';
 import type { TlsPort } from '../tls-files.ts';
@@ -141,23 +140,9 @@ export class ConnectionForms {
   }
 }
 
-const ADDRESS_MAX_COUNT = 10_000;
-
-/**
- * Tells links from clients by the beginning of a TLS handshake. Peers mark theirs, but those of version
- * 0.1 begin as clients do. Such a link is cut, the peer dials again, and all that comes from its address
- * is taken for a link.
- */
-export class LinkHandshakes {
-  readonly #addresses = new BoundedMap<string, true>(ADDRESS_MAX_COUNT);
-
-  isLink({ remoteAddress = '' }: Socket, bytes: Buffer): boolean {
-    return bytes.includes(PEER_PROTOCOL) || this.#addresses.has(remoteAddress);
-  }
-
-  noteLinkFrom(address: string): void {
-    this.#addresses.set(address, true);
-  }
+/** Whether these bytes begin the TLS handshake of a link. Peers mark theirs. */
+export function isLinkHandshake(bytes: Buffer): boolean {
+  return bytes.includes(PEER_PROTOCOL);
 }
 
 function contextOf({ cert, key, ca }: Certificates): Pick<Certificates, 'cert' | 'key' | 'ca'> {

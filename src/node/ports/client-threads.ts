@@ -118,7 +118,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   reads.readBook.onCollect(() => server.collectReports());
   const warmUp = notifyThreads(context, server);
   closer.addPort('S3 port', () => server.drain());
-  await rest.handTo(server);
+  rest.handTo(server);
   const s3Endpoint = port === undefined ? undefined : `http://${hostAndPort(host, server.port)}`;
   return { threads: server, s3Endpoint };
 }

@@ -4,9 +4,8 @@
  * files to the serving threads.
  */
 import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { Server as Listener, type Socket } from 'node:net';
-import { DescriptorGate, descriptorOf, type GateBounds } from '../../base/limits/descriptors.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import type { Socket } from 'node:net';
+import { DescriptorGate, type GateBounds } from '../../base/limits/descriptors.ts';
 import { SILENT_MAX_MS, SilentClients, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
@@ -83,10 +82,7 @@ export class HttpPort {
   readonly #console = new ConsoleFiles(new URL('../web/', import.meta.url));
   #handler: RequestHandler = respondWhileStarting;
   #threads: ClientServer | undefined;
-  #host = '';
   #port = 0;
-  #isClosed = false;
-  #onThreadAccepts: () => void = () => undefined;
 
   constructor(options: HttpPortOptions) {
     const { role, http, bounds, tls, grace, onRefused } = (this.#options = options);
@@ -103,12 +99,6 @@ export class HttpPort {
     const handover = (this.#handover = new Handover(server, {
       name: role,
       rules: { ...portRules(role), ...(role === 'rest' && { linkStart: `GET ${PEER_PATH} ` }) },
-      enter: (socket, isRefused) => {
-        if (isRefused) onRefused();
-        forms.enter(socket, isRefused);
-      },
-      listenerFd: () => descriptorOf(server),
-      onThreadAccepts: (accepts) => void this.#listenUnless(accepts),
     }));
     const turnAway = (socket: Socket): void => {
       // Why the socket is destroyed immediately: its descriptor is needed, and the client still
@@ -167,16 +157,16 @@ export class HttpPort {
     return this.#port;
   }
 
-  /** @throws address_in_use */
+  /** @throws address_in_use; as {@link descriptorCopier} */
   async listen(host: string, port: number): Promise<void> {
+    // A peer that could not move connections to its threads must end before it joins a cluster.
+    descriptorCopier();
     await listen(this.server, host, port);
-    this.#host = host;
     this.#port = portOf(this.server);
   }
 
   /** Stops accepting connections, and waits for open responses as long as `grace` allows. */
   close(): Promise<void> {
-    this.#isClosed = true;
     return this.#close();
   }
 
@@ -193,11 +183,8 @@ export class HttpPort {
   }
 
   /** From now on these threads get the connections that ask for files. */
-  async handTo(threads: ClientServer): Promise<void> {
+  handTo(threads: ClientServer): void {
     this.#threads = this.#handover.threads = threads;
-    if (descriptorCopier()) return;
-    threads.accept(this.#handover.port);
-    await new Promise<void>((resolve) => (this.#onThreadAccepts = resolve));
   }
 
   /** To be called when the server has closed: the threads carry some of its responses until then. */
@@ -205,25 +192,11 @@ export class HttpPort {
     await this.#threads?.close();
   }
 
-  /** The main thread listens whenever no serving thread accepts in its place. */
-  async #listenUnless(threadAccepts: boolean): Promise<void> {
-    this.#onThreadAccepts();
-    // The `close` of `node:http` would also end idle connections, and the checks of timeouts.
-    if (threadAccepts) Listener.prototype.close.call(this.server);
-    if (threadAccepts || this.server.listening || this.#isClosed) return;
-    await listen(this.server, this.#host, this.#port).catch((thrown: unknown) => {
-      const { role, logger } = this.#options;
-      logger.error(`the ${role} port does not listen`, { reason: toRingloadError(thrown).message });
-    });
-  }
-
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!this.#gate.admits(request.socket)) {
       respondTooMany(request, response, this.#gate.reason);
       return;
     }
-    // This connection could not move later. A serving thread accepts the client's next one.
-    if (!descriptorCopier()) response.shouldKeepAlive = false;
     const isPage = this.#options.role === 'rest' && isForConsole(request);
     if (!isPage || !(await this.#console.respond(request, response)))
       this.#handler(request, response);

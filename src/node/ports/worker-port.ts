@@ -57,7 +57,7 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   port.respondWith((request, response) => void respond(request, response));
   await port.listen(peer.host, worker.port);
   closer.addPort('worker port', () => port.close());
-  await port.handTo(context.threads);
+  port.handTo(context.threads);
   return `http://${hostAndPort(peer.host, port.port)}`;
 }
 

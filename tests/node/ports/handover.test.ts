@@ -496,32 +496,3 @@ test.serial('handover: addresses in responses have the scheme of the connection'
     t.is(await schemeAt(client), scheme);
   }
 });
-
-test.serial(
-  'handover: a link that begins TLS as a client does reaches the main thread',
-  async (t) => {
-    const port = Number(peer.node.restAddress.split(':')[1]);
-    const dial = async (): Promise<string> => {
-      const options = { ca, ALPNProtocols: ['http/1.1'], localAddress: '127.0.0.9' };
-      const socket = connectTls({ host: '127.0.0.1', port, ...options });
-      socket.write(
-        'GET /v1/peer HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n',
-      );
-      const [first] = (await Promise.race([once(socket, 'data'), once(socket, 'end')])) as [
-        Buffer?,
-      ];
-      socket.destroy();
-      return first?.toString('latin1', 0, 8) ?? 'cut';
-    };
-    t.deepEqual([await dial(), await dial()], ['cut', 'HTTP/1.1']);
-    // The TLS of a client at that address stays in the main thread, which relays.
-    const connect = { ca, localAddress: '127.0.0.9' };
-    const client = new Client(`https://${peer.node.restAddress}`, { connect, ...connect });
-    t.teardown(() => client.destroy());
-    for (const name of ['f 0', 'f 1'] as const) {
-      t.is((await send(client, '/version')).status, 200);
-      t.true((await send(client, content(name))).body.equals(FILES.get(name)!));
-    }
-    t.is(await schemeAt(client), 'https');
-  },
-);

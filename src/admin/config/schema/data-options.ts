@@ -76,7 +76,7 @@ export const cache = z.strictObject({
   }),
   sendfile: choice({
     description:
-      'Whether the peer uses `sendfile` and other system calls that Node lacks to send cached bytes: auto (on Linux, if the optional package `koffi` loads), off (every byte is copied to its socket). A peer with a TLS certificate always copies.',
+      'Whether the peer uses `sendfile` and other system calls that Node lacks to send cached bytes: auto (on Linux), off (every byte is copied to its socket). A peer with a TLS certificate always copies.',
     values: ['auto', 'off'],
     default: 'auto',
     advanced: true,
@@ -95,7 +95,7 @@ export const cache = z.strictObject({
   }),
   localSocket: text({
     description:
-      'The Unix socket through which a FUSE mount on this host reads the cache of the peer directly from disk. The mount has to run as root or as the user of the peer. Values: auto (an abstract socket, for the same network namespace and for tokens without `paths`), off, or a path. A mount in a container must see the socket at the same path. It needs Linux and the optional package `koffi`.',
+      'The Unix socket through which a FUSE mount on this host reads the cache of the peer directly from disk. The mount has to run as root or as the user of the peer. Values: auto (an abstract socket, for the same network namespace and for tokens without `paths`), off, or a path. A mount in a container must see the socket at the same path. It needs Linux.',
     default: 'auto',
     placeholder: 'path',
     schema: z

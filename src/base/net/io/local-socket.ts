@@ -1,6 +1,6 @@
 /**
  * What Node cannot do with a Unix socket on Linux: tell who is at its other end, and pass descriptors.
- * It needs the optional package `koffi`. No call waits.
+ * It needs the package `koffi`. No call waits.
  */
 import { constants } from 'node:os';
 import { loadKoffi, pollReadable, type Koffi, type Polling } from '../../io/koffi.ts';

@@ -11,13 +11,13 @@ import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thre
 import type { MainPortClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
 import { REPORT } from './report-call.ts';
 import { descriptorCopier } from './kernel.ts';
-import { relay, RelayedSocket } from './relayed-socket.ts';
+import { relay } from './relayed-socket.ts';
 import { PortThreads, type PortOptions } from './port-threads.ts';
 import type { ServingThread, ThreadListeners } from './serving-thread.ts';
 import type { ThreadExchange, ThreadRequest } from './thread-exchange.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 import { takesFiles } from './threads/sending/socket-files.ts';
-import type { ClientThreadOptions, FromThread, PeerReadBounds } from './threads/thread-messages.ts';
+import type { ClientThreadOptions, PeerReadBounds } from './threads/thread-messages.ts';
 
 /** A port of the main thread whose connections are handed to the serving threads. */
 export interface MainPort {
@@ -25,12 +25,6 @@ export interface MainPort {
   readonly rules: PortRules;
   /** Called for each request that the thread does not serve by itself. */
   readonly respond: (exchange: ThreadExchange, client: MainPortClient) => void;
-  /** Takes a connection that a thread has accepted and does not serve. */
-  readonly enter: (socket: Socket, isRefused: boolean) => void;
-  /** Of the socket on which the main thread listens. */
-  readonly listenerFd: () => number;
-  /** Called with whether any thread accepts the connections of the port. */
-  readonly onThreadAccepts: (accepts: boolean) => void;
 }
 
 export interface ClientServerOptions extends PortOptions {
@@ -69,11 +63,6 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
   /** Of each thread. */
   readonly #calls = new Set<ThreadCalls>();
   readonly #mainPorts = new Map<string, MainPort>();
-  /**
-   * The ports whose connections the threads accept, because they could not move there. Each thread that
-   * was told to do so has an entry: its descriptor, or -1 while it does not accept.
-   */
-  readonly #accepted = new Map<MainPort, Map<ServingThread, number>>();
 
   constructor(options: ClientServerOptions) {
     const { headersTimeoutMs, requestTimeoutMs, peers } = options;
@@ -92,13 +81,6 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     return this.loads.sumOf('handed');
   }
 
-  /** Lets the threads accept the connections of a port, while they run. */
-  accept(port: MainPort): void {
-    this.#mainPorts.set(port.name, port);
-    this.#accepted.set(port, new Map());
-    this.#orderToAccept();
-  }
-
   /**
    * Moves a connection of the main thread to a serving thread, or relays it if it cannot move.
    * @param socket paused, with all unread bytes in its buffer
@@ -115,7 +97,7 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     const client = { port: name, remoteAddress, localAddress, ...tls };
     // Node passes no socket to another thread, and two threads cannot share a descriptor.
     const canMove = takesFiles(socket) && socket.writableLength === 0;
-    const fd = (canMove ? descriptorCopier()?.(descriptorOf(socket)) : undefined) ?? -1;
+    const fd = canMove ? descriptorCopier()(descriptorOf(socket)) : -1;
     // A copy, because a message would take all the memory along that the bytes are a part of.
     const via = fd < 0 ? relay(socket) : { fd, bytes: new Uint8Array(takeBuffered(socket)) };
     if (fd >= 0) socket.destroy();
@@ -148,47 +130,14 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
       },
       onMessage: (message) => {
         if (message.kind === 'call') calls.receive(message.call);
-        else this.#receive(message, thread());
+        else if (message.kind === 'report') this.#options.onReport(message.report);
       },
       onLost: () => {
         this.#calls.delete(calls);
         calls.endAll(new RingloadError('cancelled', 'the serving thread has ended'));
-        for (const [port, fds] of this.#accepted)
-          if (fds.delete(thread())) port.onThreadAccepts(firstOpen(fds) !== undefined);
       },
     };
   }
-
-  #receive(message: FromThread, thread: ServingThread): void {
-    if (message.kind === 'report') this.#options.onReport(message.report);
-    else if (message.kind === 'accepts') {
-      const port = this.#mainPorts.get(message.name);
-      const fds = port && this.#accepted.get(port)?.set(thread, message.fd);
-      if (fds) port.onThreadAccepts(firstOpen(fds) !== undefined);
-      this.#orderToAccept();
-    } else if (message.kind === 'relay') {
-      const { port: name, ...addresses } = message.client;
-      const socket = RelayedSocket.of(message.port, addresses);
-      this.#mainPorts.get(name)?.enter(socket, message.isRefused);
-    } else if (message.kind === 'listening') this.#orderToAccept();
-  }
-
-  /** Only the first thread copies the descriptor of the main thread, which then closes it. */
-  #orderToAccept(): void {
-    if (this.isClosed) return;
-    for (const [{ name, rules, listenerFd }, fds] of this.#accepted) {
-      for (const thread of this.ready) {
-        const fd = firstOpen(fds) ?? (thread.number === 0 ? listenerFd() : undefined);
-        if (fd === undefined || fds.has(thread)) continue;
-        fds.set(thread, -1);
-        thread.post({ kind: 'accept', name, rules, fd });
-      }
-    }
-  }
-}
-
-function firstOpen(fds: ReadonlyMap<ServingThread, number>): number | undefined {
-  return [...fds.values()].find((fd) => fd >= 0);
 }
 
 function rulesOf(options: ClientServerOptions): PortRules {

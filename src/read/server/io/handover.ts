@@ -7,9 +7,8 @@
  * message, and the server's listeners get it as an ordinary request whose response has a
  * {@link ThreadSender}.
  *
- * A move needs a copy of the descriptor, and so the package `koffi`. Without it, the serving threads
- * accept at the port and relay the links, which end with their thread. A connection that cannot move is
- * relayed (`relayed-socket.ts`). With TLS, one for which no descriptor is left fails in its handshake.
+ * A move needs a copy of the descriptor. A connection that cannot move is relayed (`relayed-socket.ts`).
+ * With TLS, one for which no descriptor is left fails in its handshake.
  * Requests for files wait while a serving thread restarts. They get 503 before the first one runs, and
  * `overloaded` once the peer stops.
  */
@@ -22,11 +21,9 @@ import {
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { Field } from '../../../base/http/header-map.ts';
-import { LinkHandshakes } from '../../../base/tls/connection-forms.ts';
+import { isLinkHandshake } from '../../../base/tls/connection-forms.ts';
 import type { MainPortClient, PortRules, ThreadSender } from '../../read-plan.ts';
 import type { ClientServer, MainPort } from './client-server.ts';
-import { descriptorCopier } from './kernel.ts';
-import { RelayedSocket } from './relayed-socket.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 
 /** Node keeps the first of repeated fields with these names, and joins all others. */
@@ -88,7 +85,6 @@ export class Handover {
   threads: Pick<ClientServer, 'adopt' | 'isClosed'> | undefined;
   readonly port: MainPort;
   readonly #server: Server;
-  readonly #links = new LinkHandshakes();
   /** Of the request that the server has read last. */
   #response: ServerResponse | undefined;
 
@@ -98,10 +94,9 @@ export class Handover {
       ...port,
       respond: (exchange, client) => {
         const request = requestOf(exchange, client);
-        if (request.headers.upgrade?.toLowerCase() === 'websocket') {
-          this.#links.noteLinkFrom(client.remoteAddress);
-          exchange.cut();
-        } else server.emit('request', request, new HandedResponse(request, exchange));
+        // Links stay in the main thread from their first byte on.
+        if (request.headers.upgrade?.toLowerCase() === 'websocket') exchange.cut();
+        else server.emit('request', request, new HandedResponse(request, exchange));
       },
     };
     server.on('request', (_request, response) => (this.#response = response));
@@ -153,8 +148,7 @@ export class Handover {
 
   /** Moves a connection of a client before its TLS handshake. False: it stays. */
   takeHandshake(socket: Socket, bytes: Buffer): boolean {
-    const canMove = !(socket instanceof RelayedSocket) && descriptorCopier() !== undefined;
-    return canMove && !this.#links.isLink(socket, bytes) && this.#move(socket, bytes);
+    return !isLinkHandshake(bytes) && this.#move(socket, bytes);
   }
 
   /** @param parse present if `node:http` reads the socket. @returns false if no thread takes it */
@@ -168,7 +162,7 @@ export class Handover {
 }
 
 /** Whether these bytes begin the request with which a peer opens a link. */
-export function isLink(bytes: Buffer, { linkStart }: PortRules): boolean {
+function isLink(bytes: Buffer, { linkStart }: PortRules): boolean {
   return linkStart !== undefined && bytes.toString('latin1', 0, linkStart.length) === linkStart;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The system calls that Node lacks, through the optional package `koffi`.
+ * The system calls that Node lacks, through the package `koffi`.
  *
  * A thread loads the package when it first needs it, which takes 15 ms and 3 MB. A call returns what the
  * system call returns, and a failure as the negative `errno`: a full socket is a common result, and an
@@ -7,6 +7,7 @@
  */
 import { constants, openSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { errorText, RingloadError } from '../../../base/errors.ts';
 import { loadKoffi, type CFunction, type Koffi } from '../../../base/io/koffi.ts';
 import { pageCacheCheck } from '../../../base/io/page-cache.ts';
 
@@ -86,25 +87,31 @@ export function whyNoKernel(): string | undefined {
   return typeof loaded === 'string' ? loaded : undefined;
 }
 
-let copy: ((fd: number) => number) | false | undefined;
+let copy: ((fd: number) => number) | undefined;
 
 /**
  * A call that makes another descriptor for the same socket or file, which child processes do not inherit.
- * It needs only `koffi`, and does not depend on `cache.sendfile`. Undefined: there is no such call.
+ * It returns -1 if it fails, and does not depend on `cache.sendfile`.
+ * @throws config_invalid if this system or this installation has no such call
  */
-export function descriptorCopier(): ((fd: number) => number) | undefined {
+export function descriptorCopier(): (fd: number) => number {
+  if (copy) return copy;
   const command = F_DUPFD_CLOEXEC[process.platform];
-  if (copy === undefined && command !== undefined) {
-    try {
-      // Declared as variadic, because macOS on arm64 passes such arguments in another way.
-      const fcntl = loadKoffi().load(null).func('int fcntl(int, int, ...)');
-      copy = (fd) => fcntl(fd, command, 'int', COPY_MIN_FD);
-    } catch {
-      // `whyNoKernel` has the reason.
-      copy = false;
-    }
+  if (command === undefined)
+    throw new RingloadError('config_invalid', `a peer does not run on ${process.platform}`);
+  // Declared as variadic, because macOS on arm64 passes such arguments in another way.
+  const fcntl = requireKoffi().load(null).func('int fcntl(int, int, ...)');
+  return (copy = (fd) => fcntl(fd, command, 'int', COPY_MIN_FD));
+}
+
+function requireKoffi(): Koffi {
+  try {
+    return loadKoffi();
+  } catch (cause) {
+    const [reason] = errorText(cause).split('\n');
+    const message = `a peer needs the package koffi: install without --omit=optional (${reason})`;
+    throw new RingloadError('config_invalid', message, { cause });
   }
-  return copy === false ? undefined : copy;
 }
 
 function load(): Kernel | string {
@@ -112,11 +119,7 @@ function load(): Kernel | string {
   if (process.platform !== 'linux' || !ARCHITECTURES.includes(process.arch)) {
     return `sendfile is not used on ${process.platform} ${process.arch}`;
   }
-  try {
-    return declare(loadKoffi());
-  } catch (thrown) {
-    return `the package koffi does not load: ${(thrown as Error).message.split('\n')[0] ?? ''}`;
-  }
+  return declare(requireKoffi());
 }
 
 function declare(koffi: Koffi): Kernel {

@@ -10,13 +10,13 @@ onLinux('a copied descriptor outlives the first one, and no child process inheri
   const first = openSync(process.execPath, 'r');
   const { ino } = fstatSync(first);
   allowKernel(false);
-  const copy = descriptorCopier()?.(first) ?? -1;
+  const copy = descriptorCopier()(first);
   allowKernel(true);
   closeSync(first);
   t.is(fstatSync(copy).ino, ino);
   const flags = /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${copy}`, 'utf8'))?.[1];
   t.is(Number.parseInt(flags ?? '', 8) & O_CLOEXEC, O_CLOEXEC);
-  t.is(descriptorCopier()?.(-1), -1);
+  t.is(descriptorCopier()(-1), -1);
 });
 
 onLinux('a system call that fails returns the negative errno', (t) => {

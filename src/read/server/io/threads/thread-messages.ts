@@ -92,13 +92,6 @@ export type ToThread =
   /** The thread is to accept no further connections, and to close when it has none left. */
   | { readonly kind: 'retire' }
   | { readonly kind: 'connection'; readonly connection: HandedConnection }
-  /** The thread is to accept the connections of a port of the main thread. */
-  | {
-      readonly kind: 'accept';
-      readonly name: string;
-      readonly rules: PortRules;
-      readonly fd: number;
-    }
   | { readonly kind: 'response'; readonly id: number; readonly response: WholeResponse }
   /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
   | { readonly kind: 'begin'; readonly id: number; readonly response: WholeResponse }
@@ -137,15 +130,6 @@ export type FromThread =
   | { readonly kind: 'progress' }
   /** After `close`: the last response has ended. */
   | { readonly kind: 'closed' }
-  /** The thread accepts the connections of that port of the main thread at `fd`. -1: it does not. */
-  | { readonly kind: 'accepts'; readonly name: string; readonly fd: number }
-  /** The main thread is to serve a connection that this thread has accepted, see `relayed-socket.ts`. */
-  | {
-      readonly kind: 'relay';
-      readonly port: MessagePort;
-      readonly client: MainPortClient;
-      readonly isRefused: boolean;
-    }
   /** The thread is busy with several connections. Sent up to four times a second. */
   | { readonly kind: 'busy' }
   | { readonly kind: 'call'; readonly call: CallMessage; readonly port?: MessagePort | undefined }

@@ -1,7 +1,6 @@
 /**
  * The connections of one serving thread, and the requests that arrive on them. The thread listens on one
- * port itself. Connections to the ports of the main thread are handed to it. Where
- * connections cannot move, it accepts those too, and relays the links among them to the main thread.
+ * port itself. Connections to the ports of the main thread are handed to it.
  *
  * The thread takes its share of the clients, and passes on what is too much for it: `thread-balance.ts`.
  *
@@ -10,7 +9,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { DescriptorGate, descriptorOf } from '../../../../../base/limits/descriptors.ts';
+import { DescriptorGate } from '../../../../../base/limits/descriptors.ts';
 import {
   KEEP_ALIVE_OPTIONS,
   sendLastResponse,
@@ -18,10 +17,10 @@ import {
   SocketProgress,
   type UnreadClient,
 } from '../../../../../base/http/closing.ts';
-import { ConnectionForms, LinkHandshakes } from '../../../../../base/tls/connection-forms.ts';
+import { ConnectionForms } from '../../../../../base/tls/connection-forms.ts';
 import type { MainPortClient, PortRules } from '../../../../read-plan.ts';
-import { httpReaderOf, isLink } from '../../handover.ts';
-import { relay, RelayedSocket } from '../../relayed-socket.ts';
+import { httpReaderOf } from '../../handover.ts';
+import { RelayedSocket } from '../../relayed-socket.ts';
 import {
   postToMainThread as tell,
   type ClientThreadOptions,
@@ -30,7 +29,7 @@ import {
 import type { ClientResponse } from '../http/plain-response.ts';
 import { awaitPlainRequest } from '../http/other-requests.ts';
 import { PlainConnection, type ConnectionUses } from '../http/plain-connection.ts';
-import { listenBeside, listenInThread } from '../http/own-listener.ts';
+import { listenInThread } from '../http/own-listener.ts';
 import { ThreadBalance } from '../http/thread-balance.ts';
 import type { ForwardedRequest } from './forwarded-exchange.ts';
 
@@ -49,7 +48,6 @@ interface PortUses {
 }
 
 interface Port {
-  readonly name: string;
   readonly server: Server;
   readonly forms: ConnectionForms;
   /** Reads a connection whose bytes are not enciphered. */
@@ -69,7 +67,6 @@ export class ClientPorts {
   readonly #plain = new Set<PlainConnection>();
   readonly #sockets = new Set<Socket>();
   readonly #progress = new SocketProgress();
-  readonly #links = new LinkHandshakes();
   #isClosing = false;
 
   constructor(options: ClientThreadOptions, uses: PortUses) {
@@ -90,16 +87,6 @@ export class ClientPorts {
   /** The main thread is told the port. */
   listen(): void {
     listenInThread(this.#portOf('', this.#options.rules).server, this.#options);
-  }
-
-  /** Accepts the connections of a port of the main thread. @param fd of the socket that listens there */
-  accept(name: string, rules: PortRules, fd: number): void {
-    const { server } = this.#portOf(name, rules);
-    const report = (): void => {
-      if (this.#isClosing) server.close();
-      tell({ kind: 'accepts', name, fd: descriptorOf(server) });
-    };
-    listenBeside(server.once('listening', report).on('error', report), fd);
   }
 
   /** The gate of the main thread has admitted the connection, and goes on counting it. */
@@ -136,11 +123,7 @@ export class ClientPorts {
   }
 
   stopListening(): void {
-    for (const { name, server } of this.#ports.values()) {
-      if (!server.listening) continue;
-      server.close();
-      if (name !== '') tell({ kind: 'accepts', name, fd: -1 });
-    }
+    for (const { server } of this.#ports.values()) if (server.listening) server.close();
   }
 
   #portOf(name: string, rules: PortRules): Port {
@@ -184,23 +167,16 @@ export class ClientPorts {
       this.#readPlain(socket, rules, lend, false);
     };
     const forms = new ConnectionForms(tls, use);
-    forms.takeHandshake = (socket, bytes) => {
-      if (rules.linkStart === undefined || !this.#links.isLink(socket, bytes)) return false;
-      socket.pause().unshift(bytes);
-      this.#relay(socket);
-      return true;
-    };
-    const port = { name, server, forms, use };
+    const port = { server, forms, use };
     server.on('connection', (socket) => {
-      this.#enter(socket, port);
+      this.#enter(socket, forms);
     });
     this.#ports.set(name, port);
     return port;
   }
 
-  #enter(socket: Socket, { name, forms }: Port): void {
-    const { remoteAddress = '', localAddress = '' } = name === '' ? {} : socket;
-    if (name !== '') this.#clients.set(socket, { port: name, remoteAddress, localAddress });
+  /** Takes a connection at the thread's own port. */
+  #enter(socket: Socket, forms: ConnectionForms): void {
     this.#uses.onConnection();
     this.#silent.enter(socket);
     const verdict = this.#gate.enter(socket);
@@ -209,20 +185,11 @@ export class ClientPorts {
       forms.enter(socket);
       return;
     }
-    if (name === '') tell({ kind: 'turned-away' });
+    tell({ kind: 'turned-away' });
     this.closeIdle();
     this.#silent.makeRoom();
     if (verdict === 'drop') socket.destroy();
-    else if (name === '') forms.enter(socket, true);
-    // Links and probes are served above the limit too, and the main thread knows how.
-    else this.#relay(socket, true);
-  }
-
-  /** Leaves a connection at one of the main thread's ports to the main thread. */
-  #relay(socket: Socket, isRefused = false): void {
-    const client = this.#clientOf(socket);
-    this.#sockets.delete(socket);
-    if (client) tell({ kind: 'relay', port: relay(socket), client, isRefused });
+    else forms.enter(socket, true);
   }
 
   #clientOf(socket: Socket): MainPortClient | undefined {
@@ -243,14 +210,8 @@ export class ClientPorts {
         if (this.#dismisses(socket)) connection.dismiss();
         onRequest({ head, response, client, rules });
       },
-      onOther: (bytes) => {
+      onOther: () => {
         this.#plain.delete(connection);
-        const isForMain = isLink(bytes, rules);
-        if (isForMain && !('encrypted' in socket)) {
-          this.#relay(socket);
-          return;
-        }
-        if (isForMain && client) this.#links.noteLinkFrom(client.remoteAddress);
         lend();
       },
       onClose: () => {

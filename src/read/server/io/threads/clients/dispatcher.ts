@@ -292,9 +292,6 @@ export class Dispatcher {
       case 'connection':
         this.#ports.adopt(message.connection);
         break;
-      case 'accept':
-        this.#ports.accept(message.name, message.rules, message.fd);
-        break;
       case 'close-idle':
         this.#ports.closeIdle();
         break;

@@ -50,7 +50,7 @@ export function sendBytes(socket: Socket, bytes: Uint8Array, done: Done): void {
 /** Lets another thread write to the socket, through a descriptor of its own that Node cannot close. */
 export async function lendSocket(socket: Socket, write: SocketWrite): Promise<number> {
   const [own, calls] = [idleDescriptor(socket), kernel()];
-  const fd = own !== undefined && calls ? (descriptorCopier()?.(own) ?? -1) : -1;
+  const fd = own !== undefined && calls ? descriptorCopier()(own) : -1;
   if (!calls || fd < 0) return 0;
   // A write that hangs on a disk would keep the connection open.
   const cut = (): void => calls.shutdown(fd);
