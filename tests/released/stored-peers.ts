@@ -29,6 +29,7 @@ import { sha256Of } from '../support/sample-objects.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { type LockOutcome, StoredLocks } from './stored-locks.ts';
 
 /** Hex digests of the objects that were loaded, by path. */
 export type Written = Readonly<Record<string, string>>;
@@ -75,6 +76,8 @@ export interface Answers {
   readonly repeated?: { readonly jobId: string };
   /** From 0.7.0 on: the time of a read before the peers' start. */
   readonly lastReadAtMs?: number | undefined;
+  /** From 0.8.0 on. */
+  readonly locks?: LockOutcome;
 }
 
 /** What a guest does on the cache that it has kept. */
@@ -157,6 +160,7 @@ const notes = existsSync(NOTES_FILE)
 /** The peers read on the day after the data was written, so that a `keep` in it has not ended. */
 const CLOCK_OFFSET_MS = notes && task === 'read' ? notes.writtenAtMs + 86_400_000 - Date.now() : 0;
 const HEADERS = bearer(notes?.adminToken);
+const locks = new StoredLocks(folder, SNAPSHOTS, notes?.adminToken);
 const result = task === 'write' ? await write() : await read();
 console.log(JSON.stringify(result));
 
@@ -269,12 +273,17 @@ async function write(): Promise<Written> {
     await ends(first, run.id, 'SUCCEEDED');
 
     // The last snapshot repeats the one before it, and shares its records.
-    for (const name of ['first', 'second', undefined]) {
+    for (const name of ['first', 'second', 'third', undefined]) {
       if (name) put(`snapshots/${name}`, 4_000);
       const settings = { snapshot: true, keepSnapshots: 3, exclude: ['*.tmp'] };
       const made = await first.api.submit({ path: SNAPSHOTS, replicas: 2, ...settings });
       await ends(first, made.jobId, 'SUCCEEDED');
+      if (name === 'first') await locks.exportAt(first);
     }
+    await locks.tagAndImport(first);
+
+    const live = { ...mount, path: `${ROOT}/live`, writes: 'live', oldVersions: 'load' };
+    await first.api.json('POST', '/v1/mounts', live);
 
     // The second load inherits its copies, and stamps the unchanged records.
     for (let number = 0; number < 6; number++) put(`unchanged/${number}`, 1_000);
@@ -458,6 +467,7 @@ async function read(): Promise<Answers> {
         loads: await peers[0]!.api.json('GET', `/v1/loads?path=${ROOT}/single`),
         repeated: await submitWithKey(peers[1]!),
       }),
+      ...(locks.exist && { locks: await locks.readAt(peers[1]!) }),
     };
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
