@@ -39,8 +39,7 @@ const PROFILED_PROGRAM = join(import.meta.dirname, 'support/profiled-peer.js');
 /** The row in which each connection sends a PUT before it reads. */
 const AFTER_PUT = 'put';
 const ALONE = '';
-/** With its name in 0.4.0. */
-const SERVING_THREAD = /^(?:serving|S3 endpoint)/;
+const SERVING_THREAD = /^serving/;
 /** A peer that uses less of a core has gone through its catalogue. */
 const IDLE_SHARE = 0.05;
 

@@ -4,7 +4,7 @@
  */
 import type { Append } from '../base/net/append.ts';
 import type { SourceChoice } from '../base/calls/source-choice.ts';
-import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { RingloadError } from '../base/errors.ts';
 import * as readers from '../contract/schemas/readers.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type {
@@ -72,8 +72,6 @@ const DOCTOR_TIMEOUT_MS = 30_000;
 
 export class RingloadClient implements AsyncDisposable {
   readonly #caller: PeerCaller;
-  /** False once a peer has refused the parameter `wait`, as peers of older versions do. */
-  #areWaitsKnown = true;
 
   readonly schedules: ReturnType<typeof scheduleCalls>;
   readonly snapshots: ReturnType<typeof snapshotCalls>;
@@ -131,10 +129,7 @@ export class RingloadClient implements AsyncDisposable {
   /** @throws the refusal that a write of this path would get */
   async checkWrite(path: string, headers: OwnHeaders = {}): Promise<void> {
     const request = { ...call('GET /v1/writes', files.written, { path }), headers };
-    await this.#value(request).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code !== 'not_found') throw thrown;
-      throw new RingloadError('peer_refused', 'the peer is too old to take writes: upgrade it');
-    });
+    await this.#value(request);
   }
 
   /** For FUSE mounts. */
@@ -156,23 +151,11 @@ export class RingloadClient implements AsyncDisposable {
     return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, waitMs: withinMs, signal });
   }
 
-  /**
-   * @param options.waitMs how long the peer may wait for the end of the job before it responds. Default
-   *   0. Peers that do not know the parameter respond at once.
-   */
+  /** @param options.waitMs how long the peer may wait for the end of the job before it responds. Default 0. */
   async job(id: string, options?: CallOptions): Promise<JobStatus> {
-    const ask = (wait?: string): Promise<JobStatus> =>
-      this.#value(call('GET /v1/jobs/:id', jobs.jobStatus, { id, wait }), options);
     const waitMs = Math.floor(options?.waitMs ?? 0);
-    if (waitMs > 0 && this.#areWaitsKnown) {
-      try {
-        return await ask(`${waitMs}ms`);
-      } catch (thrown) {
-        if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
-        this.#areWaitsKnown = false;
-      }
-    }
-    return ask();
+    const wait = waitMs > 0 ? `${waitMs}ms` : undefined;
+    return this.#value(call('GET /v1/jobs/:id', jobs.jobStatus, { id, wait }), options);
   }
 
   /** The newest job for a path, for several paths, or for an index file. @throws not_found */

@@ -4,7 +4,6 @@ import { discard, linesOf } from './exchange.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
 import { call, send } from './route-calls.ts';
-import { ifNoRoute } from './setup-calls.ts';
 import { lockReceived } from '../contract/schemas/snapshots.ts';
 
 /** The last line of a lock file. */
@@ -35,7 +34,7 @@ export const lockCalls = (caller: PeerCaller) => ({
     write: (text: string) => unknown,
   ): Promise<ExportedLock> => {
     const request = call('GET /v1/snapshots/export', {}, { path, id });
-    const { body, origin } = await caller.openBody(request).catch(ifNoRoute('lock files'));
+    const { body, origin } = await caller.openBody(request);
     const lines = async function* (): AsyncGenerator<string> {
       try {
         yield* linesOf(body);
@@ -71,6 +70,6 @@ export const lockCalls = (caller: PeerCaller) => ({
       body: undefined,
       bytes,
     };
-    return (await send(caller, request, { waitMs: SEND_MS }).catch(ifNoRoute('lock files'))).from;
+    return (await send(caller, request, { waitMs: SEND_MS })).from;
   },
 });

@@ -1,12 +1,10 @@
 /** The client's calls about schedules, snapshots and the setup. */
-import { errorText, RingloadError } from '../base/errors.ts';
 import type { FileChange, SnapshotDiff } from '../base/model/file-changes.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';
 import * as snapshots from '../contract/schemas/snapshots.ts';
 import type { PeerCaller } from './peer-caller.ts';
-import { ifNotFound } from './responses.ts';
 import { call, readReport, send, sender, type Routes } from './route-calls.ts';
 import type { EndedTag } from '../retention/cache-report.ts';
 import type { SetupEntry } from '../contract/values.ts';
@@ -16,13 +14,10 @@ const LONG = { timeoutMs: 600_000 };
 
 export const scheduleCalls = (caller: PeerCaller) => ({
   set: (body: Routes['POST /v1/schedules']['body']) =>
-    send(caller, call('POST /v1/schedules', setup.scheduleAccepted, {}, body)).catch(
-      ifTooOld('schedules'),
-    ),
-  /** A peer that does not know the route is in a cluster without schedules. */
+    send(caller, call('POST /v1/schedules', setup.scheduleAccepted, {}, body)),
   list: async () => {
     const request = call('GET /v1/schedules', setup.scheduleList, {});
-    return (await send(caller, request).catch(ifNotFound))?.schedules ?? [];
+    return (await send(caller, request)).schedules;
   },
   remove: async (id: string) => {
     await send(caller, call('DELETE /v1/schedules/:id', setup.scheduleRemoved, { id }));
@@ -30,11 +25,9 @@ export const scheduleCalls = (caller: PeerCaller) => ({
 });
 
 export const snapshotCalls = (caller: PeerCaller) => ({
-  /** A peer that does not know the route is in a cluster without snapshots. */
   list: async (path?: string, check = false) => {
     const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, check: `${check}` });
-    const list = await send(caller, request, check ? LONG : {}).catch(ifNotFound);
-    return list ?? { snapshots: [], stale: false };
+    return send(caller, request, check ? LONG : {});
   },
   /** The snapshot that an id, a number or a tag means. It works without a leader. Undefined: there is none. */
   named: async (path: string, id: string) => {
@@ -52,14 +45,8 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     if (endedTags) onEndedTags?.(endedTags);
     return removed;
   },
-  tag: (body: Routes['POST /v1/snapshots/tag']['body']) =>
-    send(caller, call('POST /v1/snapshots/tag', snapshots.snapshot, {}, body)).catch(
-      ifNoRoute('tags'),
-    ),
-  untag: (body: Routes['POST /v1/snapshots/untag']['body']) =>
-    send(caller, call('POST /v1/snapshots/untag', snapshots.snapshotUntagged, {}, body)).catch(
-      ifNoRoute('tags'),
-    ),
+  tag: sender(caller, 'POST /v1/snapshots/tag', snapshots.snapshot),
+  untag: sender(caller, 'POST /v1/snapshots/untag', snapshots.snapshotUntagged),
   /**
    * Passes the files that differ between two snapshots to `onChanges`, page by page, and resolves with the totals.
    * @param request `to` defaults to `current`, and `from` to the snapshot that readers were on before that one
@@ -84,7 +71,7 @@ export const snapshotCalls = (caller: PeerCaller) => ({
         count += line.changes.length;
         await onChanges?.(line.changes);
       },
-    ).catch(ifNoRoute('a diff'));
+    );
   },
   /** Takes or renews a hold. */
   hold: sender(caller, 'POST /v1/snapshots/hold', snapshots.snapshot),
@@ -93,13 +80,11 @@ export const snapshotCalls = (caller: PeerCaller) => ({
 
 export const setupCalls = (caller: PeerCaller) => ({
   export: () =>
-    send(caller, call('GET /v1/cluster/setup', setup.setupExported, {})).catch(
-      ifTooOld('an export'),
-    ),
+    send(caller, call('GET /v1/cluster/setup', setup.setupExported, {})),
   /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
   place: (placement: PlacementKind, dryRun: boolean) => {
     const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });
-    return send(caller, request, { timeoutMs: 60_000 }).catch(ifTooOld('a change of placement'));
+    return send(caller, request, { timeoutMs: 60_000 });
   },
   apply: async (
     body: SetupEntry,
@@ -107,36 +92,15 @@ export const setupCalls = (caller: PeerCaller) => ({
   ) => {
     const input = { dryRun: String(dryRun), prune: String(prune), ...forced(more) };
     const request = call('POST /v1/cluster/setup', setup.setupApplied, input, body);
-    const sent = dryRun
-      ? send(caller, request).catch(ifTooOld('an apply'))
-      : send(caller, request, LONG);
-    return (await sent).changes;
+    return (await send(caller, request, dryRun ? {} : LONG)).changes;
   },
 });
-
-/** For `catch`: a peer that does not know a route responds with `not_found`. */
-function ifTooOld(what: string): (thrown: unknown) => never {
-  return (thrown) => {
-    ifNotFound(thrown);
-    const message = `the peer is too old for ${what}: this needs a newer version of Ringload on all peers`;
-    throw new RingloadError('conflict', message);
-  };
-}
-
-/** As {@link ifTooOld}, for a route that also responds with `not_found` by itself. */
-export function ifNoRoute(what: string): (thrown: unknown) => never {
-  return (thrown) => {
-    if (!errorText(thrown).includes('there is no route for ')) throw thrown;
-    return ifTooOld(what)(thrown);
-  };
-}
 
 export interface Forced {
   /** Switch a store to or from `writes=live` also where that affects snapshots. */
   readonly force?: boolean;
 }
 
-/** Peers of 0.7.0 refuse the parameter. */
 export function forced({ force }: Forced = {}): { force?: string } {
   return force === true ? { force: 'true' } : {};
 }

@@ -60,10 +60,9 @@ export interface MounterCalls {
 
 export interface MounterResponse {
   readonly isMounted?: boolean;
-  /** A mounter without it would ignore `snapshot`, and mount the root. */
-  readonly knowsSnapshots?: boolean;
-  /** A mounter without it would ignore `fileMode` and `dirMode`. */
-  readonly knowsModes?: boolean;
+  /** Only drivers of 0.8.0 read these two, and refuse some attributes without them. */
+  readonly knowsSnapshots?: true;
+  readonly knowsModes?: true;
   readonly error?: WireError;
 }
 
@@ -92,14 +91,6 @@ export async function askMounter<Name extends keyof MounterCalls>(
     throw new RingloadError('peer_unreachable', message, { cause });
   }
   if (response.error) throw fromWireError(response.error);
-  const order: Partial<VolumeOrder> = body;
-  const { knowsSnapshots: snapshot, knowsModes } = response;
-  const isKnown = { snapshot, fileMode: knowsModes, dirMode: knowsModes };
-  for (const attribute of ['snapshot', 'fileMode', 'dirMode'] as const) {
-    if (order[attribute] === undefined || isKnown[attribute] === true) continue;
-    const message = `the mounter of this node is too old for the attribute ${attribute}: replace its pod`;
-    throw new RingloadError('config_invalid', message);
-  }
   return response.isMounted === true;
 }
 

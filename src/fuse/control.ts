@@ -141,7 +141,7 @@ export function statusOfFuseMounts(mountpoint?: string): Promise<FuseMountStatus
 
 /** Undefined: the mount does not tell. */
 export async function waitsOf(mount: FuseMountStatus): Promise<WaitStatus | undefined> {
-  if (!('measuresWaits' in mount)) return undefined;
+  if (!('version' in mount)) return undefined;
   const status = await readStatus<WaitStatus>(join(mount.mountpoint, WAITS_NAME));
   return 'reader' in status ? status : undefined;
 }

@@ -218,7 +218,7 @@ class Keeper {
     // A daemon first takes leave of its peer, and removes the parts of its open files from the store.
     const endDaemon = (signal: NodeJS.Signals): void => {
       const daemon = this.#daemon;
-      // The processes of `run` ignore SIGTERM, and a daemon of an earlier release ignores the message.
+      // The processes of `run` ignore SIGTERM.
       if (daemon?.connected === true) daemon.send('stop', () => undefined);
       daemon?.kill(signal);
     };

@@ -193,8 +193,8 @@ export interface DaemonStatus extends Partial<WritingStatus> {
   readonly memoryBytes: number;
   readonly cpuMs: number;
   readonly pendingRequests: number;
-  /** The mount has the file {@link WAITS_NAME}. */
-  readonly measuresWaits?: true;
+  /** Only commands of 0.8.0 read it. */
+  readonly measuresWaits: true;
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

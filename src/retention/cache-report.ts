@@ -35,7 +35,7 @@ const freedAtPeer = object({
   records: described(count, 'files whose metadata it has deleted'),
   ...amounts,
   error: optional(text, 'the peer did not finish; it deletes its files when it is back'),
-  isDown: optional(flag, 'the free has not waited for it; absent before 0.7.0'),
+  isDown: optional(flag, 'the free has not waited for it'),
 });
 
 export const freeProgress = object(counts('files', 'peersDone', 'peersAsked'));

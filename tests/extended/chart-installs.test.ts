@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { releasesFrom, unpack } from '../released/releases.ts';
+import { PREVIOUS, unpack } from '../released/releases.ts';
 import { requires } from '../support/requires.ts';
 import { sharedByTests } from '../support/shared.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -31,8 +31,7 @@ sharedByTests(
   async () => {
     if (missing !== undefined) return;
     folder = await tempFolder('installs');
-    // The guests of the chart 0.4.0 have another account, which they keep through all upgrades.
-    unpack(releasesFrom('d181bcc')[0]!, [CHART], folder.path);
+    unpack(PREVIOUS, [CHART], folder.path);
     plane = await ControlPlane.start(folder.path);
     operator = await Operator.at(plane, folder.path);
   },
@@ -49,10 +48,7 @@ async function enter(t: ExecutionContext, name: string): Promise<void> {
   await sh(`kubectl config set-context --current --namespace ${name}`);
 }
 
-for (const [account, expected] of [
-  ['default', 'default ringload-guest'],
-  ['named', 'named named'],
-] as const) {
+for (const account of ['default', 'named']) {
   requires(missing)(
     `installs: an upgrade keeps the secret and the ${account} account`,
     async (t) => {
@@ -60,20 +56,18 @@ for (const [account, expected] of [
       const named = account === 'default' ? '' : `--set serviceAccountName=${account}`;
       const values = `${GUESTS} ${LOAD} ${NOWHERE} ${named}`;
       await sh(`helm install ringload ${folder.path}/${CHART} ${values}`);
-      t.is(await sh(ACCOUNTS), expected);
+      t.is(await sh(ACCOUNTS), `${account} ${account}`);
       const identity = `${ACCOUNTS}; ${SECRET}; kubectl get serviceaccounts -o 'jsonpath={..uid}'`;
       const before = await sh(identity);
       for (const flags of ['--reuse-values', values]) {
-        const notes = await sh(`helm upgrade ringload ${CHART} ${flags}`);
+        await sh(`helm upgrade ringload ${CHART} ${flags}`);
         t.is(await sh(identity), before);
-        t.is(notes.includes('lack the cloud identity'), account === 'default');
         t.is(await sh(ofPods('priorityClassName')), 'system-node-critical');
         await sh('helm rollback ringload 1');
       }
-      // The remedy of the notes, and the manual's way to name the chart's Secret.
-      await sh(`kubectl delete daemonset ringload-guest
-      helm upgrade ringload ${CHART} --reuse-values --set secrets.cluster=ringload-cluster`);
-      t.is(await sh(identity), before.replace(expected, `${account} ${account}`));
+      // The manual's way to name the chart's Secret.
+      await sh(`helm upgrade ringload ${CHART} --reuse-values --set secrets.cluster=ringload-cluster`);
+      t.is(await sh(identity), before);
     },
   );
 }

@@ -2,14 +2,12 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
-import { createServer as createPlainServer } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import ava from 'ava';
 import { hashOf } from '../../src/auth/access-list.ts';
-import { askMounter } from '../../src/csi/link.ts';
 import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { errorReply } from '../../src/cli/sample/s3-response.ts';
@@ -498,18 +496,6 @@ further('csi: a volume has its modes, also after the repair of a mount that hang
   mounter = await node.startMounter([...peer(), '--allow-write'], OWN);
   t.is(await node.unpublish(volume), 'OK');
   t.deepEqual(await node.devices(), []);
-});
-
-test('csi: a mounter that would ignore the modes is refused', async (t) => {
-  const socket = join(folder.path, 'old.sock');
-  const old = createPlainServer((_request, response) => response.end('{"knowsSnapshots":true}'));
-  await once(old.listen(socket), 'listening');
-  t.teardown(() => void old.close());
-  const order = { target: '/t', path: 's3://b', token: '', write: false, keepWritten: false };
-  const ask = (more: object) =>
-    askMounter(socket, 'mount', { ...order, ...more }, new AbortController().signal);
-  t.false(await ask({}));
-  await t.throwsAsync(ask({ fileMode: '755' }), { message: /too old for the attribute fileMode/ });
 });
 
 test('csi: no token is logged, and a refused driver ends so that it is started again', async (t) => {

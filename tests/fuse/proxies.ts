@@ -43,7 +43,7 @@ export async function startProxy(
 }
 
 /**
- * A peer as one of an older version, for a mount: it orders no rename.
+ * A peer that orders no rename of a mount.
  * @param meanwhile runs after the copy of a rename: before the mount looks at both names, or before its delete
  */
 export async function withoutOrder(

@@ -214,8 +214,8 @@ export const PLACE_REQUEST: Parser = {
       randomInt(random, 1e12),
       1 + randomInt(random, 1e6),
     ]);
-    const keeping = { keeps: true, open: ['0a'.repeat(STAMP_BYTES)], read: [['s3://b/f', 7, 100]] };
-    const expected = { ...oneOf(random, [{}, { token: 't' }, keeping]), wanted };
+    const keeping = { open: ['0a'.repeat(STAMP_BYTES)], read: [['s3://b/f', 7, 100]] };
+    const expected = { ...oneOf(random, [{}, { token: 't' }, keeping]), wanted, keeps: true };
     return {
       bytes: Buffer.from(`${JSON.stringify(expected)}\n`),
       expected,

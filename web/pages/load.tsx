@@ -173,7 +173,7 @@ function Buttons({
 function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
   const { counters, trafficIncomplete } = job;
   const { bytesPerSecond: rate } = averageRates(job);
-  // An older leader does not send the second counter.
+  // A job that an earlier release has stored lacks the second counter.
   const uncompared = counters.uncheckedFiles + (counters.missedCheckFiles || 0);
   const least = trafficIncomplete ? 'at least ' : '';
   const figures: readonly (readonly [string, string, (string | undefined)?])[] = [

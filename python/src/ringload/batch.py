@@ -218,9 +218,7 @@ def _ask_once(peers: Peers, files: Sequence[File], first: str) -> list[Frame]:
         body = {"files": some, "format": "frames"}
         order = [first, *peers.all()]
         try:
-            peer, response = peers.open(
-                "POST", "/v1/files/batch", body=body, peers=order, is_new=True
-            )
+            peer, response = peers.open("POST", "/v1/files/batch", body=body, peers=order)
         except RingloadError as error:
             if error.code != "payload_too_large" or len(some) == 1:
                 raise

@@ -372,20 +372,15 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             for each in self.peers.call("GET", "/v1/snapshots", {"path": full})["snapshots"][::-1]:
                 yield short_path(each["path"] + full.removeprefix(each["root"]))
 
-        try:
-            for name in names():
-                try:
-                    info = listing.file_info(self.peers, name)
-                except RingloadError as error:
-                    if error.code not in _GONE:
-                        raise
-                else:
-                    if info["version"] == version:
-                        return info
-        except RingloadError as error:
-            # Peers before 0.3.0 lack the route.
-            if error.code != "not_found":
-                raise
+        for name in names():
+            try:
+                info = listing.file_info(self.peers, name)
+            except RingloadError as error:
+                if error.code not in _GONE:
+                    raise
+            else:
+                if info["version"] == version:
+                    return info
         raise ChangedError(f"{printable(path)} has changed since it was opened")
 
     def _read(self, path: str, start: int, end: int | None, info: Info | None) -> bytes:

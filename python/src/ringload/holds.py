@@ -19,7 +19,7 @@ from typing import Any
 
 from ringload.errors import RingloadError
 from ringload.paths import full_path, live_path, snapshot_of
-from ringload.peers import UNKNOWN, Peers
+from ringload.peers import Peers
 
 LEASE = "5m"
 RENEW_S = 60.0
@@ -73,7 +73,7 @@ class _Lease:
                 self.take()
             except RingloadError as error:
                 # Of a snapshot that is gone, the reads tell.
-                if error.code not in UNKNOWN:
+                if error.code != "not_found":
                     _log.warning("snapshot %s of %s is not held: %s", self.id, self.root, error)
                     pause_s = RETRY_S
             self.asked.set()

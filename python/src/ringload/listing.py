@@ -145,8 +145,7 @@ def _file(file: dict[str, Any]) -> Info:
         "name": name,
         "size": file["sizeBytes"],
         "type": "file",
-        # Listings of older peers have none.
-        "version": file.get("version"),
+        "version": file["version"],
         "mtime": file["mtimeMs"] / 1000,
         **({"live": True} if file.get("isLive") else {}),
     }
@@ -176,7 +175,7 @@ def entries(page: dict[str, Any]) -> list[Info]:
 def _page(peers: Peers, path: str, **query: object) -> dict[str, Any]:
     # The peer removes one slash at the end, and a name may end with another one: "a/" of "a//b".
     page: dict[str, Any] = peers.call(
-        "GET", "/v1/files/children", {"path": f"{full_path(path)}/", **query}, is_new=True
+        "GET", "/v1/files/children", {"path": f"{full_path(path)}/", **query}
     )
     return page
 
@@ -222,7 +221,7 @@ def _is_directory(peers: Peers, path: str) -> bool:
 
 def _mounts_at(peers: Peers, path: str) -> list[str]:
     """The stores at and below a path."""
-    listed = peers.call("GET", "/v1/mounts", is_new=True)["mounts"]
+    listed = peers.call("GET", "/v1/mounts")["mounts"]
     mounts = [short_path(each["path"]) for each in listed]
     return [each for each in mounts if path == "" or f"{each}/".startswith(f"{path}/")]
 

@@ -36,8 +36,6 @@ CONNECT_TIMEOUT_S = 5.0
 READ_TIMEOUT_S = 120.0
 #: Answers after which another peer, or the same one later, may do better.
 TEMPORARY = frozenset({429, 502, 503, 504})
-#: What peers answer that do not know a route.
-UNKNOWN = frozenset({"not_found", "method_not_allowed"})
 #: The largest request body, until a peer tells its own limit.
 BODY_MAX_BYTES = 1 << 20
 #: Names the cluster of a request. A peer of another one answers with ``MISDIRECTED``.
@@ -119,11 +117,10 @@ class Peers:
         query: Mapping[str, object] | None = None,
         body: object = None,
         peers: Sequence[str] = (),
-        is_new: bool = False,
         headers: Mapping[str, str] | None = None,
     ) -> Any:
         """The JSON that a peer answers. The arguments are those of :meth:`open`."""
-        return self._json(*self.open(method, target, query, body, peers, headers, is_new))
+        return self._json(*self.open(method, target, query, body, peers, headers))
 
     def _json(self, peer: str, response: urllib3.BaseHTTPResponse) -> Any:
         try:
@@ -139,13 +136,11 @@ class Peers:
         body: object = None,
         peers: Sequence[str] = (),
         headers: Mapping[str, str] | None = None,
-        is_new: bool = False,
     ) -> tuple[str, urllib3.BaseHTTPResponse]:
         """A peer, and its answer, whose body was not read yet. Read it to its end, or close it.
 
         All attempts of a change have one ``Idempotency-Key``, so it happens once.
 
-        :param is_new: peers of earlier releases do not know the route: others are asked then
         :raises RingloadError: what the peer refused, or ``peer_unreachable``
         """
         url = f"{target}?{urlencode(query)}" if query else target
@@ -189,10 +184,7 @@ class Peers:
                     self._avoided[peer] = time.monotonic() + AVOID_S
                     continue
                 has_member = True
-                if is_new and failure.code in UNKNOWN:
-                    # No FileNotFoundError: it says nothing about a file.
-                    failure = RingloadError(f"{peer} is too old for {target}", failure.code)
-                elif response.status not in TEMPORARY:
+                if response.status not in TEMPORARY:
                     raise failure
                 elif failure.code in SLOW_DOWN:
                     slow_down = failure

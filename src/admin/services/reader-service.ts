@@ -10,7 +10,6 @@ import { call, type BoundCalls } from '../../base/calls/peer-call.ts';
 import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
-import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { entriesOf, isInside, joined, sumOf, type Activity } from '../../base/waits/activity.ts';
 import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
@@ -236,15 +235,9 @@ function spanOf(asked: Asked): Span {
   return typeof asked === 'number' ? 'total' : asked;
 }
 
-/** A peer of 0.7.0 knows no span of a run, and tells its total. */
 function askerOf(asked: Asked, bySpan: Ask<Span>, inRun: Ask<number>) {
   return (id: PeerId): Promise<readonly Told[]> =>
-    typeof asked === 'string'
-      ? bySpan(id, asked)
-      : inRun(id, asked).catch((thrown: unknown) => {
-          if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
-          return bySpan(id, 'total');
-        });
+    typeof asked === 'string' ? bySpan(id, asked) : inRun(id, asked);
 }
 
 async function askEach(

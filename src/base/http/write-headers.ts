@@ -5,7 +5,7 @@ import { invalidArgument } from '../errors.ts';
 export const KEEP_HEADER = 'x-ringload-keep';
 /**
  * Of the request that begins an upload at the REST port: the percent-encoded path of the file that is being
- * renamed. It is no parameter, because a peer of 0.3.0 would refuse that.
+ * renamed.
  */
 export const LIKE_HEADER = 'x-ringload-like';
 /** Of a write at the REST port. With `true`, the object keeps what a rename of the one that it replaces keeps. */

@@ -3,9 +3,8 @@
  * one message under way at a time. The client begins with the challenge of an offer, and the peer responds
  * with its proof. Then each request gets places.
  *
- * A client that `keeps` places gets them before it reads. It asks for the descriptors of a region when it lacks
- * them, and reports what it has read. The peer closes its connection when rights change. Folders and peers of
- * 0.3.0 do not keep: each place counts as read, and each response has the descriptors of all its regions.
+ * A client gets places before it reads, and keeps them. It asks for the descriptors of a region when it lacks
+ * them, and reports what it has read. The peer closes its connection when rights change.
  */
 import { invalidArgument } from '../errors.ts';
 
@@ -28,7 +27,8 @@ export type ReadPlace = readonly [path: string, entry: number, byteCount: number
 export interface PlaceRequest {
   readonly token?: string | undefined;
   readonly wanted: readonly WantedPlace[];
-  readonly keeps?: boolean;
+  /** A client that does not keep places is refused, and reads at the REST port. */
+  readonly keeps: true;
   /** Nobody waits for these places, so the peer gives only those that it has at hand. */
   readonly isListing?: boolean;
   /** The stamps of regions whose descriptors are wanted. */
@@ -58,11 +58,8 @@ export interface PlaceResponse {
    * over a segment.
    */
   readonly stamps: readonly string[];
-  /**
-   * The stamps for which two descriptors come: of the region, and of its log. Absent: all of `stamps`, and the
-   * peer does not let places be kept.
-   */
-  readonly opened?: readonly string[];
+  /** The stamps for which two descriptors come: of the region, and of its log. */
+  readonly opened: readonly string[];
 }
 
 /** A message fits into the buffer of a socket, so it is sent by one call that does not wait. */
@@ -106,8 +103,9 @@ export class LineJoiner {
 /** @throws invalid_argument if it is no request within the limits */
 export function readPlaceRequest(line: string): PlaceRequest {
   const request = jsonIn(line);
-  const { token = '', wanted, open = [], read = [] } = fieldsOf(request);
+  const { token = '', wanted, keeps, open = [], read = [] } = fieldsOf(request);
   const isSound =
+    keeps === true &&
     typeof token === 'string' &&
     isListOf(open, isStamp) &&
     open.length <= PLACE_LIMITS.openCount &&
@@ -140,7 +138,7 @@ export function readWantedRanges(text: string): WantedPlace[] {
 /** @throws invalid_argument if it is no response within the limits */
 export function readPlaceResponse(line: string): PlaceResponse {
   const response = jsonIn(line);
-  const { places, stamps, opened = [] } = fieldsOf(response);
+  const { places, stamps, opened } = fieldsOf(response);
   const isSound =
     isListOf(opened, isStamp) &&
     isListOf(stamps, isStamp) &&
@@ -212,7 +210,7 @@ function jsonIn(line: string, refusal = 'a message is no JSON'): unknown {
 
 /**
  * The `sun_path` of a socket. Versions of Node differ on an abstract name that does not fill it, and some refuse
- * the NULs. So a peer makes a name that needs none; that of 0.3.0 is shorter.
+ * the NULs. So a peer makes a name that needs none.
  */
 export function socketPathOf(socket: string): string {
   return socket.startsWith('@') ? `\0${socket.slice(1)}`.padEnd(SOCKET_PATH_BYTES, '\0') : socket;

@@ -1,5 +1,4 @@
 /** The records of the cached files below a path, page by page. */
-import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { LivePaths } from '../../stores/live-paths.ts';
@@ -21,7 +20,7 @@ export async function* cachedFiles(
     const request = { root, after, limit: PAGE_SIZE };
     let page = await client.listFiles(request);
     if (page.unanswered && silent?.size === 0) {
-      page = (await client.listFiles({ ...request, check: true }).catch(ifUnknown)) ?? page;
+      page = await client.listFiles({ ...request, check: true });
     }
     if (page.isComplete !== true) for (const peer of page.unanswered ?? []) silent?.add(peer);
     if (page.liveStores) onLive?.(new LivePaths(page.liveStores));
@@ -30,10 +29,4 @@ export async function* cachedFiles(
     if (page.next === after) return;
     after = page.next;
   } while (after !== undefined);
-}
-
-/** Peers of 0.3.0 refuse `check`. */
-function ifUnknown(thrown: unknown): undefined {
-  if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
-  return undefined;
 }

@@ -114,7 +114,7 @@ function partReason(outsideCount: number, count: number): string {
   return `its load had --fit: ${what} outside the part that is cached, as asked, and read from the store`;
 }
 
-/** Segments of the whole file. A peer of an older version describes only the first 10,000. */
+/** Segments of the whole file. */
 function segmentCountOf({ record, segmentCount, segments }: FilePlacement): number {
   if (segments.length === 0) return 0;
   const wholeCount = Math.ceil(record.sizeBytes / record.segmentSizeBytes);

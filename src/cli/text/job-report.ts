@@ -252,7 +252,6 @@ export function repeatedText({ counters }: JobStatus): string | undefined {
   return isRepeated ? `${factor.toFixed(2)} times the size of the files` : undefined;
 }
 
-/** Older peers do not send `missedCheckFiles`. */
 function checksumsField(counters: Partial<JobCounters>, hasLostPeer: boolean): Field | false {
   const { checkedFiles = 0, uncheckedFiles = 0, missedCheckFiles = 0 } = counters;
   if (checkedFiles + missedCheckFiles === 0 && !hasLostPeer)

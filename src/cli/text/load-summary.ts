@@ -136,12 +136,7 @@ async function s3PathOf(path: string, client: RingloadClient): Promise<string | 
   const reported = mounts.flatMap(({ path: mount, peers: [{ bucket, base } = {}] }) =>
     bucket === undefined || base === undefined ? [] : [{ path: mount, bucket, base }],
   );
-  // Older peers do not tell their names.
-  const isReported = mounts.some(({ peers }) => peers[0]?.base !== undefined);
-  const buckets = bucketsOf({
-    mounts: mounts.map((each) => each.path),
-    named: isReported ? reported : undefined,
-  });
+  const buckets = bucketsOf({ mounts: mounts.map((each) => each.path), named: reported });
   for (const { name, mounts: within } of buckets.values()) {
     const mount = within.find((each) => `${path}/`.startsWith(each.base + each.keyPrefix));
     if (mount) return `s3://${name}${path.slice(mount.base.length - 1)}`;

@@ -101,7 +101,7 @@ const repair = object({
   waitsForRoom: optional(flag, 'an owner has no room for data that has no other copy'),
 });
 
-/** `repair` and the optional lists cover the members that responded. Older peers send no such lists. */
+/** `repair` and the optional lists cover the members that responded. */
 export const cluster = named('Cluster', {
   clusterId: uuid<ClusterId>(),
   leaderId: optional(peerId),

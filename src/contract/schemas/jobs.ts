@@ -96,7 +96,7 @@ export const pathLoads = named('PathLoads', {
       ),
       pathState: optional(
         choice(PATH_STATES),
-        'whether the caches have what it has asked for; absent before 0.6.0',
+        'whether the caches have what it has asked for',
       ),
       reason: optional(text, 'why that state is not `whole`'),
       hasAllBytes: optional(flag, 'true if each of these bytes is known to be in some cache'),

@@ -9,7 +9,7 @@
  */
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { errorFields, RingloadError } from '../../base/errors.ts';
 import { mountReadsField } from '../../base/http/mount-reads.ts';
 import type { Logger } from '../../base/logger.ts';
 import { parseFreshness } from '../../base/model/path-rule.ts';
@@ -46,7 +46,6 @@ export interface ChangesOptions {
 const SILENCE_MS = 5000;
 const LATE_MS = 2000;
 const RETRY_MS = 250;
-const OLD_PEER_RETRY_MS = 10_000;
 /**
  * The kernel may store a response after the notification that was sent behind it, so a notification is
  * sent once more.
@@ -82,7 +81,6 @@ export class Changes {
   readonly #kept = new Set<number>();
   /** The directories whose nodes are being expired. True: once more afterwards. */
   readonly #sweeps = new Map<number, boolean>();
-  #hasOldPeer = false;
   #heardAtMs = 0;
   #endStream: ((reason: RingloadError) => void) | undefined;
 
@@ -112,11 +110,9 @@ export class Changes {
     return new Promise((resolve) => {
       void (async () => {
         for (;;) {
-          const pauseMs = await this.#followOnce(resolve).catch((thrown: unknown) =>
-            this.#lost(thrown),
-          );
+          await this.#followOnce(resolve).catch((thrown: unknown) => this.#lost(thrown));
           resolve();
-          await delay(pauseMs);
+          await delay(RETRY_MS);
         }
       })();
     });
@@ -179,7 +175,7 @@ export class Changes {
     });
   }
 
-  async #followOnce(onRules: () => void): Promise<number> {
+  async #followOnce(onRules: () => void): Promise<never> {
     const { mountId, client, table, tree, counters, logger } = this.#options;
     const headers = mountReadsField({ mount: mountId });
     const { body, origin } = await client.openChanges(table.root.path, headers);
@@ -199,7 +195,6 @@ export class Changes {
           throw new RingloadError('overloaded', `${origin} hardly gets the CPU`);
         if (this.isConnected) continue;
         this.isConnected = tree.areChangesReported = true;
-        this.#hasOldPeer = false;
         logger.info('following the changes of the cluster', { peer: origin });
         if (hadNodes) counters.resets++;
         this.report(table.root.path, false);
@@ -243,22 +238,11 @@ export class Changes {
     this.onHeard?.();
   }
 
-  /** @returns the pause before the next stream */
-  #lost(thrown: unknown): number {
-    const { table, tree, logger } = this.#options;
+  #lost(thrown: unknown): void {
     this.isConnected = false;
     this.onHeard?.();
-    if (toRingloadError(thrown).code !== 'not_found') {
-      logger.warn('no peer reports changes: names may be out of date', errorFields(thrown));
-      return RETRY_MS;
-    }
-    if (!this.#hasOldPeer) {
-      logger.warn('the peer is too old to report changes: names are trusted for --refresh');
-      this.#hasOldPeer = true;
-      tree.areChangesReported = false;
-      this.report(table.root.path, false);
-    }
-    return OLD_PEER_RETRY_MS;
+    const { logger } = this.#options;
+    logger.warn('no peer reports changes: names may be out of date', errorFields(thrown));
   }
 
   /** @param isUrgent it has to show within a second, even if that costs the page cache of the mount */

@@ -91,7 +91,7 @@ const DIRECTORY_MAX_COUNT = 100_000;
 export class Tree {
   /** The rules of the cluster that touch the mount. */
   rules = new RuleBook([]);
-  /** False until the rules are known, and with peers of a version that reports no changes. */
+  /** False until the rules are known. */
   areChangesReported = false;
   readonly refetched: Refetched;
   readonly names: LoadedNames;

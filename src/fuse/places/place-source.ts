@@ -82,8 +82,7 @@ export class PlaceSource {
     if (!link) return undefined;
     const first = await link.ask({ wanted: [], keeps: true });
     closeAll(first?.fds ?? []);
-    if (first?.message.opened && !link.isClosed) return new PlaceSource(link, options);
-    // A peer of 0.3.0 lets no place be kept, so it is read by the network.
+    if (first && !link.isClosed) return new PlaceSource(link, options);
     link.close();
     throw new RingloadError(
       'peer_unreachable',
@@ -166,7 +165,7 @@ export class PlaceSource {
     watch.cancel();
     if (received) sources.noteAlive(peer.origin);
     const response = this.#link.isClosed ? undefined : received?.message;
-    if (response) this.regions.adopt(response.opened ?? [], received?.fds ?? []);
+    if (response) this.regions.adopt(response.opened, received?.fds ?? []);
     else closeAll(received?.fds ?? []);
     const regions = response?.stamps.map((stamp) => this.regions.of(stamp)) ?? [];
     orders.forEach((order, index) =>

@@ -286,10 +286,7 @@ export class Uploads {
       return await runWith(headers);
     } catch (cause) {
       const { code, details } = toRingloadError(cause);
-      // A peer of 0.3.0 passes on that its store takes no condition for this write.
-      if (code === 'method_not_allowed') {
-        if ((await this.#etagOf(path)) === etag) return this.#run(prepare);
-      } else if (code === 'ufs_not_found') {
+      if (code === 'ufs_not_found') {
         // What is missing may be the upload, and not the object.
         if ((await this.#etagOf(path)) === etag) throw cause;
       } else if (code !== 'ufs_changed') throw cause;

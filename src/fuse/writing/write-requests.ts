@@ -131,9 +131,7 @@ export class WriteRequests {
           : this.#exchanger.sendForJson(origin, request, limits))) as WriteOutcome;
       } catch (thrown) {
         const error = toRingloadError(thrown);
-        // A peer that lacks the route is of an older version.
-        const isOfPeer = 'systemCode' in error.details || error.code === 'not_found';
-        if (!isOfPeer && !NOT_BEGUN.includes(error.code)) throw error;
+        if (!('systemCode' in error.details) && !NOT_BEGUN.includes(error.code)) throw error;
         this.#failedAtMs.set(origin, performance.now());
         failure ??= error;
         if (error.code === 'deadline_exceeded' && isHarmless !== true) {

@@ -142,7 +142,7 @@ export interface TaskResult {
   readonly sum?: string;
   /** The segment is the whole file and matched the checksum that came with it. */
   readonly isChecked?: boolean;
-  /** A task that could have fetched the segment has found it on a peer. Older peers do not tell. */
+  /** A task that could have fetched the segment has found it on a peer. */
   readonly isCopied?: true;
   /** As the file's record has it, if the task stored one. */
   readonly comparison?: string;

@@ -15,7 +15,7 @@ export type EvictionsAt = (
 /** Bounds the size of a request. */
 const ASKED_MAX_COUNT = 1000;
 
-/** Never rejects: a peer that fails, or runs an earlier release, knows no cause. */
+/** Never rejects: a peer that fails knows no cause. */
 export async function withEvictions(
   evictionsAt: EvictionsAt,
   record: FileRecord,

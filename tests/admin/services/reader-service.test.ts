@@ -19,7 +19,7 @@ const MISSING = activityOf([entry('read', 4600), entry('store', 4500, { duration
 const REPORT = { name: 'gpu7:/mnt/val', path: 's3://data/val', recent: MISSING, total: MISSING };
 const addressed = (address: string) => ({ id: peerId(address), address });
 
-/** All guests follow the member `a`. The peers `hung` and `old` are what their names say. */
+/** All guests follow the member `a`. The peers `hung` and `starting` are what their names say. */
 function clusterOf(
   members: readonly string[],
   guests: readonly string[],
@@ -35,7 +35,7 @@ function clusterOf(
       request: (to, type, payload) => {
         asked.push(to);
         if (to === 'hung') throw new RingloadError('deadline_exceeded', 'late');
-        if (to === 'starting' || (to === 'old' && type.endsWith('Run')))
+        if (to === 'starting')
           throw new RingloadError('method_not_allowed', 'unknown');
         return handlers.get(`${to} ${type}`)!(peerId(name), payload);
       },
@@ -135,6 +135,4 @@ test('readers: a run is not explained by what the peers did before it', async (t
   t.regex(await sentenceBy(['a'], []), /names that are no files there/);
   t.regex(await sentenceBy(['a', 'b'], []), /names that are no files there/);
   t.regex(await sentenceBy(['a'], ['gpu']), /names that are no files there/);
-  // The previous release knows only its whole life.
-  t.regex(await sentenceBy(['a', 'old'], []), /asks the store for the version/);
 });

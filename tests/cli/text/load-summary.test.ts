@@ -25,11 +25,13 @@ interface Case {
   readonly mounts?: readonly MountView[];
 }
 
-/** As peers of the releases list them, without the names of buckets. */
-const MOUNTS = ['file:///mnt/data', 's3://b'].map((path): MountView => ({
+const MOUNTS = [
+  { path: 'file:///mnt/data', bucket: 'data', base: 'file:///mnt/data/' },
+  { path: 's3://b', bucket: 'b', base: 's3://b/' },
+].map(({ path, ...named }): MountView => ({
   path,
   source: 'configuration',
-  peers: [],
+  peers: [{ id: PEER_A, source: 'configuration', ...named }],
 }));
 
 /** What a command prints on stdout when its job ends at once. */

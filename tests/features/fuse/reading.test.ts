@@ -2,8 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, rm, utimes, writeFile } from 'node:fs/promises';
-import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { request } from 'node:http';
 import { dirname, join } from 'node:path';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { shownName } from '../../../src/fuse/nodes/names.ts';
@@ -391,27 +390,4 @@ print(set(old[:]))`;
   await set.put('model', Buffer.alloc(3 * MiB, 'b'));
   await load(cluster, set.root);
   t.is(await mapping, "b'a'\n{98} b'a'\n{97}\n");
-});
-
-further('with peers that report no changes, names are trusted for --refresh', async (t) => {
-  const older = createServer((incoming, response) => {
-    if (incoming.url?.startsWith('/v1/files/changes')) return void response.writeHead(404).end();
-    const { method, headers } = incoming;
-    const outgoing = request(peer() + incoming.url!, { method, headers }, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
-    });
-    incoming.pipe(outgoing.on('error', () => response.destroy()));
-  });
-  await once(older.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => older.close().closeAllConnections());
-  await using set = await stage('older');
-  await set.put('file', Buffer.from('1'));
-  await load(cluster, set.root);
-  const address = `127.0.0.1:${(older.address() as AddressInfo).port}`;
-  await set.folder.tryMount(address, set.root, ['--refresh', '1s']);
-  await set.folder.sh('diff -r "$M" "$T/copy"');
-  await set.put('file', Buffer.from('22'));
-  await load(cluster, set.root);
-  await set.folder.until('diff -r "$M" "$T/copy"');
-  t.regex(set.folder.log(), /too old to report changes/);
 });

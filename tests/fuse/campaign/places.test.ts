@@ -308,7 +308,8 @@ requires(
     ).json()) as PlaceOffer;
     const link = (await PlaceLink.open(offer, PATIENCE_MS))!;
     const ask = async (token: string | undefined, ...wanted: WantedPlace[]) => {
-      const { message, fds } = (await link.ask({ token, wanted }))!;
+      const { message } = (await link.ask({ token, wanted, keeps: true }))!;
+      const { fds } = (await link.ask({ token, wanted: [], keeps: true, open: message.stamps }))!;
       for (const fd of fds) t.throws(() => writeSync(fd, 'x'), { code: 'EBADF' });
       closeAll(fds);
       return [...message.places.map((place) => place !== null), fds.length];
@@ -335,7 +336,7 @@ requires(
       'descriptors only of regions with its own places',
     );
     stranger.close();
-    t.is(await link.ask({ token, wanted: [[a.path, a.version, -1, 1]] }), undefined);
+    t.is(await link.ask({ token, wanted: [[a.path, a.version, -1, 1]], keeps: true }), undefined);
 
     const greet = `import socket, sys
 s = socket.socket(socket.AF_UNIX); s.connect(("\\0" + sys.argv[1][1:]).ljust(108, "\\0"))

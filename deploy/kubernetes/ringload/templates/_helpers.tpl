@@ -97,13 +97,6 @@ which every pod of the namespace has.
 {{- end -}}
 {{- end }}
 
-{{/* That of the peers. Guests that the chart 0.4.0 has started as the reader of nodes keep that identity. */}}
-{{- define "ringload.guestAccount" -}}
-{{- $running := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-guest" .Release.Name) -}}
-{{- $account := dig "spec" "template" "spec" "serviceAccountName" "default" $running -}}
-{{ eq $account (include "ringload.nodeReader" .) | ternary $account (include "ringload.account" .) }}
-{{- end }}
-
 {{/*
 GKE admits pods of a system class outside kube-system only with a quota for that class. This one limits nothing.
 It takes the root, a name and the class.

@@ -12,7 +12,7 @@
 {{- if (.Values.zones).enabled }}
 {{- $asked = append $asked (printf "--zone=%s" .Values.zones.label) }}
 {{- end }}
-{{- $account := include "ringload.guestAccount" . }}
+{{- $account := include "ringload.account" . }}
 {{- $reader := include "ringload.nodeReader" . }}
 {{- $priority := $guests.priorityClassName | default "system-node-critical" }}
 # For clients on nodes with guests: the guest or peer of their own node, or else any.
@@ -46,15 +46,13 @@ spec:
     - { name: s3, port: 29998, targetPort: s3 }
 {{- include "ringload.priorityQuota" (list . $name $priority) }}
 {{- if $reader }}
-{{- if ne $reader (include "ringload.account" .) }}
+{{- if ne $reader $account }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $reader }}
   labels: {{- include "ringload.labels" . | nindent 4 }}
-{{- end }}
-{{- if ne $reader $account }}
 ---
 # Kubelet projects tokens only of the pod's own account. Kubernetes fills this Secret.
 apiVersion: v1

@@ -108,7 +108,7 @@ const KUBERNETES_LINK =
   /^RINGLOAD_(?:[A-Z0-9_]+_)?(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/;
 const KUBERNETES_URL = /^(?:tcp|udp|sctp):\/\//;
 
-/** The names by which the chart sets these options, also that of 0.4.0. */
+/** The names by which the chart sets these options. */
 const NAMES_IN_CHART = {
   POD_MACHINE: 'RINGLOAD_PEER_MACHINE',
   POD_REJOINS_AFTER_REMOVAL: 'RINGLOAD_PEER_REJOIN_AFTER_REMOVAL',

@@ -92,10 +92,8 @@ async function lookAtMount(directory: string): Promise<Look> {
     if (!status) throw fuse.notMounted(mountpoint);
     const reader = (await fuse.waitsOf(status))?.reader;
     if (reader) return { sentence: reader.sentence, readers: [reader] };
-    const isOld = 'version' in status && !status.measuresWaits;
-    const state = isOld ? 'too old to measure waits' : status.state;
     return {
-      sentence: `It is not known whether ${mountpoint} waits: it is ${state}.`,
+      sentence: `It is not known whether ${mountpoint} waits: it is ${status.state}.`,
       readers: [],
     };
   };

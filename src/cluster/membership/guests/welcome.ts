@@ -68,7 +68,7 @@ export function explainedRefusal(error: RingloadError, address: string): Ringloa
   if (error.code === 'method_not_allowed')
     return new RingloadError('peer_unreachable', `the peer at ${address} is still starting`);
   if (error.code !== 'forbidden') return error;
-  const message = `join as a guest: the peer at ${address} is a guest itself, or runs a version without guests; name members of version 0.4.0 or newer in peer.join`;
+  const message = `join as a guest: the peer at ${address} is a guest itself; name members in peer.join`;
   return new RingloadError('conflict', message);
 }
 

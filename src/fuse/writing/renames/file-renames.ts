@@ -20,9 +20,7 @@ import { untilRenamed } from './directory-renames.ts';
 import type { Drafts, NodeLocation } from '../drafts.ts';
 import type { WritingParts } from '../parts.ts';
 
-/** `not_found`: the peer lacks the route. */
-const UNABLE: readonly ErrorCode[] = ['not_found', 'method_not_allowed'];
-/** `invalid_argument`: the peer lacks the parameter, or the file is too large for one copy. */
+/** `invalid_argument`: the file is too large for one copy. */
 const ERRNO_IF_EXCLUSIVE: Partial<Record<ErrorCode, number>> = {
   conflict: ERRNO.EEXIST,
   invalid_argument: ERRNO.EINVAL,
@@ -132,7 +130,6 @@ export class FileRenames {
     // The ETag also depends on how the bytes are cut into parts.
     if (mayBeCopy && replaced === etag) return undefined;
     const [atSource, atTarget] = await Promise.all([etagAt(source), etagAt(to)]);
-    // A peer of an older version ignores the condition of a delete.
     if (atSource !== own) return etag;
     // Whoever has taken the copy may have written the source again, with the same bytes.
     if (atTarget !== etag) {
@@ -157,6 +154,6 @@ export class FileRenames {
 }
 
 function unlessUnable(thrown: unknown): undefined {
-  if (UNABLE.includes(toRingloadError(thrown).code)) return undefined;
+  if (toRingloadError(thrown).code === 'method_not_allowed') return undefined;
   throw thrown;
 }

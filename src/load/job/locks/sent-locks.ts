@@ -80,7 +80,7 @@ export class SentLocks {
     });
   }
 
-  /** @returns the name by which a load finds the file @throws peer_unreachable, overloaded, conflict */
+  /** @returns the name by which a load finds the file @throws peer_unreachable, overloaded */
   async put(bytes: Uint8Array): Promise<string> {
     const id = hash('sha256', bytes).slice(0, 32);
     const members = this.#membersFor(id);
@@ -101,7 +101,7 @@ export class SentLocks {
     if (copyCount >= Math.max(1, Math.min(2, members.length))) return sentNameOf(id, bytes.length);
     const [failure = new RingloadError('peer_unreachable', 'no member responds')] = failures;
     if (failure.code !== 'method_not_allowed') throw failure;
-    throw new RingloadError('conflict', 'a member is too old for lock files: upgrade all peers');
+    throw new RingloadError('peer_unreachable', 'a member is still starting', { cause: failure });
   }
 
   /** The piece at an offset of a file that {@link put} has named. @throws not_found, peer_unreachable */

@@ -40,7 +40,7 @@ export const isDone = (state: JobState): boolean => state === 'SUCCEEDED' || sta
 export const isActive = (state: JobState): boolean =>
   state === 'WAITING' || state === 'RUNNING' || state === 'VERIFYING';
 
-/** Peers of earlier versions do not send these counters. */
+/** Jobs that earlier releases have stored lack these counters. */
 export const newerCount: Schema<number> = optional(count);
 
 /** The counters that a plan has too. */

@@ -23,7 +23,6 @@ export interface ExtraRequest {
   readonly spec: JobSpec;
   readonly demand: PartDemand;
   readonly part: number;
-  /** A peer of 0.7.0 neither sends nor reads it. */
   readonly sample?: ListedSample;
 }
 

@@ -50,7 +50,7 @@ const REGION_MAX_COUNT = 65_536;
 
 export class PlaceSocket {
   readonly #parts: PlaceSocketParts;
-  /** The connections of clients that keep places. */
+  /** The connections of the clients that may have places. */
   readonly #keeping = new Set<Socket>();
 
   constructor(parts: PlaceSocketParts) {
@@ -103,7 +103,7 @@ export class PlaceSocket {
       socket.pause();
       if (isGreeted) {
         const request = readPlaceRequest(line);
-        if (request.keeps === true) this.#keeping.add(socket);
+        this.#keeping.add(socket);
         await this.#respond(request, client);
       } else client.send(proofOf(this.#parts.local, String(JSON.parse(line))));
       isGreeted = true;
@@ -115,29 +115,24 @@ export class PlaceSocket {
   /** The segments keep their places until the stamps have been read, so each stamp is of their generation. */
   async #respond(request: PlaceRequest, client: Client): Promise<void> {
     const { places: finder, files, logOf, onRequest } = this.#parts;
-    const { token, wanted, keeps = false, open = [], read = [] } = request;
+    const { token, open = [], read = [] } = request;
     onRequest();
     finder.count(token, read);
     const found = await finder.find(request);
-    const { paths, places } = extentsOf(found, PLACE_LIMITS[keeps ? 'regionCount' : 'openCount']);
+    const { paths, places } = extentsOf(found, PLACE_LIMITS.regionCount);
     try {
       const stamps = await Promise.all(paths.map((path) => this.#stampOf(path)));
       stamps.forEach((stamp, region) => client.regions.set(stamp, paths[region] ?? ''));
-      const opened = keeps ? open.filter((stamp) => client.regions.has(stamp)) : stamps;
+      const opened = open.filter((stamp) => client.regions.has(stamp));
       await files.lend(
         opened
           .map((stamp) => client.regions.get(stamp) ?? '')
           .flatMap((path) => [path, logOf(path)]),
-        (fds) => client.send({ places, stamps, ...(keeps && { opened }) }, fds),
+        (fds) => client.send({ places, stamps, opened }, fds),
       );
-      if (keeps) return;
-      const given = wanted.flatMap(([path], at) =>
-        (places[at] ?? []).map(({ entry = 0, wantedBytes }) => [path, entry, wantedBytes] as const),
-      );
-      finder.count(token, given);
     } catch {
       // The REST port meets the error again, and reports it.
-      client.send({ places: places.map(() => null), stamps: [], ...(keeps && { opened: [] }) });
+      client.send({ places: places.map(() => null), stamps: [], opened: [] });
     } finally {
       for (const parts of found) for (const part of parts ?? []) part.close();
     }
