@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 
 /** Each pattern matches the number itself. */
 const PLACES = {
+  'src/base/version.ts': /(?<=^export const VERSION = ').+(?=')/m,
   'deploy/kubernetes/ringload/Chart.yaml': /(?<=^(?:version|appVersion): ).+/gm,
   'python/src/ringload/__init__.py': /(?<=^__version__ = ").+(?=")/m,
 };

@@ -229,6 +229,12 @@ class Stranger(BaseHTTPRequestHandler):
         self.wfile.write(b"{}")
 
 
+def test_a_package_that_is_too_old_is_warned_and_served(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ringload, "__version__", "0.7.0")
+    with pytest.warns(RuntimeWarning, match="runs Ringload 0.7.0"):
+        assert "id" in Peers().call("GET", "/v1/self")
+
+
 def test_a_peer_of_another_cluster_is_passed_over_until_the_own_one_is_gone() -> None:
     peers = Peers()
     peers._cluster = "one that was installed anew"

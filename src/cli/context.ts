@@ -13,6 +13,7 @@ import { DEFAULT_PEER, parsePeers } from '../client/peer-list.ts';
 import { systemWords } from './text/format.ts';
 import type { CommandInput } from './input.ts';
 import type { Terminal } from './terminal.ts';
+import { printWarnings } from './text/warn.ts';
 
 /** Most calls take milliseconds; the default allows for an election and a busy leader. */
 const CALL_TIMEOUT_DEFAULT_MS = 15_000;
@@ -113,6 +114,7 @@ export class CliContext {
       timeoutMs,
       signal,
       onNotice,
+      onWarning: (text) => printWarnings(this.terminal, text),
       token,
       ca,
       explainsTimeouts: true,

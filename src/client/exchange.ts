@@ -14,6 +14,7 @@ import type { Readable } from 'node:stream';
 import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
 import { addressOf } from './peer-list.ts';
+import { USER_AGENT, WARNING_HEADER } from '../base/http/client-version.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 
 /** Far larger than any response about a job (1,000 failed files); protects against a faulty peer. */
@@ -65,6 +66,8 @@ interface ExchangerOptions {
   readonly cluster?: () => string | undefined;
   /** Gets the id of the cluster from each response that has it. */
   readonly onCluster?: (id: string) => void;
+  /** Gets the first warning of a peer. */
+  readonly onWarning?: (text: string) => void;
 }
 
 /**
@@ -76,6 +79,7 @@ export class Exchanger {
   #https: HttpsAgent | undefined;
   readonly #options: ExchangerOptions;
   readonly #token: () => string | undefined;
+  #isWarned = false;
 
   constructor(options: ExchangerOptions) {
     const { token, connectionMaxCount = CONNECTION_MAX_COUNT } = (this.#options = options);
@@ -118,9 +122,10 @@ export class Exchanger {
     this.#https?.destroy();
   }
 
-  /** With the token and the cluster. */
+  /** With the release, the token and the cluster. */
   headersOf(request: PeerRequest): Record<string, string> {
     const headers: Record<string, string> = { accept: 'application/json', ...request.headers };
+    headers['user-agent'] = USER_AGENT;
     const token = this.#token();
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     const cluster = this.#options.cluster?.();
@@ -156,6 +161,11 @@ export class Exchanger {
       const body = await responseTo(outgoing, limits);
       const told = body.headers[CLUSTER_HEADER];
       if (typeof told === 'string') this.#options.onCluster?.(told);
+      const warning = body.headers[WARNING_HEADER];
+      if (typeof warning === 'string' && !this.#isWarned) {
+        this.#isWarned = true;
+        this.#options.onWarning?.(warning);
+      }
       return { origin, status: body.statusCode ?? 0, headers: body.headers, body };
     } catch (error) {
       throw transportError(origin, error, limits.signal);

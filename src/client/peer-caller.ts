@@ -58,6 +58,8 @@ export interface ClientOptions {
   readonly signal?: AbortSignal;
   /** Called with a message when a peer does not respond. */
   readonly onNotice?: (text: string) => void;
+  /** Called once if a peer says that this client is too old. Default: `process.emitWarning`. */
+  readonly onWarning?: (text: string) => void;
   /** Called when a call gets more time because of a rename. */
   readonly onRenaming?: () => void;
   /** When the time of a change is over, some more is spent to find out whether a leader is missing. */
@@ -96,6 +98,7 @@ export class PeerCaller {
     if (options.clusterId !== undefined) this.#cluster = { id: options.clusterId };
     this.#peers = new PeerList(options.peers);
     this.#exchanger = new Exchanger({
+      onWarning: (text) => process.emitWarning(text),
       ...options,
       cluster: () => (this.#cluster?.isGone ? undefined : this.#cluster?.id),
       onCluster: (id) => {

@@ -60,6 +60,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     clusterId: order.known?.id,
     connectionMaxCount: CONNECTION_MAX_COUNT,
     onRenaming: () => channel.renewDeadlines(),
+    onWarning: (text) => logger.warn(text),
     ...access,
   });
   const spare = order.hasSpare ? { fd: SPARE_FD, logger } : undefined;

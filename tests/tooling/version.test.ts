@@ -11,19 +11,21 @@ import { tempFolder } from '../support/temp-folder.ts';
 
 const CHART = 'deploy/kubernetes/ringload/Chart.yaml';
 const PYTHON = 'python/src/ringload/__init__.py';
+const SOURCE = 'src/base/version.ts';
 const UPGRADE_PAGE = 'docs/operate/upgrade.md';
 
 const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
 
-/** The version of the chart, that of its image, and that of the Python package. */
+/** The version of the chart, that of its image, that of the Python package, and that of the source. */
 async function copiesIn(root: string): Promise<unknown[]> {
   const chart = parse(await readFile(join(root, CHART), 'utf8')) as Record<string, unknown>;
   const python = /^__version__ = "(.*)"$/m.exec(await readFile(join(root, PYTHON), 'utf8'));
-  return [chart['version'], chart['appVersion'], python?.[1]];
+  const source = /VERSION = '(.*)'/.exec(await readFile(join(root, SOURCE), 'utf8'));
+  return [chart['version'], chart['appVersion'], python?.[1], source?.[1]];
 }
 
 test('version: the chart and Python have that of package.json, and no released build has it', async (t) => {
-  t.deepEqual(await copiesIn('.'), [version, version, version], 'run `npm run version`');
+  t.deepEqual(await copiesIn('.'), [version, version, version, version], 'run `npm run version`');
   t.regex(await readFile('python/pyproject.toml', 'utf8'), /^dynamic = \["version"\]$/m);
   t.false(RELEASES.some((release) => release.version === version));
 });
@@ -34,10 +36,10 @@ test('version: the release that runs beside this one is the newest', (t) => {
 
 test('version: a new one is copied into the chart and Python', async (t) => {
   await using folder = await tempFolder('version');
-  for (const file of [CHART, PYTHON]) await cp(file, join(folder.path, file));
+  for (const file of [CHART, PYTHON, SOURCE]) await cp(file, join(folder.path, file));
   await writeFile(join(folder.path, 'package.json'), '{ "version": "7.8.9" }');
   execFileSync(process.execPath, [resolve('scripts/copy-version.mjs')], { cwd: folder.path });
-  t.deepEqual(await copiesIn(folder.path), ['7.8.9', '7.8.9', '7.8.9']);
+  t.deepEqual(await copiesIn(folder.path), ['7.8.9', '7.8.9', '7.8.9', '7.8.9']);
 });
 
 test('version: the page on upgrades has the releases and their formats, and no page names a commit', async (t) => {

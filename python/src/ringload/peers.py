@@ -6,6 +6,7 @@ import re
 import socket
 import time
 import uuid
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -13,6 +14,7 @@ from urllib.parse import urlencode, urlsplit
 
 import urllib3
 
+import ringload
 from ringload.errors import RingloadError, error_of
 from ringload.patience import SLOW_DOWN, Patience
 from ringload.ring import Member, Ring
@@ -41,6 +43,8 @@ BODY_MAX_BYTES = 1 << 20
 #: Names the cluster of a request. A peer of another one answers with ``MISDIRECTED``.
 CLUSTER_HEADER = "X-Ringload-Cluster"
 MISDIRECTED = 421
+#: A peer says there that this package is too old. It serves it all the same.
+WARNING_HEADER = "X-Ringload-Warning"
 #: So many members are asked in place of a peer of another cluster.
 STAND_IN_MAX_COUNT = 8
 ROUNDS = 4
@@ -145,7 +149,7 @@ class Peers:
         """
         url = f"{target}?{urlencode(query)}" if query else target
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-        sent = {**self._headers, **(headers or {})}
+        sent = {"User-Agent": f"ringload/{ringload.__version__}", **self._headers, **(headers or {})}
         if method not in ("GET", "HEAD"):
             sent.setdefault("Idempotency-Key", str(uuid.uuid4()))
         if data is not None:
@@ -175,6 +179,9 @@ class Peers:
                     continue
                 is_final = False
                 self._note_wait(peer, time.monotonic() - asked)
+                if warning := response.headers.get(WARNING_HEADER):
+                    # Python shows a warning once for each place that raises it.
+                    warnings.warn(warning, RuntimeWarning, stacklevel=1)
                 if response.status < 300:
                     self._cluster = self._cluster or response.headers.get(CLUSTER_HEADER)
                     return peer, response

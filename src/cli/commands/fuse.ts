@@ -29,6 +29,8 @@ import {
   tableLines,
 } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
+import { ageWarning } from '../../cluster/state/release-age.ts';
+import { printWarnings } from '../text/warn.ts';
 import { packageVersion } from './version.ts';
 import { writeProbeIn } from '../../base/model/write-probe.ts';
 
@@ -211,6 +213,10 @@ export async function runStatus(context: CliContext, input: CommandInput): Promi
   );
   if (mountpoint !== undefined && mounts.length === 0) throw notMounted(mountpoint);
   await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no FUSE mounts']));
+  for (const mount of mounts) {
+    const warning = 'version' in mount && ageWarning(`the mount ${mount.mountpoint}`, mount.version);
+    if (warning) printWarnings(context.terminal, warning);
+  }
   return mounts.every(({ state }) => state === 'connected' || state === 'forbidden') ? 0 : 1;
 }
 

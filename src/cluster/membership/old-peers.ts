@@ -14,6 +14,7 @@ import type { LinkStatus, PeerNetwork } from '../peer-network.ts';
 import { PREVIOUS_RELEASE, readsFormat } from '../state/cluster-format.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import type { Command } from '../state/commands.ts';
+import { isTooOld } from '../state/release-age.ts';
 import type { Membership } from './membership.ts';
 
 export const TOO_OLD_REMEDY = `upgrade the cluster to ${PREVIOUS_RELEASE.version} first, or stop all peers and upgrade them together`;
@@ -30,10 +31,6 @@ export function refuseOldAnnouncement(command: Command): void {
 function tooOld(peer: string, release: string): RingloadError {
   const message = `peer ${peer} runs ${release}, which is too old for one cluster with this version: ${TOO_OLD_REMEDY}`;
   return new RingloadError('peer_refused', message);
-}
-
-function isTooOld(version: string): boolean {
-  return version.localeCompare(PREVIOUS_RELEASE.version, 'en', { numeric: true }) < 0;
 }
 
 export interface OldPeersOptions {

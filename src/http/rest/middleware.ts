@@ -5,6 +5,8 @@ import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth
 import { RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { CUT_OFF_FIELD } from '../../base/http/cut-off.ts';
+import { releaseOfAgent, WARNING_HEADER } from '../../base/http/client-version.ts';
+import { ageWarning } from '../../cluster/state/release-age.ts';
 import { CLUSTER_HEADER } from '../../base/http/cluster-header.ts';
 import type { Logger } from '../../base/logger.ts';
 import { StopController } from '../../base/stop-signal.ts';
@@ -96,6 +98,9 @@ export function checkRequest(deps: HttpDeps, port: PortRole): HttpMiddleware {
     const { limits, clusterId } = deps.services;
     refuseOtherCluster(ctx, clusterId);
     if (ctx.state.caller && clusterId !== undefined) ctx.set(CLUSTER_HEADER, clusterId);
+    const release = ctx.state.caller && releaseOfAgent(ctx.get('User-Agent'));
+    const warning = release && ageWarning('this client', release);
+    if (warning) ctx.set(WARNING_HEADER, warning);
     const target = parseTarget(ctx.req.url ?? '/', limits.queryMaxBytes, {
       // Alluxio's Python clients put paths into queries without encoding them.
       isLenient: port === 'worker',
