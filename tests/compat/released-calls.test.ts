@@ -11,7 +11,7 @@ import { USE_CALLS } from '../../src/retention/usage/guest-use.ts';
 import { idOf } from '../cluster/links/support/world.ts';
 import { FakeNetwork } from '../node/support/fakes.ts';
 
-/** What peers of 0.7.0 need. */
+/** What peers of 0.8.0 need. */
 const RELEASED_CALLS = `
   audit.entries bandwidth.lease bench.copy bench.disks bench.end bench.fetch bench.firstByte
   bench.hold bench.keep bench.list bench.offer bench.watch cache.freeStatus cache.freeSteps
@@ -24,10 +24,12 @@ const RELEASED_CALLS = `
   deleted.candidates deleted.remove deleted.retire deleted.search doctor.checks
   doctor.guestListings doctor.guestReach guest.fill guest.follow guest.join guest.lease
   guest.leave guest.offer guest.state guest.sums guest.turn guest.use guests.list
-  guests.load guests.offers guests.read history.view job.list job.status mount.typeAt
+  guests.load guests.offers guests.read history.view job.list job.status lock.get lock.put
+  mount.typeAt
   mounts.inForce mounts.inodes mounts.page mounts.version object.told path.doubt path.mend
   path.restored path.states peer.facts plan.end plan.order plan.tasks raft.snapshotPiece
-  readers.guest readers.member reload.ended rename.ready rename.run repair.copyAll
+  readers.guest readers.guestInRun readers.member readers.memberInRun reload.ended
+  rename.advances rename.ready rename.run repair.copyAll
   repair.disks repair.handOver repair.keepSegments repair.kept repair.look repair.moves
   repair.status repair.takeMoved room.extra room.limit room.parts room.trim run.unfinished
   segments.evicted segments.held segments.loading snapshot.proved snapshot.recount
@@ -36,7 +38,8 @@ const RELEASED_CALLS = `
   verify.check verify.records verify.restoreAll versions.read versions.replaced
   versions.settled write.kept write.notes`.trim();
 const RELEASED_MESSAGES = `
-  cluster.cpuReport cluster.cpuWanted guest.progress member.logHangs mounts.endpoints
+  cluster.cpuReport cluster.cpuWanted guest.progress job.expected member.logHangs
+  mounts.endpoints
   mounts.otherEndpoints plan.drop raft read.waits task.cancel task.recall`.trim();
 const TABLES: Record<string, { readonly name: string }>[] = [
   PEER_CALLS,

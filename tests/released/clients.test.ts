@@ -1,4 +1,4 @@
-/** The clients of the previous release, and in the campaign those of all, use one cluster of this build. */
+/** The clients of the previous release use a cluster of this build, and the other way round. */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -11,20 +11,12 @@ import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
-import {
-  buildable,
-  folderOf,
-  missingFor,
-  nameOf,
-  PREVIOUS,
-  releasedProgram,
-  RELEASES,
-  releasesFrom,
-} from './releases.ts';
+import { folderOf, missingFor, nameOf, PREVIOUS, releasedProgram } from './releases.ts';
 
 /** It has the libraries of the package. `PYTHONPATH` comes before the package that it has, too. */
 const PYTHON = resolve('.cache/python-package/bin/python');
 const NO_PYTHON = existsSync(PYTHON) ? undefined : 'tests/extended/install-python-package.sh';
+const name = nameOf(PREVIOUS);
 const SEGMENT_BYTES = 64 * 1024;
 const FILES = { large: randomBytes(3 * SEGMENT_BYTES + 1), small: randomBytes(100) };
 
@@ -49,8 +41,8 @@ test.after.always(async () => {
 });
 
 /** A directory of the store with {@link FILES}. */
-async function addDirectory(name: string): Promise<{ local: string; path: string }> {
-  const local = join(store.path, name);
+async function addDirectory(directory: string): Promise<{ local: string; path: string }> {
+  const local = join(store.path, directory);
   await mkdir(local);
   for (const [file, bytes] of Object.entries(FILES)) await writeFile(join(local, file), bytes);
   return { local, path: `file://${local}` };
@@ -62,13 +54,10 @@ async function outputOf(words: readonly string[], env: NodeJS.ProcessEnv = {}): 
   return stdout;
 }
 
-for (const release of buildable(RELEASES)) {
-  const name = nameOf(release);
-
-  requires(missingFor(release))(
+  requires(missingFor(PREVIOUS))(
     `clients of ${name}: the command loads, lists, copies and frees`,
     async (t) => {
-      const program = releasedProgram(release);
+      const program = releasedProgram(PREVIOUS);
       const command = (...words: string[]) => outputOf([process.execPath, program, ...words]);
       const { path } = await addDirectory(`command-${name}`);
       await using copy = await tempFolder('copy');
@@ -85,10 +74,10 @@ for (const release of buildable(RELEASES)) {
     },
   );
 
-  requires(missingFor(release))(
+  requires(missingFor(PREVIOUS))(
     `clients of ${name}: the npm package loads and reads`,
     async (t) => {
-      const index = pathToFileURL(join(folderOf(release), 'dist/index.js'));
+      const index = pathToFileURL(join(folderOf(PREVIOUS), 'dist/index.js'));
       const { RingloadClient } = (await import(index.href)) as typeof Package;
       const { path } = await addDirectory(`npm-${name}`);
       const client = new RingloadClient({ peers: [`http://${peer}`], timeoutMs: 60_000 });
@@ -107,7 +96,6 @@ for (const release of buildable(RELEASES)) {
       t.true(FILES.large.equals(Buffer.concat(chunks)));
     },
   );
-}
 
 const PYTHON_SCRIPT = `
 import pathlib, sys, ringload, ringload.fs
@@ -122,17 +110,14 @@ assert [entry["size"] for entry in fs.ls(path)] == [len(each) for each in stored
 assert fs.cat_file(paths[0], 70000, 140000) == stored[0][70000:140000]
 print(ringload.__version__)`;
 
-for (const release of buildable(releasesFrom('2cd6583'))) {
-  const name = nameOf(release);
-  requires(NO_PYTHON ?? missingFor(release))(
+  requires(NO_PYTHON ?? missingFor(PREVIOUS))(
     `clients of ${name}: the Python package loads, lists and reads`,
     async (t) => {
       const { path, local } = await addDirectory(`python-${name}`);
-      const env = { PYTHONPATH: join(folderOf(release), 'python/src') };
-      t.is(await outputOf([PYTHON, '-c', PYTHON_SCRIPT, path, local], env), `${release.version}\n`);
+      const env = { PYTHONPATH: join(folderOf(PREVIOUS), 'python/src') };
+      t.is(await outputOf([PYTHON, '-c', PYTHON_SCRIPT, path, local], env), `${PREVIOUS.version}\n`);
     },
   );
-}
 
 /** Reads past the page cache until the daemon takes bytes from the regions of a peer. */
 async function untilPlaced(folder: Folder, local: string): Promise<void> {
@@ -149,19 +134,14 @@ async function untilPlaced(folder: Folder, local: string): Promise<void> {
   );
 }
 
-/** Their folders use the local socket. */
-const WITH_PLACES = releasesFrom('b5c644e');
-
-// A mount needs peers of its own release, or of the one before it.
-for (const release of buildable([PREVIOUS])) {
-  requires(NO_FUSE ?? missingFor(release))(
-    `a folder reads the cache of a peer of ${nameOf(release)} by itself`,
+  requires(NO_FUSE ?? missingFor(PREVIOUS))(
+    `a folder reads the cache of a peer of ${name} by itself`,
     async (t) => {
-      const { path, local } = await addDirectory(`peer-${nameOf(release)}`);
+      const { path, local } = await addDirectory(`peer-${name}`);
       await using old = await Cluster.start({
         peers: 1,
         mounts: [path],
-        program: releasedProgram(release),
+        program: releasedProgram(PREVIOUS),
       });
       await old.waitForState(await old.submit({ path }), 'SUCCEEDED');
       await using folder = await Folder.mount(old.peers[0]!.restUrl, path);
@@ -171,35 +151,31 @@ for (const release of buildable([PREVIOUS])) {
     },
   );
 
-  requires(NO_FUSE ?? missingFor(release))(
-    `mv works in a folder of a peer of ${nameOf(release)}`,
+  requires(NO_FUSE ?? missingFor(PREVIOUS))(
+    `mv works in a folder of a peer of ${name}`,
     async (t) => {
-      const { path } = await addDirectory(`mv-${nameOf(release)}`);
+      const { path } = await addDirectory(`mv-${name}`);
       await using old = await Cluster.start({
         peers: 1,
         mounts: [`${path},writes=through`],
-        program: releasedProgram(release),
+        program: releasedProgram(PREVIOUS),
       });
       await using folder = await Folder.mount(old.peers[0]!.restUrl, path, ['--write']);
       t.is(await folder.sh('cd "$M"; mv small moved; mv -n large kept; ls'), 'kept\nmoved\n');
     },
   );
-}
 
-for (const release of buildable(releasesFrom('7894ce9'))) {
-  const name = nameOf(release);
-  requires(NO_FUSE ?? missingFor(release))(
+  requires(NO_FUSE ?? missingFor(PREVIOUS))(
     `clients of ${name}: a folder lists, reads, writes, renames and removes`,
     async (t) => {
       const { path, local } = await addDirectory(`folder-${name}`);
       await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
-      const program = releasedProgram(release);
+      const program = releasedProgram(PREVIOUS);
       await using folder = await Folder.mount(peer, path, ['--write'], { program });
       await folder.sh('diff -r "$M" "$S"', { env: { S: local } });
-      if (WITH_PLACES.includes(release)) await untilPlaced(folder, local);
+      await untilPlaced(folder, local);
       await folder.sh('cp "$M/large" "$M/draft" && mv "$M/draft" "$M/copy" && rm "$M/small"');
       t.is(await folder.sh('ls "$M"'), 'copy\nlarge\n');
       t.true(FILES.large.equals(await readFile(join(local, 'copy'))));
     },
   );
-}

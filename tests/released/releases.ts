@@ -6,11 +6,10 @@
  * is made once.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { sampled } from '../support/depth.ts';
 import type { PeerParts } from './mixed-cluster.ts';
 
 export interface Release {
@@ -85,14 +84,6 @@ export function releasesFrom(name: string): readonly Release[] {
   return RELEASES.slice(RELEASES.findIndex((release) => nameOf(release) === name));
 }
 
-/** Those of the releases that a test may build: the previous one, and in the campaign all. */
-export function buildable(releases: readonly Release[]): readonly Release[] {
-  return sampled(
-    [PREVIOUS],
-    releases.filter((release) => release !== PREVIOUS),
-  );
-}
-
 export function nameOf({ commit }: Release): string {
   return commit.slice(0, 7);
 }
@@ -125,35 +116,13 @@ export function folderOf(release: Release): string {
   mkdirSync(draft, { recursive: true });
   try {
     unpack(release, [':!tests', ':!docs', ':!bench'], draft);
-    installPackages(draft);
+    execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--prefer-offline'], { cwd: draft });
     execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: draft });
     renameSync(draft, folder);
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;
-}
-
-type Locked = Record<
-  string,
-  { readonly version?: string; readonly integrity?: string } | undefined
->;
-
-/** The linter and the formatter of the releases, which a build does not need. */
-const CHECKERS = /^node_modules\/(?:@?typescript-eslint(?:\/|$)|(?:ts-api-utils|prettier)$)/;
-
-/** The packages of this checkout serve when it has each one of the release, in the same place. */
-function installPackages(folder: string): void {
-  const [own, released] = ['.', folder].map((root) => {
-    const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
-    return (JSON.parse(lock) as { packages: Locked }).packages;
-  }) as [Locked, Locked];
-  const isThere = (place: string): boolean =>
-    own[place]?.version === released[place]?.version &&
-    own[place]?.integrity === released[place]?.integrity;
-  const places = Object.keys(released).filter((place) => place !== '' && !CHECKERS.test(place));
-  if (places.every(isThere)) symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
-  else execFileSync('npm', ['ci'], { cwd: folder });
 }
 
 /** What a peer of {@link PREVIOUS} is made of but for sockets, disks and data; loaded into this process. */

@@ -1,6 +1,5 @@
-/** Snapshots between peers of this version and of the previous release. */
-import { snapshotIdOf, snapshotPathOf } from '../../src/base/model/snapshot-path.ts';
-import { TAGS_FORMAT } from '../../src/cluster/state/cluster-format.ts';
+/** Raft snapshots and the cluster format between peers of this version and of the previous release. */
+import { FIRST_FORMAT, PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster } from './mixed-cluster.ts';
 import { missingFor, PREVIOUS, previousParts } from './releases.ts';
@@ -29,24 +28,15 @@ for (const leads of ['this version', 'the release']) {
   );
 
   requires(missingFor(PREVIOUS))(
-    `snapshots beside the previous release: where ${leads} leads, a tag is refused and a pin accepted`,
+    `format beside the previous release: where ${leads} leads, a start of this version raises it to that of the release`,
     async (t) => {
       const builds = [CURRENT, await previousParts()];
       if (leads === 'the release') builds.reverse();
       const world = new MixedCluster();
-      for (const [at, parts] of builds.entries()) await world.add(`p${at}`, parts);
-      const { proposer } = world.peers[builds.indexOf(CURRENT)]!.cluster;
-      const root = 's3://b/d';
-      const tag = { kind: 'snapshot.tag', root, id: 'current', name: 'paper', by: 'me' } as const;
-      await t.throwsAsync(world.settle(proposer.commit(tag, 10_000)), {
-        message: /needs a newer version of Ringload/,
-      });
-      const path = snapshotPathOf(root, snapshotIdOf(root, 1, 'job'));
-      await world.settle(
-        proposer.commit({ kind: 'rule.set', path, changes: { pinned: true } }, 10_000),
-      );
-      await world.until('the pin', () => world.peers.every(({ state }) => state.rules.has(path)));
-      t.true(world.peers.every(({ state }) => state.format < TAGS_FORMAT));
+      const founder = await world.add('a', builds[0]!);
+      t.is(founder.state.format, leads === 'the release' ? FIRST_FORMAT : PREVIOUS_RELEASE.format);
+      await world.add('b', builds[1]!);
+      for (const { state } of world.peers) t.is(state.format, PREVIOUS_RELEASE.format);
       for (const peer of world.peers) await peer.stop();
     },
   );

@@ -50,7 +50,7 @@ export class StoredLocks {
   /** Tags the second snapshot, and replaces the first one by an import of its lock file. */
   async tagAndImport(peer: Peer): Promise<void> {
     await using client = this.#clientOf(peer);
-    await client.snapshots.tag({ path: this.#path, id: '2', name: TAG });
+    await client.snapshots.tag({ path: this.#path, id: '2', tag: TAG });
     await client.snapshots.remove({ path: this.#path, id: '1', force: true });
     const from = await client.lockFiles.send(await readFile(this.#lockFile));
     await writeFile(this.#nameFile, from);

@@ -1,8 +1,6 @@
 /** What programs see in a mount of a healthy cluster. */
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdir, rm, utimes, writeFile } from 'node:fs/promises';
-import { request } from 'node:http';
 import { dirname, join } from 'node:path';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { shownName } from '../../../src/fuse/nodes/names.ts';

@@ -89,23 +89,6 @@ test('mixed peers: a guest that is upgraded before any member reads and writes',
   }
 });
 
-test('mixed peers: a guest of the previous release holds back no format that it reads', async (t) => {
-  await using stage = await Stage.open({ peers: 1, program: releasedProgram(PREVIOUS) });
-  const member = stage.cluster.peers[0]!;
-  await stage.cluster.addGuest();
-  await replace(t, member, DEFAULT_PROGRAM);
-  await stage.cluster.waitFor(async () => (await member.api.cluster()).guests?.length, 'the guest');
-  const body = JSON.stringify({ path: stage.addFiles({ count: 1 }).path });
-  const headers = { 'content-type': 'application/json', 'idempotency-key': 'once' };
-  const submit = async (): Promise<string> => {
-    const response = await fetch(`${member.restUrl}/v1/jobs`, { method: 'POST', headers, body });
-    return ((await response.json()) as { jobId: string }).jobId;
-  };
-  const id = await submit();
-  await stage.cluster.waitForState(id, 'SUCCEEDED');
-  t.is(await submit(), id, 'keys count from format 8 on');
-});
-
 const BEFORE_PREVIOUS = RELEASES.at(-2)!;
 
 requires(missingFor(BEFORE_PREVIOUS))(

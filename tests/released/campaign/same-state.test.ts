@@ -9,9 +9,6 @@ import { requires } from '../../support/requires.ts';
 import { seeds } from '../../support/seed.ts';
 import { missingFor, PREVIOUS, previousParts } from '../releases.ts';
 
-/** These steps would begin the next format. */
-const NEW_KINDS = ['tag', 'untag', 'import', 'switch'];
-
 requires(missingFor(PREVIOUS))(
   'same state: the previous release agrees on every command of drawn runs of a shared cluster',
   async (t) => {
@@ -36,8 +33,7 @@ requires(missingFor(PREVIOUS))(
     })();
     t.teardown(undo);
     for (const seed of seeds(20)) {
-      const run = drawRun(seed);
-      await play({ ...run, steps: run.steps.filter(({ kind }) => !NEW_KINDS.includes(kind)) });
+      await play(drawRun(seed));
       for (const [own, theirs] of differences.slice(0, 1)) t.deepEqual(own, theirs, `seed ${seed}`);
     }
     t.true(comparedCount > 1000, `${comparedCount} commands were compared`);
