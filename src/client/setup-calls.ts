@@ -79,8 +79,7 @@ export const snapshotCalls = (caller: PeerCaller) => ({
 });
 
 export const setupCalls = (caller: PeerCaller) => ({
-  export: () =>
-    send(caller, call('GET /v1/cluster/setup', setup.setupExported, {})),
+  export: () => send(caller, call('GET /v1/cluster/setup', setup.setupExported, {})),
   /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
   place: (placement: PlacementKind, dryRun: boolean) => {
     const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });

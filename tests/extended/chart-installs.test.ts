@@ -66,7 +66,9 @@ for (const account of ['default', 'named']) {
         await sh('helm rollback ringload 1');
       }
       // The manual's way to name the chart's Secret.
-      await sh(`helm upgrade ringload ${CHART} --reuse-values --set secrets.cluster=ringload-cluster`);
+      await sh(
+        `helm upgrade ringload ${CHART} --reuse-values --set secrets.cluster=ringload-cluster`,
+      );
       t.is(await sh(identity), before);
     },
   );

@@ -116,7 +116,9 @@ export function folderOf(release: Release): string {
   mkdirSync(draft, { recursive: true });
   try {
     unpack(release, [':!tests', ':!docs', ':!bench'], draft);
-    execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--prefer-offline'], { cwd: draft });
+    execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--prefer-offline'], {
+      cwd: draft,
+    });
     execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: draft });
     renameSync(draft, folder);
   } finally {

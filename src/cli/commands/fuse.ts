@@ -214,7 +214,8 @@ export async function runStatus(context: CliContext, input: CommandInput): Promi
   if (mountpoint !== undefined && mounts.length === 0) throw notMounted(mountpoint);
   await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no FUSE mounts']));
   for (const mount of mounts) {
-    const warning = 'version' in mount && ageWarning(`the mount ${mount.mountpoint}`, mount.version);
+    const warning =
+      'version' in mount && ageWarning(`the mount ${mount.mountpoint}`, mount.version);
     if (warning) printWarnings(context.terminal, warning);
   }
   return mounts.every(({ state }) => state === 'connected' || state === 'forbidden') ? 0 : 1;

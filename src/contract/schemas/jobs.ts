@@ -94,10 +94,7 @@ export const pathLoads = named('PathLoads', {
         flag,
         'true if it has succeeded without filters, `fit` or `metadataOnly`, and no free has touched it since',
       ),
-      pathState: optional(
-        choice(PATH_STATES),
-        'whether the caches have what it has asked for',
-      ),
+      pathState: optional(choice(PATH_STATES), 'whether the caches have what it has asked for'),
       reason: optional(text, 'why that state is not `whole`'),
       hasAllBytes: optional(flag, 'true if each of these bytes is known to be in some cache'),
       lack: optional(

@@ -35,8 +35,7 @@ function clusterOf(
       request: (to, type, payload) => {
         asked.push(to);
         if (to === 'hung') throw new RingloadError('deadline_exceeded', 'late');
-        if (to === 'starting')
-          throw new RingloadError('method_not_allowed', 'unknown');
+        if (to === 'starting') throw new RingloadError('method_not_allowed', 'unknown');
         return handlers.get(`${to} ${type}`)!(peerId(name), payload);
       },
     };

@@ -21,9 +21,16 @@ requires(NO_FUSE ?? missingFor(OLD))(
     await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
     const program = releasedProgram(OLD);
     await using folder = await Folder.mount(cluster.peers[0]!.restUrl, path, [], { program });
-    const script = 'for n in 1 2 3; do dd if="$M/file" iflag=direct status=none | cmp - "$S/file"; done';
+    const script =
+      'for n in 1 2 3; do dd if="$M/file" iflag=direct status=none | cmp - "$S/file"; done';
     await folder.sh(script, { env: { S: store.path } });
-    const { code, stderr } = await run([process.execPath, DEFAULT_PROGRAM, 'fuse', 'status', folder.path]);
+    const { code, stderr } = await run([
+      process.execPath,
+      DEFAULT_PROGRAM,
+      'fuse',
+      'status',
+      folder.path,
+    ]);
     t.is(code, 0);
     t.regex(stderr, /warning: the mount .* runs Ringload 0\.3\.0/);
   },
