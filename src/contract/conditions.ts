@@ -13,8 +13,13 @@ const LAST_DATE_MS = 8.64e15;
 export function entityTagOf(record: Pick<FileRecord, 'version'>): string {
   const { version } = record;
   if (version.startsWith('W/') && /^W\/"[!#-~]*"$/.test(version)) return version;
-  const bare = version.startsWith('"') ? version.replace(/^"(.*)"$/, '$1') : version;
+  const bare = version.startsWith('"') ? versionOfTag(version) : version;
   return /^[!#-~]*$/.test(bare) ? `"${bare}"` : `"${encodeURIComponent(bare)}"`;
+}
+
+/** The version that a strong entity tag of a store names. */
+export function versionOfTag(etag: string): string {
+  return etag.replace(/^"(.*)"$/, '$1');
 }
 
 /** Undefined if the under store has no modification time. */

@@ -23,6 +23,7 @@ import { CopyThreads } from './places/copy-threads.ts';
 import { LocalPeers } from './places/local-peers.ts';
 import { notifications, OP } from './kernel/protocol.ts';
 import { FetchThreads } from './reading/fetch-threads.ts';
+import { OpenedFiles } from './reading/opened-files.ts';
 import { OpenVersions } from './reading/open-versions.ts';
 import { Reader } from './reading/reader.ts';
 import { copyThreadMaxCountOf, Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
@@ -162,8 +163,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     listFuseMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
   const lister = new Lister({ mountpoint: settings.mountpoint, device, logger });
   const offers = new NameOffers({ ...shared, lister, names: tree.names });
+  const opened = new OpenedFiles({ ...shared, peers: local, tree });
   const reader = new Reader({
     ...shared,
+    opened,
     names: new NamesAhead({ table, names: tree.names, offers }),
     peers: versions,
     local,
@@ -214,7 +217,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       ...(lastError && { lastError }),
     };
   };
-  const parts = { ...shared, peers, tree, changes, followers, reader, pool, status, waits };
+  const parts = { ...shared, peers, tree, changes, followers, reader, opened, pool, status, waits };
   if (settings.write) {
     const [{ ReadFiles }, { Uploads }, { startWriting }] = await Promise.all([
       import('./writing/read-files.ts'),

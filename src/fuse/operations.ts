@@ -24,6 +24,7 @@ import {
   statfsResponse,
   wantedBytesIn,
 } from './kernel/protocol.ts';
+import type { OpenedFiles } from './reading/opened-files.ts';
 import type { Reader } from './reading/reader.ts';
 import {
   type Counters,
@@ -41,6 +42,7 @@ export interface ReadingParts {
   readonly table: NodeTable;
   readonly tree: Tree;
   readonly reader: Reader;
+  readonly opened: OpenedFiles;
   /** Absent on a host with few cores. */
   readonly pool: ReadPool | undefined;
   readonly changes: Changes;
@@ -58,6 +60,8 @@ export interface Overlay {
   namesIn(directory: Node, page: Page): readonly Node[];
   /** What the kernel gets with the name of a node. */
   attributesOf(node: Node): Attributes;
+  /** Whether its spool has the bytes of that version. */
+  hasBytesOf(node: Node): boolean;
   /** Whether this mount writes a file of that name, or has written one. */
   hasOwn(node: Node): boolean;
 }
@@ -81,6 +85,16 @@ export function readingOperations(parts: ReadingParts): Operations {
     const wait = waits.meter.begin('read', path, '', request.arrivedAtMs);
     const subject = request.opcode === OP.LOOKUP ? '' : LISTING;
     return waits.meter.during('lookup', path, work(), subject).finally(() => wait.end());
+  };
+  const hasBytes = async (node: Node): Promise<boolean> =>
+    overlay?.hasBytesOf(node) === true || reader.hasAhead(node);
+  const find = async (request: FuseRequest, parent: Node, name: string): Promise<Found> => {
+    const found: Found = overlay
+      ? await overlay.lookup(request, parent, name)
+      : { entry: await tree.lookup(parent, name, request.deadlineMs) };
+    return found.entry
+      ? { entry: await parts.opened.secure(request, found.entry, hasBytes) }
+      : found;
   };
   return {
     [OP.LOOKUP]: async (request, body) => {
@@ -114,11 +128,7 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       const stamp = tree.stamp();
-      const { entry, own }: Found = await lookingUp(request, async (): Promise<Found> =>
-        overlay
-          ? overlay.lookup(request, parent, name)
-          : { entry: await tree.lookup(parent, name, request.deadlineMs) },
-      );
+      const { entry, own }: Found = await lookingUp(request, () => find(request, parent, name));
       if (!entry && !own) waits.meter.entryOf('lookup', `${parent.path}/`).amount++;
       // Writers on several hosts wait for each other, and then expect each other's files.
       const missingMs = overlay ? 0 : tree.missingValidMs(`${parent.path}/${name}`, stamp);

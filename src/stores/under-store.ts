@@ -42,6 +42,11 @@ export interface UfsObject {
   readonly isRemembered?: boolean;
 }
 
+export interface WholeObject {
+  readonly object: UfsObject;
+  readonly bytes: Uint8Array;
+}
+
 /** Limits the symbolic links that a listing follows. Stores without links ignore it. */
 export interface LinkLimit {
   /** Links that lead outside these paths are left out. Absent: no limit. */
@@ -251,6 +256,15 @@ export interface UnderStore {
   xetIdsAt?(root: string, commit: string): Promise<ReadonlyMap<string, string>>;
   /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
+  /**
+   * Describes and reads an object in one step, so that no writer comes between. Undefined if it is longer than
+   * `maxBytes`, or the store cannot do that for it. @throws as `readRange`
+   */
+  readLatest?(
+    path: string,
+    maxBytes: number,
+    signal: AbortSignal,
+  ): Promise<WholeObject | undefined>;
   /**
    * Yields exactly `length` bytes of exactly that version. If the body breaks off, the store resumes
    * it, within the limits of its retries. If the consumer stops early, the connection is closed.

@@ -77,6 +77,24 @@ export function testStore(suite: ServerSuite): void {
     for (const way of ways) t.is(await codeOf(way()), 'ufs_corrupt');
   });
 
+  if (suite.writes)
+    test(`${name}: one step gives the latest version of a small object and its bytes`, async (t) => {
+      await using fixture = await open();
+      const { server, store, root } = fixture;
+      const latest = async (maxBytes: number) =>
+        store.readLatest?.(`${root}/file`, maxBytes, never);
+      t.is(await codeOf(latest(100)), 'ufs_not_found');
+      for (const sizeBytes of [0, 100]) {
+        const bytes = await fixture.put('file', sizeBytes);
+        const { version } = await store.stat(`${root}/file`, never);
+        t.like(await latest(100), { object: { version, sizeBytes }, bytes });
+      }
+      t.is(await latest(99), undefined);
+      if (!suite.hasChecksums || !server.damage) return;
+      server.damage('file');
+      t.is(await codeOf(latest(100)), 'ufs_corrupt');
+    });
+
   test(`${name}: an unreachable server is never taken for an empty one, and serves when it is back`, async (t) => {
     await using fixture = await open();
     const { server, store, root } = fixture;

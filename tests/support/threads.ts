@@ -73,6 +73,7 @@ export function filesForThread(
       find: (path) => files.find(path),
       findAgain: (path) => files.find(path),
       findOpened: (path) => files.find(path),
+      readLatest: () => Promise.resolve(undefined),
       skipsCaches: (file) => {
         found.set(`${file.path} ${file.version}`, file as MarkedFile);
         return true;

@@ -55,6 +55,7 @@ export function agreedStores(options: AskingOptions): UnderStores {
   const agreed = wrapStores(stores, (store) =>
     overriding(store, () => ({
       stat: (path, signal) => statAgreed(store, path, signal, options),
+      readLatest: undefined,
       list: (request, signal) => listAgreed(store, request, signal, options),
     })),
   );

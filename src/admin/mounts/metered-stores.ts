@@ -67,6 +67,7 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
     propertiesOf: (path, signal) => time('stat', () => inner.propertiesOf(path, signal)),
     probe: (signal) => time('stat', () => inner.probe(signal)),
     stat: (path, signal) => time('stat', () => inner.stat(path, signal), respondsFromMemory),
+    readLatest: (...given) => time('read', () => inner.readLatest(...given)),
     async *readRange(request, signal) {
       const end = begin('read');
       let failure: RingloadError | undefined = GIVEN_UP;

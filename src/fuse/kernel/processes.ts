@@ -27,10 +27,29 @@ const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
 const CALLS = new Map([
   [
     'x64',
-    { renames: ['82', '264'], renameat2: '316', openat: '257', rmdir: '84', unlinkat: '263' },
+    {
+      renames: ['82', '264'],
+      renameat2: '316',
+      open: '2',
+      openat: '257',
+      rmdir: '84',
+      unlinkat: '263',
+    },
   ],
-  ['arm64', { renames: ['38'], renameat2: '276', openat: '56', rmdir: undefined, unlinkat: '35' }],
+  [
+    'arm64',
+    {
+      renames: ['38'],
+      renameat2: '276',
+      open: undefined,
+      openat: '56',
+      rmdir: undefined,
+      unlinkat: '35',
+    },
+  ],
 ]).get(process.arch);
+/** Its flags are in the memory of the program. */
+const OPENAT2 = '437';
 const O_PATH = 0o1000_0000;
 const AT_REMOVEDIR = 0x200;
 const LOOK_MAX_COUNT = 3;
@@ -68,8 +87,21 @@ export async function isInRename(threadId: number): Promise<boolean> {
 
 /** Whether the thread waits in an open that does not ask for a directory. False if the daemon may not trace it. */
 export async function isOpeningFile(threadId: number): Promise<boolean> {
-  const [number = '', ...given] = await callOf(threadId);
-  return number === CALLS?.openat && (Number(given[2]) & (constants.O_DIRECTORY | O_PATH)) === 0;
+  return opensWithout(await callOf(threadId), 0);
+}
+
+/** Whether the thread waits in an open that lets it read what the file has. Undefined if the daemon may not trace it. */
+export async function isOpeningToRead(threadId: number): Promise<boolean | undefined> {
+  const call = await callOf(threadId);
+  if (!/^\d+$/.test(call[0] ?? '') || call[0] === OPENAT2) return undefined;
+  return opensWithout(call, constants.O_WRONLY | constants.O_TRUNC | constants.O_EXCL);
+}
+
+/** Whether the call is the open of a file, with none of these flags. */
+function opensWithout([number = '', ...given]: readonly string[], flags: number): boolean {
+  if (number !== CALLS?.openat && number !== CALLS?.open) return false;
+  const own = Number(given[number === CALLS.open ? 1 : 2]);
+  return (own & (flags | constants.O_DIRECTORY | O_PATH)) === 0;
 }
 
 /** Whether the thread waits in the removal of a directory. Undefined if the daemon may not trace it. */

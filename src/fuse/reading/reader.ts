@@ -10,6 +10,7 @@ import type { Lending } from '../grants/lending.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
 import { isSmallFile, type Node, type NodeTable, isShortRead } from '../nodes/node-table.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
+import type { OpenedFiles } from './opened-files.ts';
 import { LargeFiles } from './read-ahead.ts';
 import { SmallFiles, type SmallFilesOptions } from './small-files.ts';
 import type { Counters } from '../settings.ts';
@@ -21,6 +22,7 @@ import type { Tree } from '../nodes/tree.ts';
 export interface ReaderOptions extends BlocksOptions {
   readonly local: Pick<LocalPeers, 'respond' | 'isNear' | 'readAhead'>;
   readonly lending: Pick<Lending, 'noteRead'>;
+  readonly opened: Pick<OpenedFiles, 'bytesOf'>;
   readonly names: SmallFilesOptions['names'];
   /** Absent: each READ has its own request. */
   readonly sharing?: {
@@ -66,6 +68,13 @@ export class Reader {
     return true;
   }
 
+  /** Whether a small file was fetched ahead. It waits for one that is under way. */
+  async hasAhead(node: Node): Promise<boolean> {
+    const block = this.#blocks.hold(node, 0);
+    if (!block) return false;
+    return block.isFilled.finally(() => this.#blocks.release(block));
+  }
+
   /** @throws as `Peers.read` */
   async read(request: FuseRequest, node: Node, wanted: WantedBytes): Promise<void> {
     const { offset } = wanted;
@@ -85,6 +94,11 @@ export class Reader {
     }
     const isHeld =
       this.#blocks.has(node, blockIndexOf(offset)) || this.#blocks.has(node, blockIndexOf(end - 1));
+    const kept = this.#options.opened.bytesOf(node);
+    if (kept) {
+      request.respond(kept.subarray(offset, end));
+      return;
+    }
     const isShort = !isHeld && !request.isFromThread && isShortRead(node, end - offset);
     if (isShort) this.onUnforeseen?.();
     if (!isHeld && (await local.respond(request, node, offset, end - offset))) return;

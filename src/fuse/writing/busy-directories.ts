@@ -3,10 +3,10 @@
  *
  * - Each new file makes the kernel look up the directories above it again. They exist, unless a change of
  *   one of them was reported since.
- * - In a directory that this mount has just made, most names are missing. One listing of the store proves
- *   that there is neither a file nor a directory.
- * - Where files are saved as `NAME.tmp` and then renamed, that listing covers `NAME` too. It may serve the target
- *   of the rename, which replaces any file that has appeared since.
+ * - In a directory that this mount has just made, or that lacked the last name that was looked up, the next name is
+ *   probably missing too. One listing of the store proves that there is neither a file nor a directory.
+ * - That a name was just missing may serve the target of a rename, which replaces any file that has appeared since.
+ *   Where files are saved as `NAME.tmp` and then renamed, the listing covers `NAME` too.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
@@ -16,13 +16,14 @@ import type { DirectoryTimes } from './directory-times.ts';
 import type { WritingParts } from './parts.ts';
 import { kindOf } from '../../stores/table.ts';
 
-interface Made {
+interface Filling {
+  /** When it was made, or has last lacked a name. */
   readonly atMs: number;
   /** By so much the source of the last rename there was longer than its target, with which it began. */
   suffixLength: number;
 }
 
-const MADE_MAX_COUNT = 4096;
+const REMEMBERED_MAX_COUNT = 4096;
 /** Names such as `NAME.tmp` lie between a file and a directory of one name. */
 const PAGE_COUNT = 8;
 /** So long a listing tells that no directory has the name of a target. */
@@ -32,26 +33,36 @@ export class BusyDirectories {
   readonly #parts: WritingParts;
   readonly #times: DirectoryTimes;
   /** By the id of the node. */
-  readonly #made = new BoundedMap<number, Made>(MADE_MAX_COUNT);
-  /** By path, when a listing was asked for that lacked the likely target of a rename. */
-  readonly #freeTargets = new BoundedMap<string, number>(MADE_MAX_COUNT);
+  readonly #filling = new BoundedMap<number, Filling>(REMEMBERED_MAX_COUNT);
+  /** By path, when the store was asked, and had no such name. */
+  readonly #freeTargets = new BoundedMap<string, number>(REMEMBERED_MAX_COUNT);
 
   constructor(parts: WritingParts, times: DirectoryTimes) {
     this.#parts = parts;
     this.#times = times;
   }
 
-  made({ id, path }: Node): void {
-    this.#freeTargets.delete(path);
-    // A file system looks a name up more cheaply than it lists.
-    if (!kindOf(path)?.isDirectory)
-      this.#made.set(id, { atMs: performance.now(), suffixLength: 0 });
+  made(directory: Node): void {
+    this.#freeTargets.delete(directory.path);
+    this.#expectMisses(directory);
+  }
+
+  /** What the store has said of a name that this mount has not written. */
+  lookedUp(parent: Node, path: string, isMissing: boolean, askedAtMs: number): void {
+    if (isMissing) {
+      this.#freeTargets.set(path, askedAtMs);
+      this.#expectMisses(parent);
+    } else {
+      this.#freeTargets.delete(path);
+      this.#filling.delete(parent.id);
+    }
   }
 
   /** A file of the directory has got another path. */
   renamed({ id }: Node, source: string, target: string): void {
-    const made = this.#made.get(id);
-    if (made) made.suffixLength = source.startsWith(target) ? source.length - target.length : 0;
+    const filling = this.#filling.get(id);
+    if (filling)
+      filling.suffixLength = source.startsWith(target) ? source.length - target.length : 0;
   }
 
   find(parent: Node, name: string): Node | undefined {
@@ -72,8 +83,8 @@ export class BusyDirectories {
   async lacks(parent: Node, name: string): Promise<boolean> {
     const { client, settings } = this.#parts;
     const askedAtMs = performance.now();
-    const { atMs = -Infinity, suffixLength = 0 } = this.#made.get(parent.id) ?? {};
-    if (askedAtMs - atMs >= settings.refreshMs || !this.#isBusy(parent)) return false;
+    const { atMs = -Infinity, suffixLength = 0 } = this.#filling.get(parent.id) ?? {};
+    if (askedAtMs - atMs >= settings.refreshMs) return false;
     const stem = name.slice(0, Math.max(0, name.length - suffixLength));
     const first = [stem, name].find((it) => /\w$/.test(it));
     if (isAlias(name) || first === undefined) return false;
@@ -90,6 +101,12 @@ export class BusyDirectories {
     const target = `${parent.path}/${first}`;
     if (first !== name && lacks(target)) this.#freeTargets.set(target, askedAtMs);
     return lacks(`${parent.path}/${name}`);
+  }
+
+  #expectMisses({ id, path }: Node): void {
+    // A file system looks a name up more cheaply than it lists.
+    if (kindOf(path)?.isDirectory) return;
+    this.#filling.set(id, { suffixLength: 0, ...this.#filling.get(id), atMs: performance.now() });
   }
 
   #isBusy(directory: Node): boolean {

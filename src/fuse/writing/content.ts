@@ -6,6 +6,8 @@
  * stored. If the store has another version, bytes that were only appended go behind that one. The spool
  * does not get the other host's bytes: the kernel has its pages and its size.
  *
+ * A file that was created with O_EXCL goes behind nothing and replaces nothing, until the store has taken it once.
+ *
  * An upload whose response is lost may have been carried out. If the store then has another version, it is
  * searched for the bytes of that upload, so that they are not taken for another host's.
  *
@@ -23,6 +25,7 @@ import type { Uploaded } from '../appends/append-notes.ts';
 import { ERRNO, Refusal } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
+import type { OpenedFiles } from '../reading/opened-files.ts';
 import type { FuseSettings } from '../settings.ts';
 import type { PartUpload } from './part-upload.ts';
 import { type OutputQuestion, PART_BYTES } from './spool-tasks.ts';
@@ -38,6 +41,7 @@ export interface ContentParts {
     'put' | 'checkReplace' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
   >;
   readonly peers: Pick<Peers, 'read'>;
+  readonly opened: OpenedFiles;
   readonly settings: FuseSettings;
 }
 
@@ -75,6 +79,7 @@ export class Content {
   readonly #wasStored: boolean;
   /** What the next upload takes the place of. */
   #expected: Expected;
+  #mustBeNew = false;
   /** The size that the file had when the store got it last. */
   #storedBytes: number;
   /** The lowest offset that has changed since. */
@@ -111,6 +116,11 @@ export class Content {
     return this.#upload !== undefined;
   }
 
+  /** It was created with O_EXCL, and the store has yet to decide that. */
+  get isExclusive(): boolean {
+    return this.#mustBeNew && this.#expected === 'nothing';
+  }
+
   get gainedBytes(): number {
     return this.sizeBytes - this.#storedBytes;
   }
@@ -129,6 +139,11 @@ export class Content {
   /** Whether these are the bytes that were last read from the store, or sent there. */
   continues(stored: Pick<Node, 'version'>): boolean {
     return this.#uploaded()?.etag === entityTagOf(stored);
+  }
+
+  /** For O_EXCL. */
+  requireNew(): void {
+    this.#mustBeNew = true;
   }
 
   async read(offset: number, length: number): Promise<Buffer> {
@@ -185,6 +200,7 @@ export class Content {
     this.#changedFrom = Math.min(this.#changedFrom, from);
     if (sizeBytes > 0) return;
     this.dropParts();
+    if (this.isExclusive) return;
     this.#doubted = [];
     this.#expected = 'anything';
     this.#isBehind = false;
@@ -199,7 +215,8 @@ export class Content {
   store(path: string, findStored: FindStored, mayFollow: boolean): Promise<void> {
     const { sizeBytes } = this;
     const changedFrom = this.#changedFrom;
-    const follows = changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0);
+    const follows =
+      changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0) && !this.isExclusive;
     const before = changedFrom >= this.#storedBytes && this.#uploaded();
     this.#changedFrom = Infinity;
     const storing = (async () => {
@@ -297,6 +314,8 @@ export class Content {
         let stored: Node | undefined;
         if (isRefused || this.#isBehind) {
           if (!follows && this.#doubted.length === 0) throw replaced();
+          // Nothing tells its own empty file from that of another host.
+          if (this.isExclusive && this.#doubted.every((it) => it.end === 0)) throw replaced();
           stored = await findStored();
           const landed = stored && (await this.#landedIn(stored, end));
           const isOwn = landed?.at === 0 && landed.from === 0 && landed.end === stored?.sizeBytes;
@@ -418,11 +437,14 @@ export class Content {
   }
 
   async #readStored(stored: Node, offset: number, length: number, room?: Buffer): Promise<Buffer> {
-    const { peers, settings } = this.#parts;
+    const { peers, opened, settings } = this.#parts;
     const count = Math.max(0, Math.min(length, stored.sizeBytes - offset));
     const bytes = room?.subarray(0, count) ?? Buffer.allocUnsafe(count);
     const deadlineMs = performance.now() + settings.timeoutMs;
-    if (bytes.length > 0) await peers.read(stored, offset, bytes, deadlineMs);
+    if (bytes.length === 0) return bytes;
+    const kept = opened.bytesOf(stored);
+    if (kept) kept.copy(bytes, 0, offset);
+    else await peers.read(stored, offset, bytes, deadlineMs);
     return bytes;
   }
 }

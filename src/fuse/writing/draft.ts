@@ -20,6 +20,7 @@
  * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
  * names one: an open writer gets an error, at the latest from `close`, unless the store has all its changes.
  */
+import { constants } from 'node:fs';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Node } from '../nodes/node-table.ts';
@@ -48,8 +49,8 @@ export interface DraftParts extends ContentParts {
 
 export interface DraftOwner {
   findStored(draft: Draft): Promise<Node | undefined>;
-  /** The store may have another version of the path. */
-  onStored(path: string): void;
+  /** The store may have another version of its path. */
+  onStored(draft: Draft): void;
   /** Something has ended that may have kept the draft, or its name. */
   onSettled(draft: Draft): void;
 }
@@ -92,6 +93,8 @@ export class Draft implements Attributes {
   #isAbandoned = false;
   /** An upload has failed, and none has succeeded since. */
   #isOverdue = false;
+  /** The last upload was refused, because another host has stored the file. */
+  #isOvertaken = false;
   #failure: RingloadError | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -139,6 +142,12 @@ export class Draft implements Attributes {
     return !this.hasWriters && this.#stores.count === 0 && this.#timer === undefined;
   }
 
+  /** It has bytes that the store is still to get. Otherwise the store decides what its name stands for. */
+  get isAhead(): boolean {
+    if (this.#stores.count > 0 || this.#timer !== undefined) return true;
+    return this.hasWriters && this.content.isDirty && !this.#isOvertaken;
+  }
+
   /** Its changes will not be stored, and no process that has opened it for writing is left to alter that. */
   get isLost(): boolean {
     if (!this.#failure && !this.#isAbandoned) return false;
@@ -150,10 +159,11 @@ export class Draft implements Attributes {
   }
 
   /** A new file is a change by the process that has opened it. */
-  create(handleId: number, opener: number, appends: boolean): void {
+  create(handleId: number, opener: number, flags: number): void {
     this.open(handleId, opener);
     this.#authors.add(opener);
-    if (appends) this.#markOutput();
+    if ((flags & constants.O_EXCL) !== 0) this.content.requireNew();
+    if ((flags & constants.O_APPEND) !== 0) this.#markOutput();
   }
 
   read(offset: number, length: number): Promise<Buffer> {
@@ -192,6 +202,7 @@ export class Draft implements Attributes {
       if (!isSame) await this.#change(authors, false, () => this.content.resize(sizeBytes));
       if (sizeBytes > 0) return;
       this.#replacer = authors.at(-1);
+      this.#isOvertaken = false;
       if (!isSame) this.#isOutput = false;
     });
   }
@@ -364,15 +375,18 @@ export class Draft implements Attributes {
       if (!upload) return;
       try {
         await upload.done;
-        this.#isOverdue = false;
+        this.#isOverdue = this.#isOvertaken = false;
       } catch (thrown) {
-        this.#isOverdue = true;
         const error = toRingloadError(thrown);
+        this.#isOverdue = true;
+        this.#isOvertaken = error.code === 'ufs_changed';
+        // A later attempt could take a lock that its program has been refused.
+        if (this.#isOvertaken && this.content.isExclusive) this.#failure ??= error;
         // A disk reports a lost write only once.
         if (error.code === 'data_dir_io' || error.code === 'cache_full') this.#failure ??= error;
         throw error;
       } finally {
-        this.#owner.onStored(this.path);
+        this.#owner.onStored(this);
       }
       this.#replacer = undefined;
       this.#isAbandoned = false;

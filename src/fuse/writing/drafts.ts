@@ -7,13 +7,14 @@
  * its thread gets the draft. The kernel repeats an open only once, so the draft is kept for that thread.
  *
  * A draft has its name as long as any process has it open, so that they all share its locks. It loses the
- * name when it is deleted, when its changes are lost, or when it has only readers and the store has
- * another version.
+ * name when it is deleted, when its changes are lost, or when the store has another version and the draft has
+ * nothing on its way there. Its writers then go on like those of another host.
  */
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Append } from '../../base/net/append.ts';
+import { versionOfTag } from '../../contract/conditions.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
 import { directoryFacts, type Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
@@ -21,6 +22,7 @@ import type { Entry } from '../nodes/tree.ts';
 import type { Renaming } from './content.ts';
 import type { DirectoryTimes } from './directory-times.ts';
 import { Draft, type DraftOwner, type DraftParts } from './draft.ts';
+import { Questions } from './questions.ts';
 import { processOf } from '../kernel/processes.ts';
 
 /** Between the ids of the table and those of the status file. */
@@ -31,10 +33,12 @@ const REOPEN_MAX_MS = 60_000;
 const SEEN_MS = 500;
 const ENDED_MAX_COUNT = 4096;
 const SHOWN_MAX_COUNT = 20;
-const { O_WRONLY, O_RDWR, O_TRUNC, O_APPEND } = constants;
+const { O_WRONLY, O_RDWR, O_TRUNC } = constants;
 
 interface Reopen {
   readonly writes: boolean;
+  /** What the first attempt has found. */
+  readonly nodeId: number;
   readonly timer: NodeJS.Timeout;
   draft?: Draft | undefined;
 }
@@ -48,6 +52,7 @@ interface Upload {
 }
 
 export class Drafts implements DraftOwner {
+  readonly questions = new Questions();
   readonly #parts: DraftParts & ReadingParts;
   readonly #times: Pick<DirectoryTimes, 'written' | 'logged'>;
   /** By id, with the number of handles and reopens that keep each. */
@@ -85,9 +90,12 @@ export class Drafts implements DraftOwner {
   }
 
   /** The files of a directory that a listing from that time may lack, or have in another version. */
-  pathsIn({ id }: Node, sinceMs: number): Set<string> {
+  pathsIn({ id }: Node, sinceMs: number, listed: readonly Entry[] = []): Set<string> {
     const paths = new Set<string>();
-    for (const [path, { parentId }] of this.#named) if (parentId === id) paths.add(path);
+    for (const [path, { parentId, isAhead }] of this.#named)
+      if (parentId === id && isAhead) paths.add(path);
+    for (const { node } of listed)
+      if (!node.isDirectory && this.#named.has(node.path)) paths.add(node.path);
     for (const [path, { parentId, atMs }] of this.#uploads) {
       if (parentId === id && atMs >= sinceMs) paths.add(path);
     }
@@ -110,12 +118,16 @@ export class Drafts implements DraftOwner {
   ): Promise<Draft | Entry | undefined> {
     for (;;) {
       const busy = this.at(path);
-      if (busy?.isIdle === false) return this.#keptFor(threadId, busy);
-      const askedAtMs = performance.now();
-      const entry = await ask();
-      if (this.at(path)?.isIdle === false) continue;
+      if (busy?.isAhead === true) return this.#keptFor(threadId, busy);
+      const reopen = this.#reopens.get(threadId);
+      const asker = { threadId, reopenedId: reopen?.writes === true ? reopen.nodeId : undefined };
+      const { askedAtMs, entry } = await this.questions.answer(asker, path, ask);
+      if (this.at(path)?.isAhead === true) continue;
       const upload = this.#uploads.get(path);
-      if ((upload?.atMs ?? 0) >= askedAtMs) continue;
+      if ((upload?.atMs ?? 0) >= askedAtMs) {
+        this.questions.outdate(path);
+        continue;
+      }
       const isFile = entry?.node.isDirectory === false && entry.node.path === path;
       const stored = isFile ? entry.node : undefined;
       if (upload?.log) {
@@ -130,7 +142,7 @@ export class Drafts implements DraftOwner {
   /** The node that lookups will find for a version that was just stored. They also bring its time. */
   nodeOf({ parentId, path }: NodeLocation, etag: string, sizeBytes: number): Node {
     const { table, tree } = this.#parts;
-    const own = { isDirectory: false, version: etag.replace(/^"(.*)"$/, '$1'), sizeBytes };
+    const own = { isDirectory: false, version: versionOfTag(etag), sizeBytes };
     const facts = { ...directoryFacts(parentId, path, false, 0), ...own };
     const node = table.intern(facts, tree.refetched.isOutdated);
     table.flush();
@@ -139,11 +151,11 @@ export class Drafts implements DraftOwner {
 
   /** Makes the kernel repeat an open. */
   reopen(request: FuseRequest, flags: number): Refusal {
-    const { pid } = request;
+    const { pid, nodeId } = request;
     if (writes(flags)) writerOf(request);
     this.endReopen(pid);
     const timer = setTimeout(() => this.endReopen(pid), REOPEN_MAX_MS);
-    this.#reopens.set(pid, { writes: writes(flags), timer });
+    this.#reopens.set(pid, { writes: writes(flags), nodeId, timer });
     return new Refusal(ERRNO.ESTALE);
   }
 
@@ -177,7 +189,7 @@ export class Drafts implements DraftOwner {
     const opener = writerOf(request);
     const [draft, handleId] = [this.#add(place, claim && (await claim())), ++this.#lastId];
     this.#times.written(place.parentId);
-    draft.create(handleId, opener, (flags & O_APPEND) !== 0);
+    draft.create(handleId, opener, flags);
     await this.#opened(draft, request, handleId, flags);
     return { draft, handleId };
   }
@@ -196,6 +208,7 @@ export class Drafts implements DraftOwner {
     const written = draft?.content.wholeIds ?? [];
     await this.#parts.logs.remove(path, written, () => draft?.unlink(work) ?? work());
     this.#uploads.delete(path);
+    this.questions.outdate(path);
     this.#parts.ledger.deleted(path);
     // A repeated open may have made one of the old version meanwhile.
     const late = this.at(path);
@@ -209,8 +222,9 @@ export class Drafts implements DraftOwner {
       await this.remove(path, () => draft.move(parentId, path, renaming));
       this.#named.delete(from);
       this.#uploads.delete(from);
+      this.questions.outdate(from);
       this.#named.set(path, draft);
-      this.onStored(path);
+      this.onStored(draft);
     } finally {
       this.#hold(draft, -1);
     }
@@ -238,6 +252,7 @@ export class Drafts implements DraftOwner {
         );
       }
       for (const path of this.#uploads.keys()) if (isBelow(path)) this.#uploads.delete(path);
+      this.questions.outdate();
     };
     for (const draft of drafts) {
       const inner = work;
@@ -259,20 +274,20 @@ export class Drafts implements DraftOwner {
 
   /** After the unmount: stores what is still due. */
   async settle(): Promise<void> {
-    const closed = [...this.#named.values()].filter((draft) => !draft.hasWriters);
+    const closed = this.#toStore().filter((draft) => !draft.hasWriters);
     await Promise.all(closed.map((draft) => draft.storeUnasked()));
   }
 
   /** The paths of output whose writers have closed it, and that the store lacks. */
   unstored(): string[] {
-    return [...this.#named].flatMap(([path, { isOutput, hasWriters, isIdle }]) =>
+    return this.#toStore().flatMap(({ path, isOutput, hasWriters, isIdle }) =>
       isOutput && !hasWriters && !isIdle ? path : [],
     );
   }
 
   /** The paths of output that is still open, and has changes that the store lacks. */
   unsynced(): string[] {
-    return [...this.#named].flatMap(([path, { isOutput, hasWriters, isUnstored }]) =>
+    return this.#toStore().flatMap(({ path, isOutput, hasWriters, isUnstored }) =>
       isOutput && hasWriters && isUnstored ? path : [],
     );
   }
@@ -287,7 +302,7 @@ export class Drafts implements DraftOwner {
 
   /** Before the daemon stops. */
   async storeOutput(): Promise<void> {
-    const output = [...this.#named.values()].filter((draft) => draft.isOutput);
+    const output = this.#toStore().filter((draft) => draft.isOutput);
     await Promise.all(output.map((draft) => draft.storeUnasked()));
   }
 
@@ -299,20 +314,18 @@ export class Drafts implements DraftOwner {
     return node?.isDirectory === false ? node : undefined;
   }
 
-  onStored(path: string): void {
-    const draft = this.at(path);
+  onStored(draft: Draft): void {
+    const { path, parentId, content } = draft;
+    const upload: Upload = { atMs: performance.now(), parentId };
     this.#parts.ledger.stored(path);
-    if (draft) {
-      const upload: Upload = { atMs: performance.now(), parentId: draft.parentId };
-      this.#uploads.set(path, upload);
-      this.#times.written(draft.parentId);
-      const { storedLog } = draft.content;
-      if (storedLog) {
-        upload.log = this.nodeOf(draft, storedLog.etag, storedLog.log.sizeBytes);
-        this.#parts.logs.follow(storedLog.log, upload.log);
-        this.#parts.logs.inodes.logged(upload.log.id, draft.inode);
-        this.#times.logged(draft.parentId);
-      }
+    this.#uploads.set(path, upload);
+    this.#times.written(parentId);
+    const { storedLog } = content;
+    if (storedLog) {
+      upload.log = this.nodeOf(draft, storedLog.etag, storedLog.log.sizeBytes);
+      this.#parts.logs.follow(storedLog.log, upload.log);
+      this.#parts.logs.inodes.logged(upload.log.id, draft.inode);
+      this.#times.logged(parentId);
     }
     // The kernel may hold the lock of the directory for a call that waits for this one.
     this.#parts.changes.report(path);
@@ -322,12 +335,21 @@ export class Drafts implements DraftOwner {
     if (this.#held.has(draft.id)) this.#parts.ledger.note(draft);
     const isEnded = this.#held.get(draft.id)?.count === 0 && draft.isIdle;
     const isNamed = !isEnded && !draft.isUnlinked && !draft.isLost;
-    if (!isNamed && this.at(draft.path) === draft) this.#named.delete(draft.path);
+    if (!isNamed && this.at(draft.path) === draft) {
+      this.#named.delete(draft.path);
+      if (isEnded) this.questions.ended(draft.id, draft.path);
+    }
     if (!isEnded) return;
     this.#held.delete(draft.id);
     this.#ended.set(draft.id, draft);
     this.#parts.ledger.end(draft.id);
     void draft.drop();
+  }
+
+  /** Those that the store may still get, with or without their names. */
+  #toStore(): Draft[] {
+    const drafts = [...this.#held.values()].map(({ draft }) => draft);
+    return drafts.filter(({ isUnlinked, isLost }) => !isUnlinked && !isLost);
   }
 
   /** Undefined: the thread gets what the store has. */
@@ -337,7 +359,7 @@ export class Drafts implements DraftOwner {
     return draft && this.#keptFor(threadId, draft);
   }
 
-  /** The idle draft of a path, unless the store has another version. */
+  /** The draft of a path, unless the store has another version. */
   #current(threadId: number, path: string, stored: Node | undefined): Draft | undefined {
     const draft = this.at(path);
     if (!draft) return undefined;

@@ -76,6 +76,10 @@ export class Logs {
     return { ...shown, sizeBytes: log.sizeBytes, mtimeMs: log.mtimeMs, validMs: 0 };
   }
 
+  has(id: number): boolean {
+    return this.#byNode.has(id);
+  }
+
   /** Undefined: the node follows no log. */
   read(id: number, offset: number, length: number): Promise<Buffer> | undefined {
     const log = this.#byNode.get(id);

@@ -246,6 +246,11 @@ export function startWriting(
       return operation?.(request, body);
     };
   }
+  operations[OP.FORGET] = ({ nodeId }) => drafts.questions.forgotten(nodeId);
+  operations[OP.BATCH_FORGET] = (_request, body) => {
+    for (let at = 0; at < body.readUInt32LE(0); at++)
+      drafts.questions.forgotten(readU64(body, 8 + 16 * at));
+  };
   return {
     operations,
     overlay: folder,

@@ -91,8 +91,10 @@ export class WrittenFolder implements Overlay {
     const known = await this.#ownRenames.lookup(request.pid, { parentId: parent.id, path });
     if (known) return { own: known === 'missing' ? undefined : this.attributesOf(known) };
     const askedAtMs = performance.now();
-    const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
+    const mayBeNew = !this.#drafts.hasStored(path);
+    const found = await this.#find(request, parent, name, mayBeNew);
     if (found instanceof Draft) return { own: found };
+    if (mayBeNew) this.#busy.lookedUp(parent, path, !found, askedAtMs);
     const own = this.#directories.get(path);
     if (found && (found.node.isDirectory || !own || !(await this.#isForRmdir(request, path)))) {
       this.#giveWay(found.node, askedAtMs);
@@ -106,6 +108,10 @@ export class WrittenFolder implements Overlay {
     return node.isDirectory ? this.#times.known(node) : this.#parts.logs.attributesOf(node);
   }
 
+  hasBytesOf({ id }: Node): boolean {
+    return this.#parts.logs.has(id);
+  }
+
   hasOwn({ path }: Node): boolean {
     return this.#drafts.at(path) !== undefined || this.#drafts.hasStored(path);
   }
@@ -114,7 +120,7 @@ export class WrittenFolder implements Overlay {
     const { table } = this.#parts;
     for (const { node } of entries) this.#giveWay(node, stamp.atMs);
     // A listing goes on behind the id of a node, so such a name needs one. The kernel never gets it.
-    const files = [...this.#drafts.pathsIn(directory, stamp.atMs)].map((path) =>
+    const files = [...this.#drafts.pathsIn(directory, stamp.atMs, entries)].map((path) =>
       table.intern(nameFacts({ parentId: directory.id, path })),
     );
     table.flush();
@@ -212,6 +218,8 @@ export class WrittenFolder implements Overlay {
       this.#directories.delete(node.path);
       this.#removed.set(node.path, true);
       table.setKept(node, false);
+      // The kernel lets nothing be created in it any more, and has it for as long as a file in it is open.
+      table.retire(node.id);
       this.#keep(parent, request.pid);
     });
   }
@@ -312,6 +320,7 @@ export class WrittenFolder implements Overlay {
         if (path === to.path) table.setKept(node, false);
         else moved.push(node.id);
       }
+      if (replaced) table.retire(replaced.id);
       for (const id of moved) this.#keep(table.get(id));
       this.#removed.delete(to.path);
       this.#removed.set(source.path, true);

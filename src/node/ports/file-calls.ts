@@ -30,6 +30,7 @@ type CallOf<Name extends keyof MainThreadFiles> = CallName<
 const LIST: CallName<FilesRequest, string> = 'list';
 const BROWSE: CallName<LevelRequest, string> = 'browse';
 const FIND: CallOf<'find'> = 'find';
+const READ_LATEST: CallOf<'readLatest'> = 'read-latest';
 const SKIPS_CACHES: CallOf<'skipsCaches'> = 'skips-caches';
 const ATTRIBUTES: CallOf<'attributesAtStore'> = 'attributes';
 const PART: CallOf<'partAtStore'> = 'part';
@@ -48,7 +49,7 @@ interface CalledFiles extends NameSource, MainThreadFiles {
 export function fileHandlers(
   files: NameSource &
     StoreFacts &
-    Pick<FileReader, 'find' | 'findAgain' | 'findOpened' | 'skipsCaches'>,
+    Pick<FileReader, 'find' | 'findAgain' | 'findOpened' | 'readLatest' | 'skipsCaches'>,
   resolveLinks: ResolveLinks,
   { clock, timers }: { readonly clock: Clock; readonly timers: ShortTimers },
 ): (thread: ThreadCalls) => void {
@@ -65,6 +66,10 @@ export function fileHandlers(
       const file = { found, skipsCaches: files.skipsCaches(found) };
       if (needsAttributes !== true || found.attributes) return file;
       return { ...file, atStore: { attributes: await files.attributesAtStore(found) } };
+    });
+    thread.handle(READ_LATEST, async ([path]) => {
+      const whole = await files.readLatest(path);
+      return whole && { ...whole, skipsCaches: true };
     });
     thread.handle(SKIPS_CACHES, (input) => files.skipsCaches(...input));
     thread.handle(ATTRIBUTES, (input) => files.attributesAtStore(...input));
@@ -88,6 +93,7 @@ export function calledFiles(main: ThreadCalls): CalledFiles {
       JSON.parse(await main.call(LIST, request).result.catch(hide)) as FilePage,
     browse: (request) => main.call(BROWSE, request).result.catch(hide),
     find: (...input) => main.call(FIND, input, GROUPED).result.catch(hide),
+    readLatest: (...input) => main.call(READ_LATEST, input).result.catch(hide),
     skipsCaches: (...input) => main.call(SKIPS_CACHES, input, GROUPED).result,
     attributesAtStore: (...input) => main.call(ATTRIBUTES, input, GROUPED).result.catch(hide),
     partAtStore: (...input) => main.call(PART, input).result.catch(hide),

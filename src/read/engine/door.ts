@@ -82,6 +82,8 @@ export interface FoundForThread {
   readonly skipsCaches: boolean;
   /** Present if the record lacks attributes that are needed: the result of `attributesAtStore`. */
   readonly atStore?: { readonly attributes: ObjectAttributes | undefined };
+  /** All bytes of that version, if the store has sent them with it. */
+  readonly bytes?: Uint8Array;
 }
 
 /** What a serving thread asks of the main thread. No rights are applied there. */
@@ -93,6 +95,8 @@ export interface MainThreadFiles extends StoreFacts {
     lookupBy?: LookupBy,
     needsAttributes?: boolean,
   ): Promise<FoundForThread>;
+  /** As `find` with the bytes, for a small file of a live store. Undefined: the store cannot do that. */
+  readLatest(path: string): Promise<FoundForThread | undefined>;
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches(file: FileRecord): Promise<boolean>;
   readonly resolveLinks: ResolveLinks;

@@ -3,6 +3,8 @@
  * threads and the routes, and reads the few that the peer needs for itself.
  */
 import { ownersOfCopies } from '../../base/model/copies.ts';
+import { withTimeout } from '../../base/clock.ts';
+import { SMALL_FILE_MAX_BYTES } from '../../base/model/small-file.ts';
 import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { toWireError, type WireError } from '../../base/errors.ts';
 import type { OpenedVersion } from '../../base/http/opened-version.ts';
@@ -158,6 +160,19 @@ export class FileReader extends FileFinder implements FileService {
 
   findOpened(path: string, opened: OpenedVersion): Promise<MarkedFile> {
     return findOpened(this, this.#options, path, opened);
+  }
+
+  /** The version that a live store has now, with its bytes. Undefined: it is not small. @throws as `find` */
+  async readLatest(path: string): Promise<{ found: MarkedFile; bytes: Uint8Array } | undefined> {
+    const { renames, stores, clock, statTimeoutMs } = this.#options;
+    const read = () =>
+      withTimeout(clock, statTimeoutMs, async (signal) =>
+        stores.storeOf(path).readLatest?.(path, SMALL_FILE_MAX_BYTES, signal),
+      );
+    const whole = await renames.find(path, read);
+    if (!whole) return undefined;
+    this.#options.onPassedThrough(whole.bytes.length);
+    return { found: { ...this.store.fileOf(whole.object), isLive: true }, bytes: whole.bytes };
   }
 
   protected onKept(found: MarkedFile): void {

@@ -6,6 +6,9 @@
  * - Where none of that works, the main thread finds the record: it may ask every peer and the under store.
  * - Bytes that neither this cache nor the chosen owner gives at once come by `range-reader.ts`.
  *
+ * A small file of a live store may be replaced faster than it can be looked up and then read. After one such loss,
+ * the store is asked for the version and its bytes in one request.
+ *
  * Rights are checked here for all doors.
  *
  * A route of the main thread finds the file for an id of Alluxio without a path, and for the hub. It
@@ -54,6 +57,8 @@ import {
   type ServedFile,
   type Within,
 } from './served-file.ts';
+import { RESULTS } from './sources/source-ways.ts';
+import { SMALL_FILE_MAX_BYTES } from '../../base/model/small-file.ts';
 import { storePlanOf } from './store-plan.ts';
 import { afterRenames } from '../../base/http/renaming.ts';
 import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
@@ -69,6 +74,13 @@ export interface ThreadFilesOptions extends FirstTryOptions {
   readonly waits: WaitMeter;
   readonly ranges: Pick<RangeReader, 'open' | 'lostByteIn'>;
   readonly reads: Pick<OpenReads, 'begin'>;
+}
+
+/** What the attempts at one request have in common. */
+interface Attempts {
+  count: number;
+  /** The version that the main thread has found last. */
+  found?: MarkedFile;
 }
 
 type DeferredPlan = () => Promise<StreamedPlan>;
@@ -108,7 +120,7 @@ export class ThreadFiles {
   }
 
   read(request: FileRequest): Planned & FileRead {
-    let attemptCount = 0;
+    const attempts: Attempts = { count: 0 };
     const deferred: DeferredPlan[] = [];
     const { path, range, isHead } = request;
     const wait = this.#options.waits.begin('read', path);
@@ -120,11 +132,10 @@ export class ThreadFiles {
         const later = deferred.pop();
         if (later) return later();
         const isLast =
-          !failure || !takesOtherVersion(failure) || attemptCount === ATTEMPT_MAX_COUNT;
-        const given = attemptCount++ === 0 ? request.given : undefined;
+          !failure || !takesOtherVersion(failure) || attempts.count === ATTEMPT_MAX_COUNT;
         return (
           request.found &&
-          this.#withMainThread(request, request.found, given, isLast ? failure : undefined)
+          this.#withMainThread(request, request.found, attempts, isLast ? failure : undefined)
         );
       },
       onDone: () => request.onDone?.(),
@@ -166,19 +177,21 @@ export class ThreadFiles {
   async #withMainThread(
     request: FileRequest,
     door: FoundResponder,
-    given: MarkedFile | undefined,
+    attempts: Attempts,
     failure: RingloadError | undefined,
   ): Promise<StreamedPlan> {
     const { main, ranges, waits } = this.#options;
     const { path } = request;
     if (failure) waits.fail(path, withoutInternals(failure));
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
-    const find = () => findFor(request, main);
+    const given = attempts.count++ === 0 ? request.given : undefined;
+    const find = () => findFor(request, main, attempts.found);
     let isUnsure = false;
     try {
-      const { found, skipsCaches, atStore }: FoundForThread = given
+      const { found, skipsCaches, atStore, bytes }: FoundForThread = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
         : await (request.awaitsRenames === true ? afterRenames(find) : find());
+      attempts.found = found;
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       isUnsure = found.isUnsure === true;
       const store: StoreFacts = atStore
@@ -191,6 +204,11 @@ export class ThreadFiles {
       const { range } = response;
       if (response.status === 304) this.tally.confirm(request.principal.name, path);
       if (!range || range.length === 0) return plannedHead(response);
+      if (bytes) {
+        this.tally.count(request.principal.name, path, RESULTS.ufs, range.length);
+        const part = bytes.subarray(range.offset, range.offset + range.length);
+        return plannedHead({ ...response, bytes: part });
+      }
       const sources = this.#sources[skipsCaches ? 'none' : 'local'];
       const body = new FileBody({ record: found }, range, request, sources);
       if (ranges.lostByteIn(found, range) === undefined) body.first = body.next(0);
@@ -266,20 +284,19 @@ function marked(response: FileResponse, isUnsure: boolean): FileResponse {
   return isUnsure ? { ...response, headers: [...response.headers, UNSURE_FIELD] } : response;
 }
 
-/** @throws forbidden, and as `find` does */
+/** @param lost the version that an earlier attempt could not read @throws forbidden, and as `find` does */
 async function findFor(
   { principal, path, opened, lookupBy, needsAttributes }: FileRequest,
   main: MainThreadFiles,
+  lost: MarkedFile | undefined,
 ): ReturnType<MainThreadFiles['find']> {
   requireUse(principal, path);
   const links = new LinkRights(principal, main.resolveLinks);
   // Nobody knows where symbolic links led a version that was replaced.
-  const finding = main.find(
-    path,
-    links.concern(path) ? undefined : opened,
-    lookupBy,
-    needsAttributes,
-  );
+  const find = () =>
+    main.find(path, links.concern(path) ? undefined : opened, lookupBy, needsAttributes);
+  const wantsLatest = lost?.isLive && lost.sizeBytes <= SMALL_FILE_MAX_BYTES && !opened;
+  const finding = wantsLatest ? main.readLatest(path).then((whole) => whole ?? find()) : find();
   await links.found(path, async () => (await finding).found);
   return finding;
 }

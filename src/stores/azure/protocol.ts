@@ -89,6 +89,11 @@ export class BlobProtocol implements StoreProtocol {
     return { method, origin: this.origins[0], target, headers: all };
   }
 
+  readonly latest = {
+    request: (path: string): StoreRequest => this.to(path, 'GET'),
+    versionIn: (headers: Headers, path: string): string => versionOf(headers['etag'], path),
+  };
+
   request(range: RangeRequest, from: number): StoreRequest {
     const headers = { 'if-match': etagOf(range.version), ...rangeHeader(range, from) };
     return this.to(

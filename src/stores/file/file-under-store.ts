@@ -24,6 +24,7 @@ import type {
   ListRequest,
   UfsObject,
   UnderStore,
+  WholeObject,
   UnlistedPath,
 } from '../under-store.ts';
 import { checkMount } from '../mount-table.ts';
@@ -132,6 +133,28 @@ export class FileUnderStore implements UnderStore {
       const { object } = await this.#inspect(path, scope);
       const [agreed = object] = await scope.race(this.#versions.agreed([object]));
       return agreed;
+    });
+  }
+
+  readLatest(
+    path: string,
+    maxBytes: number,
+    signal: AbortSignal,
+  ): Promise<WholeObject | undefined> {
+    return this.#request(`read ${path}`, signal, async (scope) => {
+      const { file, stats, place } = await this.#open(path, scope);
+      try {
+        const opened = describe(path, stats, this.#folder.pathOf(place));
+        if (opened.sizeBytes > maxBytes) return undefined;
+        const bytes = Buffer.alloc(opened.sizeBytes);
+        const count = bytes.length > 0 ? await scope.race(file.readMany([bytes], 0)) : 0;
+        const after = describe(path, await scope.race(file.stat()), this.#folder.pathOf(place));
+        if (count < bytes.length || after.version !== opened.version) return undefined;
+        const [object = opened] = await scope.race(this.#versions.agreed([opened]));
+        return { object, bytes };
+      } finally {
+        release(file);
+      }
     });
   }
 

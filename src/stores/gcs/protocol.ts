@@ -129,6 +129,12 @@ export class GcsProtocol implements StoreProtocol {
   }
 
   /** Without `Accept-Encoding`, an object that is stored with gzip comes unpacked and whole. */
+  readonly latest = {
+    request: (path: string): StoreRequest => this.xml(path, '', { 'accept-encoding': 'gzip' }),
+    versionIn: (headers: ResponseHead['headers']): string =>
+      versionOf(headers['x-goog-generation'] ?? ''),
+  };
+
   request(range: RangeRequest, from: number): StoreRequest {
     const generation = lacksOldVersions(range, this.#mount) ? '' : generationOf(range.version);
     const headers = { 'accept-encoding': 'gzip', ...rangeHeader(range, from) };

@@ -17,12 +17,13 @@ import {
   type RangeMover,
   type RangeRequest,
 } from '../range-reads.ts';
-import type { ListPage, ListRequest, UfsObject, UnderStore } from '../under-store.ts';
+import type { ListPage, ListRequest, UfsObject, UnderStore, WholeObject } from '../under-store.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { isCured, type Failure } from '../retry.ts';
 import { inDoubt, isRefusal, isUnable, leftUntouched } from '../write-outcome.ts';
 import { badResponse, MalformedDocument } from './failures.ts';
 import { LaneReads } from './requests/lane-reads.ts';
+import { readLatest } from './requests/latest-reads.ts';
 import { checkEncoding, encodingIn } from './protocol.ts';
 import { isWhole, type Headers, type StoreProtocol, type StoreRequest } from './protocol.ts';
 import { Spools } from './requests/spools.ts';
@@ -121,6 +122,17 @@ export abstract class HttpStore implements UnderStore {
 
   abstract list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   abstract stat(path: string, signal: AbortSignal): Promise<UfsObject>;
+
+  readLatest(
+    path: string,
+    maxBytes: number,
+    signal: AbortSignal,
+  ): Promise<WholeObject | undefined> {
+    const read = { path, maxBytes, isCompared: this.#isCompared };
+    return this.calls.document(`read ${path}`, signal, (scope) =>
+      readLatest(this.client, read, scope),
+    );
+  }
 
   checksum(
     _object: Pick<UfsObject, 'path' | 'version'>,

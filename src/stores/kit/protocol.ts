@@ -117,6 +117,13 @@ export interface StoreProtocol {
    * @throws ufs_changed, ufs_bad_response
    */
   judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts;
+  /** For a whole object in any version. Absent: the store takes no writes, or has no such request. */
+  readonly latest?: {
+    /** Undefined: not for this object. */
+    request(path: string): StoreRequest | undefined;
+    /** The version that the response has. */
+    versionIn(headers: Headers, path: string): string;
+  };
   /** What {@link judge} is going to name as `sum` of this whole object, if that is known beforehand. */
   sumFor?(range: RangeRequest): SumAlgorithm | undefined;
   /** Otherwise: the algorithm by the header that carries its value. CRC32C needs neither. */

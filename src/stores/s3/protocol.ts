@@ -112,6 +112,14 @@ export class S3Protocol implements StoreProtocol {
     if (asked.wantsChecksum === true) this.#checksumMode.taken(path);
   }
 
+  readonly latest = {
+    request: (path: string): StoreRequest | undefined =>
+      this.#packed.headersFor(path)
+        ? undefined
+        : this.toObject(path, { wantsChecksum: this.#checksums !== 'ignore' }),
+    versionIn: (headers: Headers): string => versionFrom(headers['etag'], mtimeMsIn(headers)),
+  };
+
   request(range: RangeRequest, from: number): StoreRequest {
     const request = this.toObject(range.path, {
       headers: Object.assign(conditionHeader(range.version), rangeHeader(range, from)),

@@ -1,10 +1,20 @@
 /** A live store inside one with `writes=through`: what readers see, and what that costs. */
+import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { forEachAtOnce } from '../../../src/base/limits/work-limit.ts';
 import { untilReadInThreads } from '../../fault/first-reads.ts';
 import { Folder, load, ringload, run } from '../../fuse/folder.ts';
 import { directWeed } from '../../support/direct-store.ts';
-import { cluster, demoSettings, outage, peer, requested, weed, withFuse } from './cluster.ts';
+import {
+  cluster,
+  demoSettings,
+  meddling,
+  outage,
+  peer,
+  requested,
+  weed,
+  withFuse,
+} from './cluster.ts';
 import type { SnapshotStatus } from '../../../src/contract/values.ts';
 
 const MIB = 1024 * 1024;
@@ -91,6 +101,65 @@ withFuse('live: serving threads answer the first read of a versioned path', asyn
     const name = names.pop() ?? t.fail('each first read has needed the main thread');
     t.is(await textAt(`${root}/.snapshot/${id}/${name}`), name);
   });
+});
+
+withFuse('live: a small file can be read however often it is replaced', async (t) => {
+  const [direct, root] = [directWeed(weed), 'live/replaced'];
+  const key = `${root}/latest`;
+  let count = 0;
+  // Each version has another length, and tells it.
+  const replace = () => direct.put(key, `${++count}:`.padEnd(10 + count, '.'));
+  const isWhole = (text: string): boolean => text.length === 10 + Number.parseInt(text);
+  await replace();
+  await using folder = await Folder.mount(peer(), `s3://demo/${root}`);
+  const reading = folder.sh(`exec 3< "$M/latest"; touch "$T/open"
+    until [ -e "$T/replaced" ]; do sleep 0.05; done; cat <&3`);
+  await folder.until('test -e "$T/open"');
+  await replace();
+  await run(['touch', `${folder.scratch}/replaced`]);
+  t.is(await reading, '1:.........');
+  t.deepEqual(await costOf(key, () => folder.sh('stat "$M/latest"')), ['HEAD', 'HEAD']);
+
+  meddling.intercept = ({ method, url }) =>
+    method === 'GET' && url === `/demo/${key}` ? replace().then(() => undefined) : undefined;
+  t.teardown(() => (meddling.intercept = undefined));
+  t.true(isWhole(await folder.sh('cat "$M/latest"')));
+  const response = await atS3(key);
+  const text = await response.text();
+  t.true(isWhole(text), text);
+  t.is(response.headers.get('etag'), `"${hash('md5', text)}"`);
+  await replace();
+  const part = await atS3(key, 1, { headers: { range: 'bytes=0-4' } });
+  t.is(await part.text(), `${count}:`.padEnd(5, '.'));
+});
+
+withFuse('live: an append and a copy by rsync cost few requests', async (t) => {
+  const [direct, root] = [directWeed(weed), 'live/costs'];
+  await direct.put(`${root}/events`, 'head');
+  await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write']);
+  // The first ones show which form of a condition the store takes.
+  const costOfTen = async (body: string): Promise<string[]> => {
+    const loop = (from: number) =>
+      folder.js(`for (let n = ${from}; n < ${from + 10}; n++) { ${body} }`);
+    await loop(0);
+    return costOf(root, () => loop(10));
+  };
+  const appends = await costOfTen('fs.appendFileSync(`${M}/events`, "+")');
+  t.true(appends.length <= 4 * 10 && !appends.includes('GET'), appends.join());
+  const copies = await costOfTen(`const [name, own] = [M + '/' + n, M + '/.' + n + '.ca2V3K'];
+    fs.existsSync(name); fs.existsSync(name); fs.writeFileSync(own, 'x', { flag: 'wx' });
+    fs.lstatSync(own); fs.renameSync(own, name)`);
+  t.true(copies.length <= 12 * 10, copies.join());
+
+  // Two calls of one thread share no answer.
+  const polling = folder.js(`const file = M + '/polled'; fs.writeFileSync(file, 'own');
+    const wait = (name) => { while (!fs.existsSync(T + name)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20); };
+    fs.writeFileSync(T + '/stored', ''); wait('/go'); fs.statSync(file);
+    fs.writeFileSync(T + '/seen', ''); wait('/replaced'); console.log(fs.statSync(file).size)`);
+  await folder.until('test -e "$T/stored" && touch "$T/go" && test -e "$T/seen"');
+  await direct.put(`${root}/polled`, 'theirs');
+  await folder.sh('touch "$T/replaced"');
+  t.is(await polling, '6\n');
 });
 
 withFuse('live: an open file asks the store once, and outlasts an outage', async (t) => {

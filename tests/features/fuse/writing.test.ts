@@ -456,6 +456,42 @@ same(sorted(stored('log').split()), [b'%d-%d' % (rank, line) for rank in range(4
 );
 
 story(
+  'an open file without changes hides nothing that another host has stored',
+  `
+write('a', b'old'); fd = os.open('a', os.O_RDWR); same(read('a'), b'old'); write(N + '/a', b'newer')
+same((read('a'), os.pread(fd, 9, 0)), (b'newer', b'old'))
+os.write(fd, b'O'); fails(errno.ESTALE, os.close, fd); same(stored('a'), b'newer')
+fd = os.open('a', os.O_RDWR); os.write(fd, b'N'); write(N + '/a', b'newest')
+fails(errno.ESTALE, os.fsync, fd); same(read('a'), b'newest'); fails(errno.ESTALE, os.close, fd)
+fd = os.open('a', os.O_RDWR); os.unlink(N + '/a'); same((os.listdir('.'), os.path.exists('a')), ([], False)); os.close(fd)
+fd = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(fd, b'1 '); os.fsync(fd); append(N + '/log', b'2 ')
+same(read('log'), b'1 2 '); os.write(fd, b'3'); os.close(fd); same((stored('log'), read('log')), (b'1 2 3',) * 2)
+def add(db, value): db.execute('insert into t values (?)', (value,)); db.commit()
+older = sqlite3.connect('db'); older.execute('create table t (v)'); add(older, 1)
+newer = sqlite3.connect(N + '/db'); add(newer, 2); newer.close()
+try: add(older, 0); raise AssertionError('the older connection has written')
+except sqlite3.OperationalError: older.close()
+for host, value in (M, 3), (N, 4): db = sqlite3.connect(host + '/db'); add(db, value); db.close()
+same(sqlite3.connect('db').execute('select v from t').fetchall(), [(1,), (2,), (3,), (4,)])
+`,
+);
+
+story(
+  'of two hosts that create a file with O_EXCL, one gets an error',
+  `
+for count, (flags, data) in enumerate([(0, b''), (os.O_TRUNC, b''), (os.O_APPEND, b''), (os.O_APPEND, b'pid')]):
+    name = f'lock-{count}'
+    first, second = (os.open(f'{host}/{name}', os.O_WRONLY | os.O_CREAT | os.O_EXCL | flags) for host in (M, N))
+    if flags == os.O_TRUNC: os.ftruncate(second, 0)
+    for fd in first, second: os.write(fd, data)
+    os.close(first); fails(errno.ESTALE, os.fsync, second); same(stored(name), data)
+    os.unlink(name); fails(errno.ESTALE, os.close, second); same(stored(name), None)
+first, second = (os.open(f'{host}/touched', os.O_WRONLY | os.O_CREAT) for host in (M, N))
+os.close(first); os.close(second)
+`,
+);
+
+story(
   'a directory that one host has made is there for the others',
   `
 assert not os.path.exists(N + '/step'); os.makedirs('step/empty')
@@ -480,7 +516,7 @@ same(sorted(listed + [entry.name for entry in listing]), sorted(names + ['0000-o
 story(
   'a removed directory leaves the store, and can be made again',
   `
-os.makedirs('d/e'); write('d/e/f', b'x'); shutil.rmtree('d'); same((os.listdir(S), os.listdir('.')), ([], []))
+os.makedirs('d/e'); write('d/e/f', b'x'); held = open('d/e/f'); shutil.rmtree('d'); same((os.listdir(S), os.listdir('.')), ([], []))
 os.mkdir('d'); write('d/f', b'x'); shutil.move('d', 'moved'); same((os.listdir(S), os.listdir('.')), (['moved'],) * 2)
 `,
 );

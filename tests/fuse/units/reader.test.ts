@@ -21,6 +21,7 @@ const ALONE = {
   local: { respond: () => Promise.resolve(false), isNear: () => false, readAhead: () => undefined },
   grants: { add: () => undefined, filled: () => undefined, withdraw: () => undefined },
   lending: { noteRead: () => undefined },
+  opened: { bytesOf: () => undefined },
   names: { missed: () => undefined, mayFill: () => false },
 };
 const TIMEOUT_MS = 60_000;

@@ -26,6 +26,7 @@ const unused = (): never => {
 const MAIN = {
   find: unused,
   skipsCaches: unused,
+  readLatest: unused,
   attributesAtStore: unused,
   partAtStore: unused,
   resolveLinks: unused,

@@ -13,7 +13,7 @@
 import { randomUUID } from 'node:crypto';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { retried } from '../../../client/retried.ts';
-import { entityTagOf } from '../../../contract/conditions.ts';
+import { entityTagOf, versionOfTag } from '../../../contract/conditions.ts';
 import { ERRNO, Refusal } from '../../kernel/channel.ts';
 import type { Node } from '../../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
@@ -60,7 +60,7 @@ export class FileRenames {
       if (etag === undefined) throw new Refusal(ERRNO.EXDEV);
       uploads.forgetWritten(source.path);
       // Its readers go on in the copy.
-      const version = etag.replace(/^"(.*)"$/, '$1');
+      const version = versionOfTag(etag);
       table.move([{ ...source, parentId: to.parentId, path: to.path, version, replicaCount: 0 }]);
       if (settings.write?.keepsWritten === true) uploads.loads.stored(to.path);
       return etag;
