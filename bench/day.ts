@@ -24,7 +24,6 @@ const DEADLINE_MS = 6 * 3_600_000;
 const READ_TIMEOUT_MS = 30_000;
 const FILES_OF_DIRECTORY: Readonly<Record<string, number>> = { nested: 1280, flat: Infinity };
 const AGES = ['new', 'aged'] as const;
-const WRITTEN_COUNT = 100;
 const COLUMNS = [
   ['s', 1],
   ['CPU s', 1],
@@ -151,7 +150,7 @@ async function* costsOf({
   await using cluster = await startCluster({
     program,
     peers: 3,
-    mounts: [`${store.mount},writes=through`, others.mount],
+    mounts: [store.mount, others.mount],
     cacheCapacity: `${Math.ceil(1 + (count * replicas * (day.sizeBytes + 4096)) / 2 ** 31)}GiB`,
   });
   const [first, , last] = cluster.peers as [Peer, Peer, Peer];
@@ -182,18 +181,9 @@ async function* costsOf({
     await peer.start();
     await peer.waitReady(DEADLINE_MS);
   };
-  const writeAndFillLog = async (): Promise<void> => {
-    if (age !== 'aged') return;
-    await fewAtOnce(WRITTEN_COUNT, 8, (at) => {
-      const file = store.pathOf(Math.floor(((at + 0.5) * count) / WRITTEN_COUNT));
-      const body = Buffer.alloc(day.sizeBytes);
-      return ask(`${url}/v1/writes?path=${file}`, { method: 'PUT', body });
-    });
-    await fillLog(first);
-  };
 
   if (age === 'aged') await fillLists(first);
-  await writeAndFillLog();
+  if (age === 'aged') await fillLog(first);
   // Otherwise only the aged peers would have compiled the code of loads.
   if (age) for (const peer of cluster.peers) await restart(peer);
   await untilAtRest(pids());
@@ -210,7 +200,7 @@ async function* costsOf({
   yield measure('first snapshot', () => load(true));
   store.changeTen();
   yield measure('the next, 10 files changed', () => load(true));
-  await writeAndFillLog();
+  if (age === 'aged') await fillLog(first);
   await untilAtRest(pids());
   yield measure('a rollback', () => api.json('POST', '/v1/snapshots/rollback', { path }));
   yield measure('3,000 reads, half of absent files', () =>

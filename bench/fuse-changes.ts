@@ -5,12 +5,11 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { ask } from './support/ask.ts';
 import type { Exceptions } from './support/conditions.ts';
-import { freeOn, loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
+import { freeOn, loadOn, mountFolder, startCluster } from './support/peers.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 
-export const question = 'How soon does a load, a write or a free show in a mount?';
+export const question = 'How soon does a load or a free show in a mount?';
 
 export const exceptions: Exceptions = {
   directory: 'After a free, the time includes reading a few bytes from it.',
@@ -38,7 +37,7 @@ export async function run(args: readonly string[]): Promise<void> {
     await writeFile(join(disk.path, 'data', String(count)), 'other');
   }
   const path = `file://${disk.path}/data`;
-  const mounts = [`file://${disk.path},writes=through,bucket=disk`];
+  const mounts = [`file://${disk.path}`];
   await using cluster = await startCluster({ peers: 3, mounts });
   const [own, other] = cluster.peers;
   if (!own || !other) throw new Error('two peers are needed');
@@ -47,7 +46,6 @@ export async function run(args: readonly string[]): Promise<void> {
   const changes: Record<string, (text: string) => Promise<unknown>> = {
     load: (text) => store(text).then(() => loadOn(other, { path })),
     free: (text) => store(text).then(() => freeOn(other, path)),
-    write: (body) => ask(`${s3UrlOf(other)}/disk/data/watched`, { method: 'PUT', body }),
   };
   const words = ['--input-type=module', '-e', WATCHER, join(folder.path, 'watched')];
   const watcher = spawn(process.execPath, words, { stdio: ['pipe', 'pipe', 'inherit'] });

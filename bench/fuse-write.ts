@@ -52,9 +52,7 @@ export async function run(args: readonly string[]): Promise<void> {
     const endpoint = urlOf(`127.0.0.1:${Number(String(await once(store.stdout, 'data')))}`);
     await using cluster = await startCluster({
       peers: 1,
-      mounts: [
-        `s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`,
-      ],
+      mounts: [`s3://bench,endpoint=${endpoint},region=local,writes=live,credentials=env:ID:KEY`],
       env: { ID: 'id', KEY: 'key' },
     });
     const peer = cluster.peers[0]!;

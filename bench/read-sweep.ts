@@ -125,7 +125,7 @@ async function measureSet(
     const peer = new Peer({
       ...{ index: 0, program: build.program, dataDir, join: [] },
       ...{ restPort: await freePort(), dataPort: await freePort(), s3Port: await freePort() },
-      mounts: [origin.mount, `file://${other},writes=through`],
+      mounts: [origin.mount, `file://${other},writes=live`],
       args: ['--cache-dir', `${join(dataDir, 'cache')}=${capacityBytes}`, '--log-level', 'warn'],
       env: {
         ...peerEnv(),

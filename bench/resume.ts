@@ -10,9 +10,9 @@ import { loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 
 export const question =
-  'What does it cost to resume a checkpoint with writes=live, beside writes=through?';
+  'What does it cost to resume a checkpoint in a live store, beside a read-only one?';
 
-const MODES = ['through', 'live'] as const;
+const MODES = ['refused', 'live'] as const;
 const OPTIONS = {
   files: { type: 'string', default: '1000' },
   kib: { type: 'string', default: '256' },
@@ -72,7 +72,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const resume = async (mode: string, way: 'mount' | 'S3 port'): Promise<Figure[]> => {
     await using folder =
       way === 'mount'
-        ? await mountFolder(peer, `s3://demo/${mode}`, ['--write'])
+        ? await mountFolder(peer, `s3://demo/${mode}`, mode === 'live' ? ['--write'] : [])
         : await Folder.create();
     const place = way === 'mount' ? '"$M/step"' : `${mode}/step ${s3UrlOf(peer)}`;
     requests.length = 0;

@@ -105,7 +105,7 @@ const WINGS = {
   load: ['*', 'fill', 'job'],
   read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
   repair: ['*', 'verify', 'spares', 'snapshots'],
-  write: ['changes', '*', 'hidden', 'renames'],
+  write: ['changes', '*', 'renames'],
   http: ['s3', '*'],
   admin: ['*', 'config', 'obs', 'mounts', 'doctor', 'services'],
   cli: ['sample', '*'],

@@ -35,7 +35,7 @@ export async function startOthers(): Promise<AsyncDisposable & { readonly mount:
     },
   });
   return {
-    mount: `${store.mount},writes=through`,
+    mount: `${store.mount},writes=live`,
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
 }

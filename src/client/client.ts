@@ -65,8 +65,6 @@ export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: 
 
 export type EventFilter = Omit<Routes['GET /v1/events']['input'], 'after'>;
 
-type OwnHeaders = Readonly<Record<string, string>>;
-
 /** Long enough for an attempt of 10 s, also where other peers could be asked. */
 const DOCTOR_TIMEOUT_MS = 30_000;
 
@@ -93,8 +91,8 @@ export class RingloadClient implements AsyncDisposable {
   readonly renames = {
     ready: (input: Routes['GET /v1/writes/rename']['input'] = {}) =>
       this.#value(call('GET /v1/writes/rename', files.written, input)),
-    ask: (input: Routes['POST /v1/writes/rename']['input'], headers: OwnHeaders = {}) =>
-      this.#value({ ...call('POST /v1/writes/rename', files.renamed, input), headers }),
+    ask: (input: Routes['POST /v1/writes/rename']['input']) =>
+      this.#value(call('POST /v1/writes/rename', files.renamed, input)),
   };
   readonly readers = {
     view: () => this.#value(call('GET /v1/readers', readers.readers, {}), { isQuiet: true }),
@@ -127,9 +125,8 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** @throws the refusal that a write of this path would get */
-  async checkWrite(path: string, headers: OwnHeaders = {}): Promise<void> {
-    const request = { ...call('GET /v1/writes', files.written, { path }), headers };
-    await this.#value(request);
+  async checkWrite(path: string): Promise<void> {
+    await this.#value(call('GET /v1/writes', files.written, { path }));
   }
 
   /** For FUSE mounts. */
@@ -388,9 +385,9 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Opens the stream of `FileChanges` of a directory at the best peer. */
-  async openChanges(path: string, headers: OwnHeaders = {}): Promise<PeerReply> {
+  async openChanges(path: string): Promise<PeerReply> {
     const request = call('GET /v1/files/changes', {}, { path: `${path}/` });
-    return this.#caller.openBody({ ...request, headers });
+    return this.#caller.openBody(request);
   }
 
   /** Lets reads leave the peers that hang. */

@@ -340,12 +340,12 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
 
 /**
  * `final`: the same request fails until a setting was changed. `isDirectory`: the name of a missing file is
- * known to be that of a directory, or known not to be. `isHidden`: the change would destroy a hidden version.
+ * known to be that of a directory, or known not to be.
  * `isRenaming`: the request waits for a rename that makes progress.
  */
 function flagsIn(details: unknown): ErrorDetails {
   if (typeof details !== 'object' || details === null) return {};
-  const names = ['final', 'isDirectory', 'isHidden', 'isRenaming'].filter(
+  const names = ['final', 'isDirectory', 'isRenaming'].filter(
     (name) => Reflect.get(details, name) === true,
   );
   const isNoDirectory = Reflect.get(details, 'isDirectory') === false;

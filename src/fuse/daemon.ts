@@ -1,9 +1,7 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
-import { randomUUID } from 'node:crypto';
 import { usableCpuCount } from '../base/limits/process-limits.ts';
 import { MountWaits } from './reading/mount-waits.ts';
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
-import { isHiddenRefusal } from '../base/http/mount-reads.ts';
 import { RingloadClient } from '../client/client.ts';
 import { followAccess } from './access.ts';
 import { Followers } from './appends/followers.ts';
@@ -72,8 +70,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     counters.failedRequests++;
     lastError = { atMs: Date.now(), message: errorText(thrown) };
     const fields = { operation, path: pathOf(table, nodeId), ...errorFields(thrown) };
-    // A message of its own, so that no other failure keeps its remedy out of the log.
-    logger.error(isHiddenRefusal(thrown) ? 'a change is refused' : 'a request has failed', fields);
+    logger.error('a request has failed', fields);
     waits.meter.fail(fields.path ?? settings.path, toRingloadError(thrown));
     const { code } = toRingloadError(thrown);
     // A stream that has begun outlives its token, and the mount would look connected.
@@ -111,7 +108,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     peers: () => peers.status(),
   });
   const shared = {
-    mountId: randomUUID(),
     meter: waits.meter,
     settings,
     kernel,
@@ -219,19 +215,17 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   };
   const parts = { ...shared, peers, tree, changes, followers, reader, opened, pool, status, waits };
   if (settings.write) {
-    const [{ ReadFiles }, { Uploads }, { startWriting }] = await Promise.all([
-      import('./writing/read-files.ts'),
+    const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads.ts'),
       import('./writing/operations.ts'),
     ]);
     const spoolThreads = new SpoolThreads({ maxCount: coreCount, ca: access.ca, logger });
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
-    const readFiles = new ReadFiles({ ...shared, isRestart: restarts > 0 });
-    const uploads = new Uploads({ ...parts, ...access, readFiles });
+    const uploads = new Uploads({ ...parts, ...access });
     const locksFd = order.hasLocks && LOCKS_FD;
     const ledger = new Ledger(order.hasLedger && LEDGER_FD);
     writing = startWriting(
-      { ...parts, peers: local, spool, ledger, uploads, readFiles, device, grants },
+      { ...parts, peers: local, spool, ledger, uploads, device, grants },
       locksFd,
     );
   }

@@ -19,7 +19,6 @@ export function renamerOfHost(
   };
   return {
     ready: async (mayWait) => calls.renameReady.ask(await host(), mayWait ?? true),
-    rename: async (rename, principal, reads) =>
-      calls.rename.ask(await host(), { rename, principal, reads }),
+    rename: async (rename, principal) => calls.rename.ask(await host(), { rename, principal }),
   };
 }

@@ -3,7 +3,6 @@
  * deadline. Peers of the previous release use the same names and payloads, so a row never changes its
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
-import type { MountReads } from '../base/http/mount-reads.ts';
 import type { AuditEntry } from '../base/model/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
@@ -183,10 +182,10 @@ export const PEER_CALLS = {
   appended: call<Append>('changes.appended', APPEND_TELL_MS),
   /** A guest has a member run its renames. */
   renameReady: call<boolean>('rename.ready', 10_000),
-  rename: call<
-    { rename: RenameOrder; principal: string | undefined; reads?: MountReads | undefined },
-    RenameProgress
-  >('rename.run', 10_000),
+  rename: call<{ rename: RenameOrder; principal: string | undefined }, RenameProgress>(
+    'rename.run',
+    10_000,
+  ),
   /** Whether the rename with that number makes progress at its runner. */
   renameAdvances: call<number, boolean>('rename.advances', 2000),
   /** Where the bytes of written files are held for their loads. */
@@ -221,6 +220,8 @@ export const PEER_CALLS = {
   // Mounts
   /** Whether the peer uses the mount of the cluster, or for null has removed it. */
   mountInForce: call<{ path: string; mount: MountRecord | null }, boolean>('mounts.inForce', 2000),
+  /** Why the peer could not use a store that is about to be added. Absent: it could. */
+  mountTrial: call<MountRecord, { readonly reason?: string }>('mounts.trial', 7000),
   /** The sender's endpoint of each mount. */
   mountEndpoints: message<Readonly<Record<string, string>>>('mounts.endpoints'),
   /** For each other endpoint that the sender has met on its links, one peer that uses it. */

@@ -143,14 +143,8 @@ export const ENDPOINT_WITH_PATH = {
 
 export const WRITES = {
   description:
-    'what happens when programs write: refused (the default); through (they write to the store, and readers keep the loaded versions of all other files); or live (they write to the store, and readers always see the store as it is)',
-  values: ['refused', 'through', 'live'],
-} as const satisfies Setting;
-
-export const PROTECT_HIDDEN = {
-  description:
-    'whether peers refuse a delete, a copy or a change through a FUSE mount that would destroy a newer version than readers get. The default is true',
-  isFlag: true,
+    'what happens when programs write: refused (the default), or live (they write to the store, and readers always see the store as it is)',
+  values: ['refused', 'live'],
 } as const satisfies Setting;
 
 export const OLD_VERSIONS = {

@@ -89,13 +89,14 @@ export interface MountSettings {
   readonly credentials?: CredentialSource;
   readonly responseChecksums?: 'verify' | 'thorough' | 'ignore';
   readonly freshness?: string;
-  readonly writes?: 'refused' | 'through' | 'live';
+  /** A stored mount may have a further value: see `retired-settings.ts`. */
+  readonly writes?: 'refused' | 'live';
   readonly bucket?: string;
   readonly [setting: string]: unknown;
 }
 
 export function takesWrites({ writes }: Pick<MountSettings, 'writes'>): boolean {
-  return writes === 'through' || writes === 'live';
+  return writes === 'live';
 }
 
 export interface MountConfig extends MountSettings {

@@ -209,8 +209,6 @@ export interface UnderStore {
   propertiesOf?(path: string, signal: AbortSignal): Promise<DescribedObject>;
   /** True if `list` and `stat` may respond from memory, so that their success shows no health. */
   readonly respondsFromMemory?: boolean;
-  /** By at least so much the store's clock is ahead of this host's, as its last response says. Absent: unknown. */
-  aheadMs?(): number;
   /**
    * Why requests cannot be sent at the moment: the source of credentials has failed, or has yet to respond.
    * For callers whose deadline ends before a call does, and who would otherwise blame the store.
@@ -218,6 +216,8 @@ export interface UnderStore {
   lackOfCredentials?(): RingloadError | undefined;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
+  /** It has no writer because the cluster has it with `writes=through`. */
+  readonly wasThrough?: true;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
   list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   /**

@@ -1,5 +1,5 @@
 /**
- * The one place that decides which version of a file is served. Reads, listings and copies ask it, at members
+ * The one place that decides which version of a file is served. Reads and listings ask it, at members
  * and at guests. Serving threads get only the records for which it says `serve` or `snapshot`.
  * `docs/design/versions.md` shows the rule as a table, and a test checks that the two agree.
  *
@@ -26,8 +26,6 @@ export interface FileFacts {
   readonly record?: 'holds' | 'doubted' | 'changing' | 'corrupt' | undefined;
   /** A snapshot covers the path. `overwritten`: the file was written through a peer since. */
   readonly snapshot?: 'shown' | 'overwritten' | undefined;
-  /** The file is the source of a copy. */
-  readonly isCopied?: boolean;
   /** Present only if a rule or the store's mount sets a freshness. */
   readonly freshness?: Freshness | undefined;
   /** This peer may have missed a write. It is false once the store has failed to respond. */
@@ -53,7 +51,7 @@ export type Decision =
 export function decide(facts: FileFacts): Decision {
   const { record, freshness, away } = facts;
   if (facts.snapshot === 'shown') return 'snapshot';
-  if (facts.isCopied || freshness === 'skip') return 'bypass';
+  if (freshness === 'skip') return 'bypass';
   if (record === 'corrupt') return 'avoid';
   if (record === 'changing') return 'confirm now';
   if (facts.mayLackWrites) return 'try to confirm';

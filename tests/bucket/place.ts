@@ -32,7 +32,7 @@ export class Place {
       throw invalidArgument(`${this.root} is no directory of a check, so nothing is removed`);
     this.scheme = scheme;
     const others = settings.filter((setting) => !setting.startsWith('writes='));
-    this.mount = [this.root, ...others, 'writes=through'].join(',');
+    this.mount = [this.root, ...others, 'writes=live'].join(',');
   }
 
   /** A new place. @param text a prefix, with the settings of its store */

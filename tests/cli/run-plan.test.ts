@@ -56,7 +56,7 @@ test('run: the settings of a bucket hold for all its paths', async (t) => {
   const write = { write: ['s3://b/w'], writeMount: ['/w'] };
   t.deepEqual(await storesOf({ load: ['s3://b/x', `s3://b/y,${one}`, 's3://c'], ...write }), [
     ...[`s3://b/x,${one}`, `s3://b,${one}`, `s3://b/y,${one}`, 's3://c'],
-    `s3://b/w,writes=through,${one}`,
+    `s3://b/w,writes=live,${one}`,
   ]);
   const live = { ...write, write: ['s3://b/w,writes=live'] };
   t.is(
@@ -140,7 +140,7 @@ test('run: --cluster refuses what would change the cluster, or needs a cache of 
     ['--cluster --load s3://b/d --include *.jpg', /only a part/],
     ['--cluster --load s3://b/d --hub', /HF_ENDPOINT/],
     ['--cluster --load s3://b/d,endpoint=http://127.0.0.1:1', /changes no store/],
-    ['--cluster --load s3://b/d --write s3://b/w,writes=through', /changes no store/],
+    ['--cluster --load s3://b/d --write s3://b/w,writes=live', /changes no store/],
     ['--cluster --load s3://b/d,snapshot=', /name a snapshot/],
     ['--cluster --load s3://b/d --keep-written', /needs --write-mount/],
     ['--load s3://b/d --max-wait 1s', /--max-wait needs --cluster/],

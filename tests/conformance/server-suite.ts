@@ -6,7 +6,7 @@ import type { UnderStoreSuite } from './under-store.ts';
 export interface ServerSuite extends Omit<UnderStoreSuite, 'open'> {
   readonly hasTls?: boolean;
   readonly start: () => Promise<StoreServer>;
-  /** The mount takes `writes=through`. */
+  /** The mount takes `writes=live`. */
   readonly writes?: boolean;
   /** Every object has a checksum or hash. */
   readonly hasChecksums?: boolean;

@@ -53,7 +53,7 @@ export function testStore(suite: ServerSuite): void {
   testContract({
     ...suite,
     open,
-    ...(suite.writes && { openForWrites: () => open(',writes=through') }),
+    ...(suite.writes && { openForWrites: () => open(',writes=live') }),
   });
 
   test(`${name}: a whole object is ${suite.hasChecksums ? '' : 'not '}compared with a checksum`, async (t) => {
@@ -110,7 +110,7 @@ export function testStore(suite: ServerSuite): void {
   // The page is sent without TLS.
   if (name === 'file' || suite.hasTls === true) return;
   test(`${name}: a proxy's page with the status 200 is no listing, no file, no absence and no write`, async (t) => {
-    await using fixture = await open(suite.writes === true ? ',writes=through' : '');
+    await using fixture = await open(suite.writes === true ? ',writes=live' : '');
     const { server, store, root } = fixture;
     await fixture.put('file.bin', PAGE.length);
     const object = await store.stat(`${root}/file.bin`, never);

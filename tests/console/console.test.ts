@@ -31,7 +31,7 @@ sharedByTests(
     await mkdir(join(folder.path, 'checkpoints'));
     stage = await Stage.open({
       token: TOKEN,
-      mountsAt: () => [`file://${join(folder.path, 'checkpoints')},writes=through`],
+      mountsAt: () => [`file://${join(folder.path, 'checkpoints')},writes=live`],
       env: {
         RINGLOAD_ACCESS_FILE: file,
         RINGLOAD_PEER_ZONE: 'west',

@@ -43,7 +43,7 @@ withAzurite('azurite: takes a key, a SAS and a token, and refuses wrong ones', a
   await using server = await azurite.use();
   const { root } = server;
   const use = async (env: Record<string, string>): Promise<void> => {
-    await using store = await open(`${server.mount},writes=through`, { ...entra.env, ...env });
+    await using store = await open(`${server.mount},writes=live`, { ...entra.env, ...env });
     const fields = ['a_b', 'a1', 'a-b'].map((name) => [`x-amz-meta-${name}`, 'x  y'] as const);
     await put({ ...server, store }, 'a b+ü', 'bytes', { fields });
     const [object] = await listAll(store, root, 10);

@@ -43,7 +43,9 @@ requires(missing)(
     await using cluster = await Cluster.start({ peers: 1, mounts: [] });
     const env = { ...SUITE_CLIENT, RINGLOAD_PEER: new URL(cluster.peers[0]!.restUrl).host };
     const store = `endpoint=${cluster.peers[0]!.s3Url}`;
-    await runInside(['mount', 'add', 's3://by-hand', store, 'credentials=anonymous'], { env });
+    await runInside(['mount', 'add', 's3://by-hand', store, 'credentials=anonymous', '--force'], {
+      env,
+    });
 
     const file = join(folder.path, 'given.yaml');
     const text = 'rules:\r\n  - { path: s3://by-hand/a, pinned: true }\r\n';

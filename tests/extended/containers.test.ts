@@ -147,7 +147,7 @@ requires(missing ?? NO_NODE)('chart: driver and mounter of the image serve a vol
   t.timeout(120_000);
   const path = `file://${folder!.path}/store`;
   await mkdir(join(folder!.path, 'store'));
-  const mounts = [`${path},writes=through`];
+  const mounts = [`${path},writes=live`];
   await using cluster = await Cluster.start({ peers: 1, mounts });
   await using node = await Kubelet.create();
   const csi = { enabled: true, write: true, kubeletDir: node.dir, readAhead: '1MiB' };

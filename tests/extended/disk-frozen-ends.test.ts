@@ -42,7 +42,7 @@ requires(mountMissing())(
         args: [
           ...[DEFAULT_PROGRAM, 'serve', '--data-dir', folder.path, '--cache-dir', `${cache}=32MiB`],
           ...[`--rest-port=${rest}`, `--data-port=${data}`, `--s3-port=${s3}`],
-          ...['--mount', `${store},writes=through,bucket=data`],
+          ...['--mount', `${store},writes=live,bucket=data`],
         ],
         env: cleanEnvironment({}),
       });

@@ -75,7 +75,7 @@ if (existsSync(PROGRAM)) {
 
   test('fake-gcs-server: put, a condition, copy and delete', async (t) => {
     await using server = await start();
-    await using store = await openGcs(`${server.mount},writes=through`, server.env);
+    await using store = await openGcs(`${server.mount},writes=live`, server.env);
     const writer = store.writer!;
     const [path, copy] = [`${server.root}/a b`, `${server.root}/copy`];
     const attributes = [

@@ -41,7 +41,7 @@ test('appends of two hosts, and renames of equal files, of directories and witho
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: BUCKETS.map(
-      (name) => `s3://${name},endpoint=${server.endpoint},credentials=env:ID:SECRET,writes=through`,
+      (name) => `s3://${name},endpoint=${server.endpoint},credentials=env:ID:SECRET,writes=live`,
     ),
     env: { ID: server.accessKeyId, SECRET: server.secretAccessKey },
   });
@@ -106,7 +106,7 @@ test('a folder writes to a bucket that demands encryption, and its renames keep 
   for (const [Key, size] of Object.entries(sizes)) {
     await s3.putObject({ Bucket, Key, Body: Buffer.alloc(size), ...described, Tagging: 'a=b%20c' });
   }
-  const settings = `writes=through,serverSideEncryption=aws:kms,kmsKeyId=${usual}`;
+  const settings = `writes=live,serverSideEncryption=aws:kms,kmsKeyId=${usual}`;
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [`s3://${Bucket},endpoint=${endpoint},credentials=env:ID:SECRET,${settings}`],

@@ -27,7 +27,7 @@ for (const [program, values] of Object.entries(VALUES)) {
     await using cluster = await Cluster.start({
       peers: 2,
       mounts: [`${s3},endpoint=${bucket.endpoint},credentials=env:ID:SECRET`, file].map(
-        (mount) => `${mount},writes=through`,
+        (mount) => `${mount},writes=live`,
       ),
       env: { ID: bucket.accessKeyId, SECRET: bucket.secretAccessKey },
     });

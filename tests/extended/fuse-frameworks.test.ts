@@ -72,7 +72,7 @@ sharedByTests(
     const root = `s3://${store.bucket}`;
     hubUrl = own(await startHubRelay()).url;
     const mounts = [
-      `${root},endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`,
+      `${root},endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=live`,
       `hf://,endpoint=${hubUrl}`,
     ];
     const env = { ID: store.accessKeyId, SECRET: store.secretAccessKey };

@@ -69,7 +69,7 @@ withGuest('arm64')('guest: arm64 with pages of 16 KiB reads and writes whole fil
   const model = randomBytes(8 * MIB + 1);
   await writeFile(join(store.path, 'model'), model);
   const root = `file://${store.path}`;
-  const mounts = [`${root},writes=through`];
+  const mounts = [`${root},writes=live`];
   await using cluster = await Cluster.start({ peers: 1, mounts });
   const { seen, log } = await runStory('arm64', cluster, root, 'pages');
   const expected = {

@@ -27,7 +27,7 @@ test('minio: removed and renamed directories are gone for the next job, with and
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: buckets.map(
-      (name) => `s3://${name},endpoint=${minio.endpoint},credentials=env:ID:SECRET,writes=through`,
+      (name) => `s3://${name},endpoint=${minio.endpoint},credentials=env:ID:SECRET,writes=live`,
     ),
     env: { ID: minio.accessKeyId, SECRET: minio.secretAccessKey },
   });

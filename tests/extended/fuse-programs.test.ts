@@ -51,14 +51,14 @@ async function compare(t: ExecutionContext, root: string, options: string, keys 
 
 requires(missing)('programs leave the same on file:// as in a local directory', async (t) => {
   await using store = await tempFolder('fuse-programs');
-  await compare(t, `file://${store.path}`, 'writes=through');
+  await compare(t, `file://${store.path}`, 'writes=live');
 });
 
 requires(missing ?? seaweedFsMissing())(
   'programs leave the same on S3 as in a local directory',
   async (t) => {
     await using store = await startSeaweedFs();
-    const options = `endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`;
+    const options = `endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=live`;
     const keys = { ID: store.accessKeyId, SECRET: store.secretAccessKey };
     await compare(t, `s3://${store.bucket}`, options, keys);
   },

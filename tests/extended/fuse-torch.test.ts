@@ -73,7 +73,7 @@ requires(missing ?? seaweedFsMissing())(
     const root = `s3://${store.bucket}`;
     await using cluster = await Cluster.start({
       peers: 2,
-      mounts: [`${root},endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`],
+      mounts: [`${root},endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=live`],
       env: { ID: store.accessKeyId, SECRET: store.secretAccessKey },
     });
     const [first = '', second = ''] = cluster.peers.map(({ restUrl }) => restUrl);

@@ -8,7 +8,6 @@ import type { CommandOf, SubmitResult } from '../../src/cluster/state/commands.t
 import { Bandwidth } from '../../src/load/fill/limits/bandwidth.ts';
 import { PathCare } from '../../src/retention/kept/path-care.ts';
 import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
-import { VersionGuard } from '../../src/write/hidden/version-guard.ts';
 import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
 import { BUCKET, overlaps, type Load, type Run, type Step } from '../sim/model/manual/steps.ts';
@@ -154,16 +153,6 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
     breaks: /^1 /,
     needs: [loadHas('snapshot'), near('change'), loadHas('snapshot'), near('read')],
     plant: plantStaleThreads,
-  },
-  'every delete is admitted': {
-    breaks: /^2 /,
-    needs: [
-      near('load'),
-      near('change'),
-      (step, before) =>
-        step.kind === 'download' && before?.kind === 'change' && before.contents[step.path],
-    ],
-    plant: replaced(VersionGuard.prototype, 'admitDelete', () => () => Promise.resolve(undefined)),
   },
   'every path is whole': {
     breaks: /^[45] /,

@@ -1,5 +1,5 @@
 /**
- * The programs that people move files with, on a directory that has changed since its load. The bucket has no
+ * The programs that people move files with, on a loaded directory of a live store that has changed since. The bucket has no
  * versioning, and each request goes to the next of three peers.
  */
 import { existsSync } from 'node:fs';
@@ -69,9 +69,6 @@ for file in fs.find(k):
   'rsync, to a disk': 'rsync -r --remove-source-files "$M/$KEY/" "$TO"',
 };
 
-/** These clients do not report a delete that fails. */
-const SILENT = /^(?:s5cmd, to a disk|s3fs)/;
-
 let weed: SeaweedFs;
 let store: DirectStore;
 let cluster: Cluster;
@@ -96,7 +93,7 @@ if (missing === undefined) {
     weed = await startSeaweedFs();
     store = directWeed(weed);
     cluster = await Cluster.start({
-      mounts: [`s3://demo,endpoint=${weed.endpoint},credentials=env:ID:SECRET,writes=through`],
+      mounts: [`s3://demo,endpoint=${weed.endpoint},credentials=env:ID:SECRET,writes=live`],
       cacheCapacity: '2GiB',
       env: { ID: weed.accessKeyId, SECRET: weed.secretAccessKey },
     });
@@ -159,27 +156,15 @@ for (const [name, script] of Object.entries(MOVES)) {
   for (const snapshot of [false, true]) {
     const kind = snapshot ? 'a snapshot' : 'a plain load';
 
-    requires(missing)(`${name}: a move of ${kind} loses no newer version`, async (t) => {
+    requires(missing)(`${name}: a move of ${kind} takes the store's versions`, async (t) => {
       const outdated = directoryFor(script, snapshot);
       await outdated.change(LOADED);
       await outdated.load();
       await outdated.change(CHANGES);
       const { code, stderr } = await outdated.move();
-      const places: Record<string, string> = {};
+      t.is(code, 0, stderr);
       for (const [file, text] of Object.entries({ ...LOADED, ...CHANGES }))
-        if (text !== undefined) places[file] = await outdated.placeOf(file, text);
-      t.log(`exit ${code}`, JSON.stringify(places));
-      t.false(Object.values(places).includes('lost'), `${JSON.stringify(places)}\n${stderr}`);
-      if (places['changed'] === 'source' && !SILENT.test(name))
-        t.not(code, 0, 'the program tells of what stays');
-
-      const current = directoryFor(script, snapshot);
-      await current.change(LOADED);
-      await current.load();
-      const moved = await current.move();
-      t.is(moved.code, 0, moved.stderr);
-      for (const [file, text] of Object.entries(LOADED))
-        t.is(await current.placeOf(file, text), 'target', file);
+        if (text !== undefined) t.is(await outdated.placeOf(file, text), 'target', file);
     });
   }
 }

@@ -76,16 +76,14 @@ requires(missing)(
     const mounts = [];
     for (const name of ['files', 'objects']) {
       await mkdir(join(folder.path, name));
-      mounts.push(`file://${join(folder.path, name)},writes=through`);
+      mounts.push(`file://${join(folder.path, name)},writes=live`);
     }
     await using store = await Cluster.start({ peers: 1, mounts });
     t.is(await writeCheckpoints(store, 'files'), 'right');
     // That peer is the S3 store of another one.
     await using cluster = await Cluster.start({
       peers: 1,
-      mounts: [
-        `s3://objects,endpoint=${store.peers[0]?.s3Url},credentials=anonymous,writes=through`,
-      ],
+      mounts: [`s3://objects,endpoint=${store.peers[0]?.s3Url},credentials=anonymous,writes=live`],
     });
     t.is(await writeCheckpoints(cluster, 'objects'), 'right');
   },

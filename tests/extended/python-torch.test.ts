@@ -68,8 +68,8 @@ requires(missing ?? readersMissing ?? seaweedFsMissing())(
     });
     await using cluster = await Cluster.start({
       mounts: [
-        `file://${files},writes=through`,
-        `s3://${store.bucket},endpoint=http://127.0.0.1:${proxy.port},credentials=env:STORE_ID:STORE_SECRET,writes=through`,
+        `file://${files},writes=live`,
+        `s3://${store.bucket},endpoint=http://127.0.0.1:${proxy.port},credentials=env:STORE_ID:STORE_SECRET,writes=live`,
       ],
       env: {
         STORE_ID: store.accessKeyId,

@@ -217,7 +217,7 @@ requires(azuriteMissing())(
     t.is(code, 0, report);
     t.notRegex(report, /does not list/);
 
-    await using opened = await openMount(`${server.mount},writes=through`, server.env);
+    await using opened = await openMount(`${server.mount},writes=live`, server.env);
     const store = opened as unknown as HttpStore;
     const { signal } = new AbortController();
     const root = /^directory: (.*)/m.exec(report)?.[1] ?? '';

@@ -26,7 +26,7 @@ const ids = new Map<Peer, string>();
 sharedByTests(
   async () => {
     folder = await tempFolder('tree');
-    const mounts = [`file://${folder.path},bucket=data,writes=through`];
+    const mounts = [`file://${folder.path},bucket=data,writes=live`];
     cluster = await Cluster.start({
       peers: PEER_COUNT,
       mounts,

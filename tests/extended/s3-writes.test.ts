@@ -19,6 +19,7 @@ import {
 } from '@aws-sdk/client-s3';
 import test from 'ava';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
+import type { SnapshotList } from '../../src/contract/values.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
@@ -44,7 +45,7 @@ if (missing === undefined) {
     cluster = await Cluster.start({
       peers: 3,
       mounts: [
-        `s3://${store.bucket},endpoint=${store.endpoint},credentials=env:STORE_ID:STORE_SECRET,writes=through`,
+        `s3://${store.bucket},endpoint=${store.endpoint},credentials=env:STORE_ID:STORE_SECRET,writes=live`,
       ],
       env: {
         RINGLOAD_S3_ACCESS_KEYS: `${KEY_ID}:${SECRET}`,
@@ -179,7 +180,9 @@ requires(existsSync(AWS_CLI_2) ? missing : 'install-aws-cli.sh')(
     });
     t.teardown(() => direct.destroy());
     await direct.send(new DeleteObjectCommand({ Bucket: store.bucket, Key: 'cli/c/large' }));
-    await aws('s3', 'cp', '--recursive', at('cli/c'), at('cli/d'));
+    const { api } = cluster.peers[0]!;
+    const { snapshots } = await api.json<SnapshotList>('GET', `/v1/snapshots?path=${at('cli/c')}`);
+    await aws('s3', 'cp', '--recursive', snapshots[0]!.path, at('cli/d'));
     for (const [name, bytes] of files) {
       t.is(await sumThrough(client, `cli/b/${name}`), 'NoSuchKey');
       t.deepEqual(new Set(await sumsOf(`cli/d/${name}`)), new Set([sha256(bytes)]));

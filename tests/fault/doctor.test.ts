@@ -148,7 +148,7 @@ test.serial('doctor: nothing is wrong, then a mount without keys is', async (t) 
     [],
   );
   const settings = ['credentials=env:NO_ID:NO_SECRET', `endpoint=${stage.origin.endpoint}`];
-  const add = ['mount', 'add', 's3://origin/lost', ...settings];
+  const add = ['mount', 'add', 's3://origin/lost', ...settings, '--force'];
   t.is((await runInside(add, { env: env() })).exitCode, 0);
   const { exitCode, checks } = await doctor();
   t.is(exitCode, 1);

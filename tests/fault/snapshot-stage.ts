@@ -10,6 +10,8 @@ import type { SnapshotStatus } from '../../src/contract/values.ts';
 
 /** Its keys at the S3 port are relative to the directory. */
 export const BUCKET = 'dir';
+/** The directory that is a live store. All others are read-only. */
+export const OUTPUT = 'output';
 
 export class SnapshotStage implements AsyncDisposable {
   readonly stage: Stage;
@@ -22,10 +24,11 @@ export class SnapshotStage implements AsyncDisposable {
 
   static async open(options: StageOptions = {}): Promise<SnapshotStage> {
     const folder = await tempFolder('snapshots');
-    await mkdir(join(folder.path, BUCKET));
+    await mkdir(join(folder.path, BUCKET, OUTPUT), { recursive: true });
     const mountsAt = (endpoint: string): string[] => [
       ...(options.mountsAt?.(endpoint) ?? []),
-      `file://${folder.path}/${BUCKET},writes=through`,
+      `file://${folder.path}/${BUCKET}`,
+      `file://${folder.path}/${BUCKET}/${OUTPUT},writes=live`,
     ];
     const env = { RINGLOAD_UFS_RETRY_MAX_COUNT: 0, ...options.env };
     return new SnapshotStage(await Stage.open({ ...options, mountsAt, env }), folder);

@@ -7,7 +7,7 @@ import { sendChange } from '../support/living-client.ts';
 export const GONE = 'gone';
 
 export function writableMount(folder: string): string {
-  return `file://${folder},bucket=data,writes=through`;
+  return `file://${folder},bucket=data,writes=live`;
 }
 
 /** @returns the keys of new files that hold `old` */

@@ -106,7 +106,7 @@ for (const [test, title, env, flags] of [
     const root = `file://${store.path}`;
     await using cluster = await Cluster.start({
       peers: 3,
-      mounts: [`${root},writes=through`],
+      mounts: [flags.length > 0 ? `${root},writes=live` : root],
       env,
     });
     await load(cluster, root, 2);

@@ -129,7 +129,7 @@ ava.before(async () => {
     Cluster.start({
       peers: 1,
       mounts: [
-        `file://${folder.path}/store,writes=through`,
+        `file://${folder.path}/store,writes=live`,
         `s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
       ],
       token: OWN.RINGLOAD_TOKEN,

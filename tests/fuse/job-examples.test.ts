@@ -67,7 +67,7 @@ test('job examples: each works twice, and fails with its program', async (t) => 
   await using hub = await TestHub.start();
   const { store, at } = site;
   for (const folder of ['bin', 'out']) await mkdir(at(folder));
-  const mounts = [store.mount, `file://${at('out')},writes=through`];
+  const mounts = [store.mount, `file://${at('out')},writes=live`];
   await using cluster = await Cluster.start({ peers: 2, mounts });
   const { api, restUrl } = cluster.peers[0]!;
   for (const [name, text] of Object.entries(PROGRAMS))

@@ -24,7 +24,7 @@ async function loadedStore(options: Partial<ClusterOptions> = {}, fileBytes = 0)
     await store.put(`1/${100 + 10 * at}u/a/b`, Buffer.from('unread'));
   const cluster = await Cluster.start({
     peers: 1,
-    mounts: [`${store.mount},writes=through`],
+    mounts: [store.mount],
     env: { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
     ...options,
   });
@@ -58,7 +58,6 @@ function epoch(from: number, to: number, until = 'false', skips = 'false'): stri
 
 for (const [test, title, flags, coreCount] of [
   [withFuse, 'that reads', [], 2],
-  [withFuse, 'that writes', ['--write'], 3],
   [further, 'without read-ahead', ['--read-ahead', '0'], 8],
 ] as const) {
   test(`a mount ${title} gives names ahead, without the store, and they follow changes`, async (t) => {
@@ -72,31 +71,24 @@ for (const [test, title, flags, coreCount] of [
     t.is(await folder.js(epoch(1, 250)), '');
     t.is((await folder.status()).counters.aheadNames, 0);
 
-    // A file that is being written keeps its name against the loaded version.
-    const open = `const fd = fs.openSync(M + '/0/0', 'w'); fs.writeSync(fd, 'draft');`;
-    const check = `if (fs.readFileSync(M + '/0/0', 'utf8') !== 'draft') console.log('not the draft');`;
-    const isWriter = flags[0] === '--write';
     const requestCount = store.requestCount!;
     const readsAhead = flags[0] !== '--read-ahead';
     const until = readsAhead
       ? 'counters.reads < next - 100'
       : `counters.aheadNames > ${0.9 * COUNT}`;
     const rest = epoch(250, COUNT, until);
-    t.is(await folder.js(isWriter ? `${open}${rest}${check}` : rest), '');
+    t.is(await folder.js(rest), '');
     const { aheadNames, reads, fetchedBytes, failedRequests } = (await folder.status()).counters;
     t.log({ aheadNames, reads, fetchedBytes, storeRequests: store.requestCount! - requestCount });
     t.true(aheadNames > 0.9 * COUNT);
     t.is(reads < COUNT - 100, readsAhead);
     t.true(fetchedBytes <= COUNT * 'file 1000'.length, 'no file is fetched twice');
-    // This store refuses the upload of the draft.
-    t.is(failedRequests, Number(isWriter), folder.log());
-    t.true(store.requestCount! - requestCount <= (isWriter ? UNREAD_COUNT / 2 : 0));
-    if (!isWriter) {
-      const { requests } = (await folder.status()).counters;
-      await folder.sh(`for at in $(seq 100 10 290); do test -f "$M/1/\${at}u/a/b"; done`);
-      const lookupCount = (await folder.status()).counters.requests - requests;
-      t.true(lookupCount < 2 * UNREAD_COUNT, `${lookupCount} requests for names that were given`);
-    }
+    t.is(failedRequests, 0, folder.log());
+    t.is(store.requestCount, requestCount);
+    const { requests } = (await folder.status()).counters;
+    await folder.sh(`for at in $(seq 100 10 290); do test -f "$M/1/\${at}u/a/b"; done`);
+    const lookupCount = (await folder.status()).counters.requests - requests;
+    t.true(lookupCount < 2 * UNREAD_COUNT, `${lookupCount} requests for names that were given`);
 
     // The offered names are not the listing.
     t.is(await folder.sh('ls "$M/2" | wc -l; cat "$M/2/unloaded"'), `${COUNT / 3 + 1}\nnew`);

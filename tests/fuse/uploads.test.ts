@@ -149,9 +149,9 @@ ava.before(async () => {
   disk = await kept(tempFolder('fuse-s3'));
   await mkdir(join(disk.path, 'bucket'));
   const start = (mount: string) => kept(Cluster.start({ peers: 1, mounts: [mount] }));
-  store = await start(`file://${disk.path}/bucket,writes=through`);
+  store = await start(`file://${disk.path}/bucket,writes=live`);
   const endpoint = `endpoint=${store.peers[0]!.s3Url},region=local,credentials=anonymous`;
-  cluster = await start(`s3://bucket,${endpoint},writes=through`);
+  cluster = await start(`s3://bucket,${endpoint},writes=live`);
   const peer = cluster.peers[0]!.restUrl;
   relays.push(startRelay(peer), startRelay(peer));
   await Promise.all(relays.map((relay) => once(relay, 'listening')));

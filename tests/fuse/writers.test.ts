@@ -39,7 +39,7 @@ sharedByTests(
     await writeFile(accessFile, principals.join(''), { mode: 0o600 });
     cluster = await Cluster.start({
       peers: 1,
-      mounts: [`${rootOf('open')},writes=through`, rootOf('closed')],
+      mounts: [`${rootOf('open')},writes=live`, rootOf('closed')],
       env: { RINGLOAD_ACCESS_FILE: accessFile },
       token: 'token-of-admin',
     });
@@ -165,7 +165,7 @@ function rest(method: string, target: string, token = 'admin', body?: string): P
   return fetch(cluster.peers[0]!.restUrl + target, { method, headers, body: body ?? null });
 }
 
-test('writes need the role, the path and writes=through, and right bytes', async (t) => {
+test('writes need the role, the path and writes=live, and right bytes', async (t) => {
   await using refused = await Folder.create();
   const attempt = async (name: string, token: string, flag = '--write'): Promise<string> =>
     (await refused.tryMount(cluster.peers[0]!.restUrl, rootOf(name), [flag], env(token))).stderr;
@@ -204,7 +204,7 @@ for (const [name, start] of Object.entries({
       await using server = await start();
       await using peers = await Cluster.start({
         peers: 1,
-        mounts: [`${server.mount},writes=through`],
+        mounts: [`${server.mount},writes=live`],
         env: server.env,
       });
       const peer = peers.peers[0]!.restUrl;
@@ -234,7 +234,7 @@ further('without tokens, key pairs of the S3 port keep unsigned writers out', as
   await writeFile(keysFile, 'AKIDEXAMPLE:a-secret-of-this-test-only\n', { mode: 0o600 });
   await using guarded = await Cluster.start({
     peers: 1,
-    mounts: [`${bucket.mount},writes=through`],
+    mounts: [`${bucket.mount},writes=live`],
     env: { RINGLOAD_S3_ACCESS_KEYS_FILE: keysFile },
   });
   const { stderr } = await refused.tryMount(guarded.peers[0]!.restUrl, bucket.root, ['--write']);

@@ -25,6 +25,7 @@ import type { ByteRange } from '../../src/base/http/byte-range.ts';
 import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
 import { catalogFolder } from '../../src/node/data-dir.ts';
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
+import { PUBLISHED } from './publisher.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { FilePlacement } from '../../src/read/engine/door.ts';
 import type { RenameProgress } from '../../src/write/renames/renamer.ts';
@@ -79,7 +80,9 @@ export class ProcessScene implements Scene, AsyncDisposable {
       proxied: true,
       timers,
       cacheCapacity: (index) => `${isReadOnly && index === 0 ? SMALL_CACHE_MIB : 64}MiB`,
-      mounts: [isReadOnly ? store.mount : `${store.mount},writes=through`],
+      mounts: isReadOnly
+        ? [store.mount]
+        : [`${store.mount},writes=live`, `${store.root}/${PUBLISHED}`],
       env: {
         ...store.env,
         ...(isReadOnly && FOR_RELOADS),

@@ -116,7 +116,7 @@ for (const left of ['nothing', 'an empty directory']) {
     await using peer = await startNode({
       dataDir: join(folder.path, 'peer'),
       mount,
-      env: { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=through` },
+      env: { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=live file://${mount}/full` },
     });
     await ready(peer);
     const statusOf = async (key: string, init: RequestInit = {}): Promise<number> =>
@@ -145,14 +145,17 @@ for (const left of ['nothing', 'an empty directory']) {
 
     await rename(`${mount}.away`, mount);
     t.is(await statusOf('uncached'), 200);
-    t.notRegex(await health(), /"reachable":false/);
+    t.like(await list(peer, 'prefix=full/'), { status: 200 });
+    await waitFor(async () => !(await health()).includes('"reachable":false'), {
+      what: 'both stores',
+    });
   });
 }
 
 test('file mount: a wrong checksum of a streamed body is the fault of the client', async (t) => {
   await using folder = await tempFolder('file-mount');
   const mount = join(folder.path, 'data');
-  const env = { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=through` };
+  const env = { RINGLOAD_UFS_MOUNTS: `file://${mount},writes=live` };
   await using peer = await startNode({ dataDir: join(folder.path, 'peer'), mount, env });
   await ready(peer);
   const response = await fetch(`${peer.node.s3Endpoint}/data/a`, {

@@ -110,7 +110,7 @@ test('foreign paths: jobs, events, mounts, health, audit and errors name none', 
 
   const settings = { endpoint: 'http://127.0.0.1:1', credentials: { kind: 'anonymous' } };
   for (const path of ['s3://merger', 's3://b/x'])
-    await ops.json('POST', '/v1/mounts', { path, ...settings });
+    await ops.json('POST', '/v1/mounts?force=true', { path, ...settings });
   await onlyOpsSees('/v1/files?path=s3://b/unmounted');
   const target = '/b/unmounted';
   const { host } = new URL(peer.node.s3Endpoint ?? '');

@@ -51,7 +51,7 @@ sharedByTests(
     await writeFile(file, JSON.stringify(principals), { mode: 0o600 });
     const env = {
       RINGLOAD_ACCESS_FILE: file,
-      RINGLOAD_UFS_MOUNTS: `${root},writes=through`,
+      RINGLOAD_UFS_MOUNTS: `${root},writes=live`,
       RINGLOAD_WORKER_ENABLED: 'true',
       RINGLOAD_WORKER_PORT: '0',
     };

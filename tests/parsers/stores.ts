@@ -21,7 +21,7 @@ import { drawnName, escaped, isCount, JSON_WORDS, type Parser, type Sample } fro
 
 const MOUNT = {
   credentials: { kind: 'anonymous' },
-  writes: 'through',
+  writes: 'live',
   limits: { retryMaxCount: 0 },
 } as const;
 const COMMIT = 'c'.repeat(40);

@@ -28,7 +28,7 @@ test.before(async () => {
   store = await tempFolder('clients');
   cluster = await Cluster.start({
     peers: 2,
-    mounts: [`file://${store.path},writes=through`],
+    mounts: [`file://${store.path},writes=live`],
     cacheCapacity: '128MiB',
     env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
   });

@@ -45,7 +45,7 @@ export const CURRENT: PeerParts = {
 
 const { config } = simConfig(
   { electionTicks: 10 },
-  { index: 0, peer: {}, takesWrites: false, areFetchesFollowed: false },
+  { index: 0, peer: {}, areFetchesFollowed: false },
 );
 /** Peers keep no entries that a snapshot holds: what it lacks is lost when they start again. */
 const CONFIG = { ...config, raft: { ...config.raft, snapshotEveryEntries: 5 } };

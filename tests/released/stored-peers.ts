@@ -260,7 +260,7 @@ async function write(): Promise<Written> {
 
     await using other = await FaultyOrigin.start();
     const mount = { path: MOUNTED, endpoint: other.endpoint, credentials: { kind: 'anonymous' } };
-    const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'through', protectHidden: true };
+    const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'live' };
     await first.api.json('POST', '/v1/mounts', named);
     written[`${MOUNTED}/kept/file`] = sha256Of(other.objects.put('mounted/kept/file', 70_000));
     const kept = await first.api.submit({ path: `${MOUNTED}/kept`, replicas: 2, keep: '30d' });
@@ -290,7 +290,7 @@ async function write(): Promise<Written> {
     await load(first, 'unchanged', 'SUCCEEDED');
     await ends(first, (await first.api.submit({ path: `${ROOT}/unchanged` })).jobId, 'SUCCEEDED');
 
-    for (const name of ['noted', 'unsent', 'unordered']) {
+    for (const name of ['noted', 'unsent']) {
       for (const key of [`mounted/${name}/stays`, `mounted/${name}/goes`]) {
         written[`${ROOT}/${key}`] = sha256Of(other.objects.put(key, 2_000));
       }
@@ -301,10 +301,8 @@ async function write(): Promise<Written> {
       when: ({ method }) => method === 'DELETE',
       action: { kind: 'status', status: 204 },
     });
-    const remove = (Key: string): Promise<unknown> =>
-      withS3(first, notes?.adminKeys, (s3) =>
-        s3.send(new DeleteObjectCommand({ Bucket: MOUNTED_BUCKET, Key })),
-      );
+    const remove = (Key: string, Bucket = MOUNTED_BUCKET): Promise<unknown> =>
+      withS3(first, notes?.adminKeys, (s3) => s3.send(new DeleteObjectCommand({ Bucket, Key })));
     // A peer stores how far it has swept after so many changes.
     const Objects = Array.from({ length: 1000 }, (_, at) => ({ Key: `mounted/many/${at}` }));
     await withS3(first, notes?.adminKeys, (s3) =>
@@ -315,7 +313,6 @@ async function write(): Promise<Written> {
       deadlineMs: DEADLINE_MS,
     });
     await remove('mounted/noted/goes');
-    await writeFile(SETUP_FILE, command(first, 'cluster', 'export'));
 
     // One peer is away, so that its data still has what is let go of: it hears of it when it is back.
     put('freed/file', 20_000);
@@ -328,9 +325,12 @@ async function write(): Promise<Written> {
     await load(first, 'missed', 'SUCCEEDED');
     await free(first, `${ROOT}/freed`);
     await remove('mounted/unsent/goes');
+    // Only a read-only store serves its loaded files while it is away.
+    await first.api.json('PATCH', '/v1/mounts', { path: MOUNTED, writes: 'refused' });
+    await writeFile(SETUP_FILE, command(first, 'cluster', 'export'));
     // Without a quorum only the journal of the writing peer has this one.
     await second.stop();
-    await remove('mounted/unordered/goes');
+    await remove('live/goes', FaultyOrigin.BUCKET);
     await runJob();
     return written;
   } finally {

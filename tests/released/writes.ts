@@ -8,7 +8,7 @@ export const WRITABLE = 'written';
 export const GONE = 0;
 
 export function writableMounts(endpoint: string): string[] {
-  return [`s3://origin/${WRITABLE},endpoint=${endpoint},credentials=anonymous,writes=through`];
+  return [`s3://origin/${WRITABLE},endpoint=${endpoint},credentials=anonymous,writes=live`];
 }
 
 /** The negative status, if the read fails. */

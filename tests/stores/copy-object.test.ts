@@ -15,7 +15,7 @@ import { tempFolder } from '../support/temp-folder.ts';
 const { signal } = new AbortController();
 
 async function openWritable({ mount, env }: Pick<StoreServer, 'mount' | 'env'>) {
-  const store = await openMount(`${mount},writes=through`, { ...env });
+  const store = await openMount(`${mount},writes=live`, { ...env });
   return store as UnderStore & AsyncDisposable & { writer: StoreWriter };
 }
 

@@ -183,7 +183,7 @@ test('kept properties: a restored file does not go back into the archive', async
 });
 
 async function openWritable({ mount, env }: Pick<StoreServer, 'mount' | 'env'>) {
-  return (await openMount(`${mount},writes=through`, { ...env })) as Store & AsyncDisposable;
+  return (await openMount(`${mount},writes=live`, { ...env })) as Store & AsyncDisposable;
 }
 
 test('kept properties: a rename on Azure keeps scope, tier and tags', async (t) => {

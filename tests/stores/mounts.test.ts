@@ -1,4 +1,5 @@
 import test from 'ava';
+import { refusingStore } from '../../src/admin/mounts/live-mounts.ts';
 
 import { RingloadError } from '../../src/base/errors.ts';
 import { readOnly } from '../../src/write/objects/write-rights.ts';
@@ -108,12 +109,14 @@ test('mounts: an address of the hub or of Hadoop leads to the path that works', 
 });
 
 test('mounts: a nested live store is advised only for a kind that has it', (t) => {
+  const only = (path: string) =>
+    new MountTable([{ path, store: refusingStore(() => new Error()) }]);
   for (const path of ['hf://org', 'https://host', 'webhdfs://node']) {
-    t.regex(readOnly(path).message, /is read only\.$/);
+    t.regex(readOnly(only(path), path).message, /is read only\.$/);
   }
   for (const path of ['s3://b', 'file:///d', 'gs://b', 'az://account/data']) {
-    t.true(readOnly(path).message.includes(`mount add ${path}/PREFIX writes=live`));
-    const { message } = readOnly(path, `${path}/out/file`);
+    t.true(readOnly(only(path), path).message.includes(`mount add ${path}/PREFIX writes=live`));
+    const { message } = readOnly(only(path), `${path}/out/file`);
     t.true(message.includes(`mount add ${path}/out writes=live`));
     t.notRegex(message, /mount set/);
   }

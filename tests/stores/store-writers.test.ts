@@ -42,7 +42,7 @@ async function openMemory(): Promise<Fixture> {
 async function openFile(): Promise<Fixture> {
   const folder = await mkdtemp(join(tmpdir(), 'ringload-writers-'));
   const root = `file://${folder}`;
-  const store = new FileUnderStore({ path: root, writes: 'through' }, ufsDependencies());
+  const store = new FileUnderStore({ path: root, writes: 'live' }, ufsDependencies());
   const dispose = async (): Promise<void> => {
     await store.close();
     await rm(folder, { recursive: true });
@@ -55,7 +55,7 @@ async function openS3(): Promise<Fixture> {
   const world = await S3World.open({ writable: true });
   const store = new S3UnderStore(
     {
-      ...{ path: 's3://b', endpoint: world.endpoint, writes: 'through' },
+      ...{ path: 's3://b', endpoint: world.endpoint, writes: 'live' },
       credentials: { kind: 'env', accessKeyIdName: 'ID', secretAccessKeyName: 'SECRET' },
     },
     ufsDependencies({ ID: KEY_ID, SECRET }),

@@ -15,7 +15,7 @@ async function storeWith(t: ExecutionContext, listener: RequestListener) {
   await once(server, 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const store = await openMount(
-    `s3://bucket,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`,
+    `s3://bucket,endpoint=${endpoint},region=local,writes=live,credentials=env:ID:KEY`,
     { ID: 'id', KEY: 'key' },
   );
   t.teardown(() => store.close());

@@ -16,9 +16,3 @@ export const FAKE_WRITES: Writes = {
   abortUpload: () => Promise.resolve(),
   listParts: () => Promise.resolve({ parts: [] }),
 };
-
-/** The services beside the writes, where no version is hidden. */
-export const NOTHING_HIDDEN = {
-  guard: { admitReplace: () => Promise.resolve(undefined) },
-  followers: { add: () => () => undefined },
-};

@@ -44,7 +44,7 @@ export async function startScriptedStore(
       path: 's3://b',
       endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
       region: 'us-east-1',
-      writes: 'through',
+      writes: 'live',
       ...settings,
       credentials: { kind: 'env', accessKeyIdName: 'ID', secretAccessKeyName: 'SECRET' },
       limits: { ...PATIENT_LIMITS, retryMaxCount: 0, ...limits },

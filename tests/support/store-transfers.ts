@@ -55,10 +55,10 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
     timers: 'default',
     cacheCapacity: String(2 ** 28 + 4 * roundCount * objectCount * sizeBytes),
     mounts: [
-      `file://${data},writes=through`,
+      `file://${data},writes=live`,
       `file://${past},freshness=skip`,
       `hf://org/model,endpoint=${hub.url}`,
-      `s3://bucket,endpoint=${bucket.url},region=us-east-1,credentials=anonymous,writes=through`,
+      `s3://bucket,endpoint=${bucket.url},region=us-east-1,credentials=anonymous,writes=live`,
     ],
     ...peerOptions,
   });

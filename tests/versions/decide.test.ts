@@ -6,7 +6,6 @@ import { decide, type FileFacts } from '../../src/versions/decide.ts';
 const VALUES: { readonly [Name in keyof FileFacts]-?: readonly FileFacts[Name][] } = {
   record: [undefined, 'holds', 'doubted', 'changing', 'corrupt'],
   snapshot: [undefined, 'shown', 'overwritten'],
-  isCopied: [false, true],
   freshness: [undefined, 'immutable', 'skip', { revalidateAfterMs: 0 }, { revalidateAfterMs: 9 }],
   mayLackWrites: [false, true],
   away: [undefined, 'unknown', 'other', 'lost'],

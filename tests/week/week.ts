@@ -23,9 +23,9 @@ async function setUp(desk: Desk): Promise<void> {
   await desk.type('ringload cluster status');
   await desk.type(`ringload load ${TRAIN} --snapshot --replicas 2`, 2);
   desk.tell('You add the bucket, at first with a wrong port.');
-  await desk.type(`ringload mount add s3://data endpoint=http://127.0.0.1:${await freePort()}`);
+  await desk.type(`ringload mount add s3://data endpoint=http://127.0.0.1:${await freePort()}`, 1);
+  await desk.type(`ringload mount add s3://data endpoint=${desk.endpoint}`);
   await desk.type('ringload mount list');
-  await desk.type(`ringload mount set s3://data endpoint=${desk.endpoint}`);
   await desk.type('ringload load --help');
 }
 

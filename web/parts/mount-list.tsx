@@ -50,7 +50,7 @@ function MountCard({ mount }: { readonly mount: MountView }): JSX.Element {
           {kindOf(path)?.title}
           {endpoint !== undefined && `, at ${endpoint}`}
           {bucket !== undefined && `, bucket ${bucket} at the S3 port`}
-          {writes === 'through' && ', takes writes'}
+          {writes === 'live' && ', live'}
         </span>
         {cachedBytes > 0 && (
           <span class="mount-figures">

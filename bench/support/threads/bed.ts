@@ -50,7 +50,7 @@ export async function startBed(
       origin.mount,
       `hf://org,endpoint=${origin.endpoint}`,
       `file://${directory}`,
-      `file://${written},writes=through`,
+      `file://${written},writes=live`,
     ],
     args: ['--guest-label', GUEST_LABEL],
     cacheCapacity: String(4 * bytes),

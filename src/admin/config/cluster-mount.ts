@@ -7,6 +7,7 @@
  */
 import { invalidArgument, type RingloadError } from '../../base/errors.ts';
 import { SETTING_NAMES } from '../../stores/settings.ts';
+import { withoutRetired } from '../../stores/retired-settings.ts';
 import { kindOf, respelled } from '../../stores/table.ts';
 import { lowerFirst, printable } from './sources/layer.ts';
 import { nearest } from './nearest.ts';
@@ -94,7 +95,7 @@ export function checkMountSettings(
 ): GivenSettings {
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   for (const [name] of given) checkName(name);
-  const all: GivenSettings = { ...known, ...Object.fromEntries(given), path };
+  const all: GivenSettings = { ...withoutRetired(known), ...Object.fromEntries(given), path };
   const present = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== null));
   const result = mountSchema.safeParse(present);
   if (!result.success) {

@@ -16,6 +16,9 @@ import type { MountConfig } from '../../stores/mounts.ts';
 import { canonicalRoot } from '../../stores/path.ts';
 import type { NamedMount, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
+import { withInherited } from '../../stores/inner-stores.ts';
+import { isThrough, withoutRetired } from '../../stores/retired-settings.ts';
+import { overriding } from '../../stores/wrap-stores.ts';
 
 /** Fewest sockets of a mount, even when there are many mounts. */
 const SOCKET_MIN_COUNT = 4;
@@ -58,7 +61,7 @@ export class LiveMounts implements UnderStores {
 
   constructor(options: LiveMountsOptions) {
     this.#options = options;
-    this.#own = options.ufs.mounts.map((mount) => ({
+    this.#own = withInherited(options.ufs.mounts).map((mount) => ({
       ...mount,
       path: canonicalRoot(mount.path),
       source: 'configuration',
@@ -95,6 +98,17 @@ export class LiveMounts implements UnderStores {
     const used = this.#turn.then(() => this.#use(ofCluster));
     this.#turn = used.catch(() => undefined);
     return used;
+  }
+
+  /** Lends the store that this peer would use for the mount, which need not be in force. @throws as `open` */
+  async withStoreOf<T>(mount: MountRecord, use: (store: UnderStore) => Promise<T>): Promise<T> {
+    const { ufs, socketMaxCount } = this.#options;
+    const known = this.#open.get(mount.path);
+    if (known) return use(known.store);
+    const inForce: MountInForce = { ...mount, source: 'cluster' };
+    const [config = mount] = mountConfigs(ufs, [inForce], socketMaxCount);
+    const store = await this.#openStore(config);
+    return use(store).finally(() => void store.close());
   }
 
   onChange(listener: () => void): void {
@@ -161,13 +175,18 @@ export class LiveMounts implements UnderStores {
     const key = JSON.stringify(config);
     const known = this.#open.get(path);
     if (known?.key === key) return;
-    const store = await this.#options.open(config).catch((thrown: unknown) => {
+    const store = await this.#openStore(config).catch((thrown: unknown) => {
       // A mount of the cluster may be unusable on one peer only, which then serves all others.
       if (source !== 'cluster') throw thrown;
       return this.#unusable(path, toRingloadError(thrown));
     });
     if (known) this.#closeLater(known.store);
     this.#open.set(path, { key, store });
+  }
+
+  async #openStore(config: MountConfig): Promise<UnderStore> {
+    const store = await this.#options.open(withoutRetired(config));
+    return isThrough(config) ? { ...overriding(store, () => ({})), wasThrough: true } : store;
   }
 
   #unusable(path: string, { code, message }: RingloadError): UnderStore {

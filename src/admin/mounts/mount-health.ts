@@ -204,13 +204,18 @@ export class MountHealth {
   }
 
   #noteProbe(mount: string, error: RingloadError): void {
-    if (error.code !== 'ufs_forbidden' || kindOf(mount)?.mayRefuseListing === true) {
+    if (!isRefusedProbe(mount, error)) {
       this.note(mount, error);
       return;
     }
     const atMs = this.#clock.nowMs();
     this.#heard.set(mount, { isReachable: false, reason: error.message, isRefused: true, atMs });
   }
+}
+
+/** Whether a probe has met rights with which the store cannot be used. */
+export function isRefusedProbe(mount: string, { code }: RingloadError): boolean {
+  return code === 'ufs_forbidden' && kindOf(mount)?.mayRefuseListing !== true;
 }
 
 export function isAwayBy({ code, details }: RingloadError): boolean {

@@ -19,13 +19,15 @@ import type {
 } from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
+import { withInherited } from '../../stores/inner-stores.ts';
+import { requireUsable, tryMount } from './mount-trial.ts';
 import type { LiveMounts } from './live-mounts.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { checkLiveSwitch, type MountCommand } from './live-switch.ts';
 
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
-  readonly mounted: Pick<LiveMounts, 'ofCluster' | 'inForce'>;
+  readonly mounted: Pick<LiveMounts, 'ofCluster' | 'inForce' | 'withStoreOf'>;
   /** Resolves when this peer has applied all that is committed, or cannot. */
   readonly catchUp: () => Promise<unknown>;
   readonly clock: Clock;
@@ -43,6 +45,7 @@ export class MountService {
   constructor(options: MountServiceOptions) {
     this.#options = options;
     options.calls.mountInForce.handle((expected) => this.#isInForce(expected));
+    options.calls.mountTrial.handle((mount) => tryMount(mount, options));
   }
 
   async list(): Promise<MountList> {
@@ -66,9 +69,10 @@ export class MountService {
 
   /**
    * Resolves when the mount is in force on all peers that respond. Adding the same mount again changes
-   * nothing.
-   * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
-   *   too old, and as `checkLiveSwitch`; no_leader
+   * nothing. A store inside another one inherits from it: see `inner-stores.ts`.
+   * @param force also adds a store that no member can use
+   * @throws invalid_argument; conflict if the cluster has the mount with other settings, if no member can
+   *   use it, or one is too old, and as `checkLiveSwitch`; no_leader
    */
   async add(
     path: string,
@@ -76,9 +80,18 @@ export class MountService {
     attempt = NO_CLIENT,
     force = false,
   ): Promise<MountAnswer> {
-    const mount = { path: pathOf(path) };
-    const changes = checkMountSettings(mount.path, settings);
-    return this.#change(attempt, { kind: 'mount.add', mount: changedMount(mount, changes) }, force);
+    const { calls, state, catchUp } = this.#options;
+    const bare = { path: pathOf(path) };
+    const given = changedMount(bare, checkMountSettings(bare.path, settings));
+    if (!attempt.isRepeat) await catchUp();
+    const [whole = given] = withInherited(
+      [given],
+      [...this.#configured(), ...state().mounts.values()],
+    );
+    const mount = changedMount(bare, whole);
+    if (!attempt.isRepeat && !force && !state().mounts.has(mount.path))
+      requireUsable(mount, (await calls.mountTrial.askAll(this.#members(), mount)).responses);
+    return this.change(attempt, { kind: 'mount.add', mount }, force);
   }
 
   /** Changes the settings that are named. @throws as `add`; not_found */
@@ -91,7 +104,7 @@ export class MountService {
     const mountPath = pathOf(path);
     const known = this.#options.state().mounts.get(mountPath);
     const changes = checkMountSettings(mountPath, settings, known);
-    return this.#change(attempt, { kind: 'mount.set', path: mountPath, changes }, force);
+    return this.change(attempt, { kind: 'mount.set', path: mountPath, changes }, force);
   }
 
   /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
@@ -117,7 +130,8 @@ export class MountService {
     return { removed, waitingFor: await this.#untilInForce(attempt, { path, mount: null }) };
   }
 
-  async #change(attempt: Attempt, command: MountCommand, force: boolean): Promise<MountAnswer> {
+  /** For a command whose settings have been checked. @throws as `add` */
+  async change(attempt: Attempt, command: MountCommand, force: boolean): Promise<MountAnswer> {
     const warning = attempt.isRepeat ? undefined : await this.#checkSwitch(command, force);
     const { mount } = (await attempt.commit(this.#options.proposer, command)) as {
       readonly mount: MountRecord;
@@ -127,10 +141,13 @@ export class MountService {
   }
 
   async #checkSwitch(command: MountCommand, force: boolean): Promise<string | undefined> {
-    const { state, mounted, catchUp } = this.#options;
+    const { state, catchUp } = this.#options;
     await catchUp();
-    const configured = mounted.inForce.filter(({ source }) => source === 'configuration');
-    return checkLiveSwitch({ state: state(), configured, force }, command);
+    return checkLiveSwitch({ state: state(), configured: this.#configured(), force }, command);
+  }
+
+  #configured(): MountRecord[] {
+    return this.#options.mounted.inForce.filter(({ source }) => source === 'configuration');
   }
 
   /** Waits for all members. Returns those that did not confirm the change in time. */

@@ -351,10 +351,6 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Pages of listings that may mix loaded files with a later state of their directory. `doctor` names the paths.',
   },
-  mixed_copies_total: {
-    type: 'counter',
-    help: 'Copies and renames of loaded files that the store may have replaced or dropped. The log names the paths.',
-  },
   main_thread_lookups_total: {
     type: 'counter',
     help: 'Lookups of files by the main thread. Serving threads find loaded files without it, so only their reads get faster with more cores.',
@@ -432,7 +428,6 @@ export const COUNTED = [
   'load_batches_refused_total',
   's3_cached_listings_total',
   'mixed_listings_total',
-  'mixed_copies_total',
   'main_thread_lookups_total',
   'unsure_responses_total',
   'reads_without_lease_total',

@@ -120,27 +120,16 @@ export class JobService {
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {
     const { attempt } = start;
     const { keepMs } = spec;
-    let isFile = false;
-    const result = await attempt.once(() => this.#submit(spec, start, () => (isFile = true)));
+    const result = await attempt.once(() => this.#submit(spec, start));
     // After the submit, so that a load that is refused pins nothing.
     if (keepMs !== undefined && spec.owner === undefined)
       await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
     this.#options.onJob(spec);
     // From the leader, because this peer may not know the job yet.
-    return answerOf(
-      this.#options,
-      result,
-      spec,
-      async (id) => (await this.status({ id }))?.spec,
-      isFile,
-    );
+    return answerOf(this.#options, result, spec, async (id) => (await this.status({ id }))?.spec);
   }
 
-  async #submit(
-    spec: JobSpec,
-    { mayLoad, attempt, ifMissing }: Start,
-    onFile: () => void,
-  ): Promise<SubmitResult> {
+  async #submit(spec: JobSpec, { mayLoad, attempt, ifMissing }: Start): Promise<SubmitResult> {
     const { proposer, calls, leader } = this.#options;
     this.#options.expectLoad();
     const jobId = this.#options.newJobId();
@@ -155,8 +144,8 @@ export class JobService {
           calls.jobExpected.send(to, { id: jobId, spec });
       },
       onFound: (kind) => {
-        if (kind === 'file') onFile();
-        else if (outcome && !spec.metadataOnly) this.#options.expectFetches(spec.path);
+        if (kind !== 'file' && outcome && !spec.metadataOnly)
+          this.#options.expectFetches(spec.path);
       },
     });
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);

@@ -12,9 +12,6 @@ import {
   expiryWarnings,
   stayingWarning,
 } from '../../load/job/report/snapshot-warnings.ts';
-import { writerWarnings } from '../../load/job/report/warnings.ts';
-import type { KnowsLive } from '../../cluster/state/live-stores.ts';
-import type { UnderStores } from '../../stores/under-store.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { importWarnings } from './imports.ts';
@@ -24,20 +21,14 @@ export type Answer = SubmitResult & Pick<Submitted, 'shortfall' | 'warnings'>;
 
 export interface AnswerParts extends CatchUpOptions {
   readonly state: () => ClusterState;
-  readonly stores: UnderStores;
-  readonly rules: KnowsLive;
 }
 
-/**
- * @param specOf of a job that the request has joined
- * @param isFile the load is known to be of a single file
- */
+/** @param specOf of a job that the request has joined */
 export async function answerOf(
   parts: AnswerParts,
   result: SubmitResult,
   asked: JobSpec,
   specOf: (id: JobId) => Promise<RecordedSpec | undefined>,
-  isFile = false,
 ): Promise<Answer> {
   const { jobId, followUpJobId, outcome } = result;
   const servingId = followUpJobId ?? jobId;
@@ -62,8 +53,6 @@ export async function answerOf(
     ...keepWarnings(state, asked),
     ...importWarnings(state, asked, job && importOf(state.snapshots.get(asked.path), job.spec)?.id),
     ...partialLoadWarnings(state, asked),
-    // An import changes nothing at ordinary paths.
-    ...(isFile || asked.from ? [] : writerWarnings(asked, parts.stores, parts.rules.live)),
   ];
   return { ...result, ...(shortfall && { shortfall }), ...(warnings.length > 0 && { warnings }) };
 }

@@ -41,13 +41,9 @@ export interface TalliedReads {
   readonly principal: string;
   /** As {@link UsagePaths.of} gives it. */
   readonly path: string;
-  /** Of the first list of paths by which they were counted. */
-  readonly listNumber: number;
-  /** Reads of one segment, or of a part of it. All are 0 if bytes were only lent. */
+  /** Reads of one segment, or of a part of it. */
   readonly counts: Record<ReadResult, number>;
   readonly bytes: Record<ReadResult, number>;
-  /** A client was told that its own copy of a file is still good. */
-  isConfirmed?: true;
 }
 
 export class UsagePaths {
@@ -188,16 +184,6 @@ export class ReadTally {
     reads.bytes[result] += bytes;
   }
 
-  /** The response is "304 Not Modified". */
-  confirm(principal: string, file: string): void {
-    this.#readsOf(principal, file).isConfirmed = true;
-  }
-
-  /** A mount has got the place of bytes of the file. It reads them by itself, and tells of that later. */
-  lend(principal: string, file: string): void {
-    this.#readsOf(principal, file);
-  }
-
   #readsOf(principal: string, file: string): TalliedReads {
     const last = this.#last;
     const isSame =
@@ -226,7 +212,6 @@ export class ReadTally {
     const reads = known?.reads ?? {
       principal,
       path,
-      listNumber: paths.number,
       counts: none(),
       bytes: none(),
     };

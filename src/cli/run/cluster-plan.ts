@@ -11,7 +11,7 @@ import { splitLock } from './locks.ts';
 /** One `--load`. */
 export interface WantedPath {
   readonly path: string;
-  /** As `fuse mount --snapshot` takes it. Absent: `current`, but none in a live store. */
+  /** As `fuse mount --snapshot` takes it, or {@link NO_SNAPSHOT}. Absent: `current`, but none in a live store. */
   readonly snapshot?: string;
   /** A lock file, in place of `snapshot`. */
   readonly from?: string;
@@ -27,6 +27,9 @@ export interface ClusterPlan extends ClusterAccess {
   /** Slurm gives a job that is started again another step. A list of hosts keeps its name. */
   readonly isUnique: boolean;
 }
+
+/** Chooses the store's files in a live store. */
+export const NO_SNAPSHOT = 'none';
 
 const OWN_CACHE = 'the job has no cache of its own';
 const PART = 'all readers would get only a part of the path';
@@ -70,7 +73,9 @@ export function idleOptionWarnings(
     return ['--peer has no effect without --cluster: the job gets a cache of its own'];
   if (!cluster || input.list('mount').length > 0) return [];
   return cluster.paths
-    .filter(({ snapshot = 'current', from }) => snapshot !== 'current' || from !== undefined)
+    .filter(
+      ({ snapshot = 'current', from }) => !['current', NO_SNAPSHOT].includes(snapshot) || from,
+    )
     .map(
       ({ path }) =>
         `the job has no --mount, and ${path} does not show the snapshot that it has chosen: let the program read from $RINGLOAD_SNAPSHOT_PATH`,

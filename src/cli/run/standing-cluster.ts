@@ -2,6 +2,7 @@
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
+import { shell } from '../../base/text/shell.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -9,7 +10,7 @@ import { type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
 import { untilPresent } from '../commands/loads/load-missing.ts';
 import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
 import { printWarnings } from '../text/warn.ts';
-import type { ClusterPlan, WantedPath } from './cluster-plan.ts';
+import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.ts';
 import { JobHold } from './job-hold.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
 import { untilImported } from '../commands/loads/load-from.ts';
@@ -121,9 +122,10 @@ export class StandingCluster implements Peers {
       const own = await this.#load(path, { from }, untilImported);
       return own === undefined || isAlone ? own : this.#jobHold.joinWithImport(path, own);
     }
+    if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
     if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
-    if (isLive && snapshot === undefined) return this.#prefetch(path);
+    if (isLive && snapshot === undefined) return this.#unlessPublished(path);
     const current = await (isLive ? this.#idOf(path, 'current') : this.#loadIfMissing(path, true));
     if (current === undefined || isAlone) return current;
     return this.#jobHold.join(path, current);
@@ -133,6 +135,23 @@ export class StandingCluster implements Peers {
     const found = await this.#client.snapshots.named(path, name);
     // The hold that follows is refused, with the ids that the path has.
     return found?.id ?? name;
+  }
+
+  /** @returns the id of a snapshot whose tag is that word @throws unless the store is live */
+  async #withoutSnapshot(path: string): Promise<string | undefined> {
+    const tagged = await this.#client.snapshots.named(path, NO_SNAPSHOT);
+    if (tagged) return tagged.id;
+    if (await this.#client.isLive(path)) return this.#prefetch(path);
+    throw invalidArgument(`snapshot=${NO_SNAPSHOT} needs a live store, and ${path} is in none`);
+  }
+
+  /** The ordinary path of a live store does not show its snapshot, and either may be meant. */
+  async #unlessPublished(path: string): Promise<undefined> {
+    if (!(await this.#client.snapshots.named(path, 'current'))) return this.#prefetch(path);
+    const flagOf = (name: string): string => shell`--load ${`${path},snapshot=${name}`}`;
+    throw invalidArgument(
+      `${path} has a snapshot, and its store is live, so the job has to choose: ${flagOf('current')} for the snapshot, or ${flagOf(NO_SNAPSHOT)} for the files as the store has them at each read`,
+    );
   }
 
   /** The job reads the store's files, so it does not matter what a snapshot of a live store lacks. */

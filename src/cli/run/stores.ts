@@ -25,7 +25,6 @@ export interface NamedPath {
   readonly from?: string;
 }
 
-const WRITES = 'writes=through';
 const LIVE = 'writes=live';
 const OLD_VERSIONS = 'oldVersions=load';
 /** These describe a path, and not the way to its store. */
@@ -42,15 +41,14 @@ export function namedPathOf(flag: '--load' | '--write', text: string): NamedPath
   }
   // A mount of the hub names no revision.
   const root = kind?.revisionOf?.(path)?.plain ?? path;
-  const isThrough = flag === '--write' && !given.includes(LIVE);
-  const settings = isThrough ? [...new Set([...given, WRITES])] : given;
+  const settings = flag === '--write' ? [...new Set([...given, LIVE])] : given;
   const [fault] = mount.safeParse(parseMount([root, ...settings].join(','))).error?.issues ?? [];
   if (!fault) return { path, root, settings };
   throw invalidArgument(`${flag} ${quoted(path)}: ${fault.path.join('.')}: ${fault.message}`);
 }
 
 export function isWritten({ settings }: NamedPath): boolean {
-  return settings.includes(WRITES) || settings.includes(LIVE);
+  return settings.includes(LIVE);
 }
 
 /** A `--load`. The job has its user's credentials, so it may fetch all old versions that these may. */

@@ -35,7 +35,7 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--write',
-    description: 'let programs write files; the store needs writes=live or writes=through',
+    description: 'let programs write files; the store needs writes=live',
   },
   { flags: '--keep-written', description: 'with --write: load what was written into the caches' },
   {

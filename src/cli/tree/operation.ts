@@ -247,7 +247,12 @@ export const mount: CommandSpec = {
         },
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
-      options: [FORCE_SWITCH],
+      options: [
+        {
+          ...FORCE_SWITCH,
+          description: 'also if no peer can use the store, or if writes=live affects snapshots',
+        },
+      ],
       run: async (context, input) =>
         (await import('../commands/cluster/mount.ts')).runMountChange(context, input, 'add'),
     },

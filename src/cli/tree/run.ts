@@ -25,7 +25,7 @@ export const run: CommandSpec = {
     {
       flags: '--load <path>',
       description:
-        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID; from=FILE loads exactly the files of a lock file (repeatable)',
+        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID, or snapshot=none in a live store; from=FILE loads exactly the files of a lock file (repeatable)',
       repeatable: true,
     },
     {

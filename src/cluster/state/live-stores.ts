@@ -1,8 +1,8 @@
 /**
  * The stores with `writes=live`, and what they mean for snapshots.
  *
- * An ordinary path there shows the store as it is. So its freshness is `always` (`rule-book.ts`), no version is
- * hidden, and a snapshot is reached only by its versioned path. The cluster state records loads, snapshots and
+ * An ordinary path there shows the store as it is. So its freshness is `always` (`rule-book.ts`), and
+ * a snapshot is reached only by its versioned path. The cluster state records loads, snapshots and
  * writes as in any other store, so a store can be switched in both directions.
  */
 import { LivePaths } from '../../stores/live-paths.ts';

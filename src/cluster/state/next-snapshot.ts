@@ -16,11 +16,6 @@ export function nextSnapshotOf(state: State, set: SnapshotSet): NextSnapshot {
   return obstacle ? { obstacle } : nextLoadOf(state, set);
 }
 
-/** For a request that only the next snapshot lets succeed. It has the command beside any obstacle. */
-export function neededSnapshotOf(state: State, set: SnapshotSet): NextSnapshot {
-  return { ...nextLoadOf(state, set), ...nextSnapshotOf(state, set) };
-}
-
 function nextLoadOf(state: State, set: SnapshotSet): Pick<NextSnapshot, 'command'> {
   const snapshot = currentOf(set);
   const settings = snapshotSettingsOf(state, snapshot);

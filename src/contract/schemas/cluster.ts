@@ -4,7 +4,7 @@ import type { ClusterId } from '../../base/ids.ts';
 import { freshness } from './files.ts';
 import { PLACEMENTS } from '../../base/model/placement.ts';
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
-import type { StoreKind } from '../../stores/kind.ts';
+import { WRITES, type StoreKind } from '../../stores/kind.ts';
 import { inOrder, settingNamesOf, settingsNamed } from '../../stores/settings.ts';
 import { REMOTE_KINDS, STORE_KINDS } from '../../stores/table.ts';
 import {
@@ -373,7 +373,11 @@ const waitingFor = listOf(
   'members that do not answer; the change is in force on all others',
 );
 
-const record = { path, ...settingsOf(STORE_KINDS) };
+const writes = optional(
+  choice([...WRITES.values, 'through']),
+  `${WRITES.description}. A store that an earlier release has added with \`through\` is read-only`,
+);
+const record = { path, ...settingsOf(STORE_KINDS), writes };
 
 export const mountAnswer = named('MountAnswer', {
   mount: object(record),

@@ -170,10 +170,6 @@ export const renamed = named('Renamed', {
     object({ path, version: text, etag: text }),
     'files whose copy has another ETag, each with the version of its source; may be incomplete',
   ),
-  isMixed: optional(
-    flag,
-    'the store may have had other files than the loaded ones; only the peer that began the rename tells',
-  ),
 });
 
 export const placement = named('Placement', {

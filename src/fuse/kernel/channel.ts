@@ -15,7 +15,6 @@ import type { Wait } from '../../base/waits/wait-meter.ts';
 import { constants } from 'node:os';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
-import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import type { Logger } from '../../base/logger.ts';
 import { copiedPayload, Intake } from './intake.ts';
 import { Notifier } from './notifier.ts';
@@ -372,6 +371,5 @@ function responseOf(unique: bigint, parts: readonly Uint8Array[]): Uint8Array[] 
 
 function errnoOf(thrown: unknown): number {
   if (!(thrown instanceof RingloadError)) return ERRNO.EIO;
-  // After ESTALE the kernel would repeat the call.
-  return isHiddenRefusal(thrown) ? ERRNO.EPERM : (ERRNO_OF[thrown.code] ?? ERRNO.EIO);
+  return ERRNO_OF[thrown.code] ?? ERRNO.EIO;
 }

@@ -10,7 +10,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { errorFields, RingloadError } from '../../base/errors.ts';
-import { mountReadsField } from '../../base/http/mount-reads.ts';
 import type { Logger } from '../../base/logger.ts';
 import { parseFreshness } from '../../base/model/path-rule.ts';
 import type { RingloadClient } from '../../client/client.ts';
@@ -29,7 +28,6 @@ import type { Tree } from './tree.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 
 export interface ChangesOptions {
-  readonly mountId: string;
   readonly kernel: KernelFacts;
   readonly table: NodeTable;
   readonly tree: Tree;
@@ -176,9 +174,8 @@ export class Changes {
   }
 
   async #followOnce(onRules: () => void): Promise<never> {
-    const { mountId, client, table, tree, counters, logger } = this.#options;
-    const headers = mountReadsField({ mount: mountId });
-    const { body, origin } = await client.openChanges(table.root.path, headers);
+    const { client, table, tree, counters, logger } = this.#options;
+    const { body, origin } = await client.openChanges(table.root.path);
     this.#endStream = (reason) => void body.destroy(reason);
     const silence = setTimeout(() => {
       body.destroy(new RingloadError('deadline_exceeded', `${origin} does not respond`));

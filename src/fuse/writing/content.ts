@@ -38,7 +38,7 @@ export interface ContentParts {
   readonly logs: Logs;
   readonly uploads: Pick<
     Uploads,
-    'put' | 'checkReplace' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
+    'put' | 'loads' | 'appends' | 'pauses' | 'beginAhead' | 'sendAhead' | 'drop'
   >;
   readonly peers: Pick<Peers, 'read'>;
   readonly opened: OpenedFiles;

@@ -194,8 +194,6 @@ export class Draft implements Attributes {
   resize(by: Caller, sizeBytes: number): Promise<void> {
     const authors = this.#authorsOf(by);
     return this.#calls.run(async () => {
-      if (sizeBytes === 0 && this.sizeBytes > 0 && !this.isUnlinked && !this.content.isDirty)
-        await this.#parts.uploads.checkReplace(this.path);
       // Those who wait for a lock empty its file again and again.
       const isSame = sizeBytes === this.sizeBytes && (sizeBytes > 0 || this.#handles.size > 1);
       if (sizeBytes === 0 && !this.isLost) this.#failure = undefined;

@@ -179,7 +179,6 @@ export function startWriting(
       request.deadlineMs = Infinity;
       // Every change of a draft passes the page cache, so its pages stay true.
       const opened = openResponse(await drafts.open(request, flags), OPEN_FLAG.KEEP_CACHE);
-      parts.readFiles.opened(openDraftOf(request), flags);
       request.respond(opened);
     },
     [OP.CREATE]: writable(owning((request, body) => folder.create(request, body))),
@@ -215,7 +214,6 @@ export function startWriting(
     [OP.RELEASE]: (request, body) => {
       if (body.readUInt32LE(12) & RELEASE_FLOCK_UNLOCK) locks?.release(body.readBigUInt64LE(16));
       request.respond();
-      parts.readFiles.released(request.nodeId, body.readUInt32LE(8));
       logs.released(request.nodeId, readU64(body, 0));
       return drafts.release(request.nodeId, readU64(body, 0));
     },

@@ -2,7 +2,6 @@
 import { crc32InBase64 } from '../../base/checksums/crc-combine.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../base/http/write-headers.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
@@ -12,7 +11,6 @@ import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
-import type { ReadFiles } from './read-files.ts';
 import { PART_BYTES } from './spool-tasks.ts';
 import type { SpoolFile } from './spool.ts';
 import {
@@ -24,12 +22,8 @@ import {
 import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
-  readonly client: Pick<
-    RingloadClient,
-    'checkWrite' | 'children' | 'submit' | 'stat' | 'tellAppend'
-  >;
+  readonly client: Pick<RingloadClient, 'children' | 'submit' | 'stat' | 'tellAppend'>;
   readonly counters: Counters;
-  readonly readFiles: ReadFiles;
 }
 
 export interface Source extends Pick<SpoolFile, 'sizeBytes' | 'bodyOf'> {
@@ -193,22 +187,9 @@ export class Uploads {
     }
   }
 
-  /**
-   * Tells a program at once what its `close` would, which shells and many programs ignore.
-   * @throws only if the file hides a version that this mount may not replace
-   */
-  async checkReplace(path: string): Promise<void> {
-    const { client, readFiles } = this.#options;
-    if (!readFiles.mayHaveRead(path)) return;
-    await client.checkWrite(path, readFiles.headersFor(path)).catch((thrown: unknown) => {
-      if (isHiddenRefusal(thrown)) throw thrown;
-    });
-  }
-
   /** Another version than `etag` stays. */
   async delete(path: string, etag?: string): Promise<void> {
-    const { readFiles } = this.#options;
-    const headers = etag === undefined ? readFiles.headersFor(path) : { 'if-match': etag };
+    const headers = etag === undefined ? {} : { 'if-match': etag };
     try {
       await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
     } catch (thrown) {
@@ -244,7 +225,7 @@ export class Uploads {
   ): Promise<WriteOutcome | undefined> {
     const outcome = await storing.catch(async (thrown: unknown) => {
       const { code } = toRingloadError(thrown);
-      if (LOST_PARTS.includes(code) && !isHiddenRefusal(thrown)) return undefined;
+      if (LOST_PARTS.includes(code)) return undefined;
       if (code !== 'ufs_changed' || expected === 'anything') throw thrown;
       if ((await this.#etagOf(path)) !== etagIn(expected)) throw thrown;
       return undefined;
@@ -279,7 +260,7 @@ export class Uploads {
         const step = await prepare();
         return { ...step, headers: { ...step.headers, ...headers } };
       });
-    if (expected === 'anything') return runWith(this.#options.readFiles.headersFor(path));
+    if (expected === 'anything') return this.#run(prepare);
     const etag = etagIn(expected);
     const headers = etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
     try {

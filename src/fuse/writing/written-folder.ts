@@ -137,18 +137,14 @@ export class WrittenFolder implements Overlay {
   openStored(request: FuseRequest, flags: number): void {
     const { nodeId, pid } = request;
     const isRepeated = this.#drafts.endReopen(pid);
-    const { table, logs, readFiles } = this.#parts;
+    const { table, logs } = this.#parts;
     const node = nodeId < DRAFT_END_ID ? table.get(nodeId) : undefined;
     if (!writes(flags)) {
-      if (node) {
-        logs.opened(nodeId);
-        readFiles.opened(node, flags);
-      }
+      if (node) logs.opened(nodeId);
       request.respond(openResponse(logs.handleId, OPEN_FLAG.KEEP_CACHE | OPEN_FLAG.NOFLUSH));
       return;
     }
     if (!node) throw new Refusal(ERRNO.EACCES);
-    readFiles.found(node.path, flags, node.version);
     throw isRepeated ? new Refusal(ERRNO.ENOTSUP) : this.#drafts.reopen(request, flags);
   }
 

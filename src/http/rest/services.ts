@@ -27,8 +27,6 @@ import type { Attempts } from '../../write/once/attempt.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import type { Writes } from '../../write/objects/writes.ts';
-import type { Followers } from '../../write/hidden/followers.ts';
-import type { VersionGuard } from '../../write/hidden/version-guard.ts';
 import type { Renamer } from '../../write/renames/renamer.ts';
 
 /** The public members of a class, without its end. */
@@ -52,8 +50,6 @@ export interface HttpServices {
   readonly clusterId?: string;
   readonly write: WriteService;
   readonly renames: Pick<Renamer, 'ready' | 'rename'>;
-  readonly guard: Pick<VersionGuard, 'admitReplace'>;
-  readonly followers: Pick<Followers, 'add'>;
   readonly jobs: Calls<JobService>;
   readonly schedules: Omit<Calls<ScheduleService>, 'listingOf'>;
   readonly snapshots: Calls<SnapshotService>;
@@ -72,7 +68,7 @@ export interface HttpServices {
   readonly doctor: Calls<DoctorService>;
   readonly bench: Calls<BenchService>;
   readonly support: Calls<SupportService>;
-  readonly mounts: Calls<MountService>;
+  readonly mounts: Omit<Calls<MountService>, 'change'>;
   readonly setup: Calls<SetupService>;
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */

@@ -1,6 +1,5 @@
 /** The errors of the routes that write. Each has the code of the S3 port for the same fault in its details. */
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { isHiddenRefusal } from '../../base/http/mount-reads.ts';
 import { isRenaming } from '../../base/http/renaming.ts';
 import { toWriteError } from '../s3/s3-error.ts';
 import { isAfterPause } from '../../write/objects/refusals.ts';
@@ -27,7 +26,6 @@ export function writeErrorOf(thrown: unknown): RingloadError {
     : (own ?? CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status]);
   const details = {
     s3Code: cause.code,
-    ...(isHiddenRefusal(thrown) && { isHidden: true }),
     ...(isRenaming(thrown) && { isRenaming: true }),
   };
   return new RingloadError(code ?? 'invalid_argument', cause.message, { cause, details });

@@ -172,7 +172,6 @@ const CODE_OF_REFUSAL: Record<RefusalReason, S3ErrorCode> = {
   'part-count': 'MalformedXML',
   part: 'InvalidPart',
   inconsistent: 'InvalidRequest',
-  hidden: 'InvalidRequest',
   abandoned: 'IncompleteBody',
   unsupported: 'NotImplemented',
 };

@@ -21,7 +21,7 @@ import { limitStores } from '../../load/fill/limits/limited-stores.ts';
 import { newRunningSum } from '../../write/objects/io/running-sums.ts';
 import { keeperOver } from '../../write/objects/io/thread-keeper.ts';
 import {
-  IS_MIXED_SOURCE,
+  VERSION_OF_COPY,
   PATH_OF_COPY,
   withSnapshotReads,
 } from '../../write/objects/io/thread-snapshots.ts';
@@ -104,12 +104,11 @@ handleWrites(main, async (notices) => {
   const keeper = keeperOver(main, data.segmentSizeBytes);
   const tools = { newSum: newRunningSum, unframe: unframeChunks };
   const snapshotPathOfCopy = (path: string) => main.call(PATH_OF_COPY, path).result;
-  const isMixedSource = (path: string, version: string) =>
-    main.call(IS_MIXED_SOURCE, { path, version }).result;
+  const versionOfCopy = (path: string) => main.call(VERSION_OF_COPY, path).result;
   return new ObjectWrites({
     stores,
     snapshotPathOfCopy,
-    isMixedSource,
+    versionOfCopy,
     notices,
     keeper,
     clock,

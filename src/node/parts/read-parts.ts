@@ -28,7 +28,6 @@ import { type GuestParts, openGuestParts } from './guest-parts.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { openLostParts } from './lost-parts.ts';
-import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 import { ShownRecords } from '../../read/snapshots/shown-records.ts';
 import { shown } from '../../cache/sharing/sharing-catalog.ts';
 import { drainAwareCatalog } from '../../read/engine/records/draining.ts';
@@ -220,10 +219,6 @@ export function openReadParts(context: Context): ReadParts {
       partOf: (path) => partOfChanged(state.current, path, changes.numberOf(path)),
       atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
       onUnsure: () => metrics.count('unsure_responses_total', {}),
-      onMixedSource: (path) => {
-        metrics.count('mixed_copies_total', {});
-        logger.warn(MIXED_SOURCE, { path });
-      },
       onMixed: () => metrics.count('mixed_listings_total', {}),
       waits: waitBook.meter,
       onLookup: (path) => readBook.countLookup(path),

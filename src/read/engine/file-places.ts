@@ -20,7 +20,7 @@ export interface FilePlacesOptions {
   /** Asks the main thread for a record that this thread lacks. */
   readonly findSoon: (path: string, version: string) => Promise<FileRecord | undefined>;
   readonly segments: Pick<SharedSegments, 'locate' | 'pendingRecord' | 'markRead'>;
-  readonly files: Pick<ThreadFiles, 'countHit' | 'tally'>;
+  readonly files: Pick<ThreadFiles, 'countHit'>;
   readonly waits: WaitMeter;
 }
 
@@ -99,14 +99,13 @@ export class FilePlaces {
     wanted: readonly WantedPlace[],
     findSoon?: FilePlacesOptions['findSoon'],
   ): Promise<Found> {
-    const { isFilePath, findRecord, files } = this.#options;
+    const { isFilePath, findRecord } = this.#options;
     const records = new Map<string, ServedFile | undefined>();
     const asked: Promise<unknown>[] = [];
     for (const [path, version] of wanted) {
       if (records.has(path) || !isFilePath(path) || !mayUse(principal, path)) continue;
       const record = findRecord(path);
       records.set(path, record);
-      files.tally.lend(principal.name, path);
       if (!record && findSoon) {
         asked.push(
           findSoon(path, version).then((found) => records.set(path, found && { record: found })),

@@ -98,19 +98,9 @@ export class FileReader extends FileFinder implements FileService {
     return this.#options.renames.browse(request, browse);
   }
 
-  /**
-   * Copies and renames take the store's files. Tells, and reports, if those may not be the loaded ones. Never rejects.
-   * @param version of a file in the store. Absent: the path is a directory
-   */
-  async isMixedSource(path: string, version?: string): Promise<boolean> {
-    const differs = async (): Promise<boolean> => {
-      if (version === undefined) return this.#lister.isRewritten(path);
-      const kept = (await this.mayBeLoaded(path)) ? await this.keptRecordOf(path) : undefined;
-      return kept !== undefined && kept.version !== version;
-    };
-    const isMixed = await differs().catch(() => true);
-    if (isMixed) this.#options.onMixedSource(path);
-    return isMixed;
+  /** The only version that a copy may take. Undefined: whichever the store has. @throws as `find` */
+  async versionOfCopy(path: string): Promise<string | undefined> {
+    return this.isLive(path) ? undefined : (await this.find(path)).version;
   }
 
   protected lookUp(

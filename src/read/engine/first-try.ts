@@ -166,7 +166,6 @@ export class FirstTry {
         const response = responseOf({ record }, request);
         const { offset = 0, length = 0 } = response.range ?? {};
         if (length !== bodyBytes) return undefined;
-        if (response.status === 304) this.#tally.confirm(request.principal.name, path);
         if (length > 0) sent = { record, within: withinOf(record, offset, length) };
         return plannedHead(response);
       },

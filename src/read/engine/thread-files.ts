@@ -202,7 +202,6 @@ export class ThreadFiles {
         : main;
       const response = marked(await door.respondFound(found, store), isUnsure);
       const { range } = response;
-      if (response.status === 304) this.tally.confirm(request.principal.name, path);
       if (!range || range.length === 0) return plannedHead(response);
       if (bytes) {
         this.tally.count(request.principal.name, path, RESULTS.ufs, range.length);
@@ -232,7 +231,6 @@ export class ThreadFiles {
     const response = responseOf(file, request);
     const head = plannedHead(response);
     const { range } = response;
-    if (response.status === 304) this.tally.confirm(request.principal.name, record.path);
     if (!range || range.length === 0) return head;
     if (this.#options.ranges.lostByteIn(record, range) !== undefined)
       return { ...head, body: new FileBody(file, range, request, this.#sources.all) };

@@ -14,7 +14,7 @@
  * that version, from a cache or from the store.
  */
 import { hashOfText } from '../../base/collections/change-marks.ts';
-import { RingloadError, toRingloadError, type WireError } from '../../base/errors.ts';
+import { RingloadError, type WireError } from '../../base/errors.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   asSeenFrom,
@@ -53,20 +53,12 @@ import { LackedNames } from './lacked-names.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
-import { pagesOf } from '../../stores/browse.ts';
 import { WrittenSources } from './written-sources.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
 import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
-import {
-  besideUnknown,
-  compared,
-  type LookUp,
-  type ShownVersion,
-} from '../engine/records/shown-version.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import { lackingRightText } from '../../stores/store-versions.ts';
-import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
 import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 import { runsOfSets } from './set-runs.ts';
@@ -138,49 +130,13 @@ export class SnapshotReader extends FileReader {
     return super.decisionOf(path, record, isCovered ? { snapshot: 'shown', ...more } : more);
   }
 
-  /** The own path in the snapshot from which a copy takes the file. Undefined: it takes the store's version. */
+  /** The own path in the snapshot from which a copy takes the file. Undefined: no snapshot shows it. */
   async snapshotPathOfCopy(path: string): Promise<string | undefined> {
     if (snapshotPlaceOf(path)) return path;
     await this.#parts.currency.catchUp();
     const set = this.#shownSetAt(path);
-    const snapshot = set && (await this.#steadily(path, () => this.#snapshotOf(path, true)));
+    const snapshot = set && (await this.#steadily(path, () => this.#snapshotOf(path)));
     return snapshot && asSeenFrom(snapshotPathOf(set.root, snapshot.id), path);
-  }
-
-  override async shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
-    const { state, names, writes, currency } = this.#parts;
-    if (this.isLive(path)) return super.shownVersionOf(path, lookUp);
-    if (snapshotSetAt(state(), path) || isTouchedByLoad(this.#options.loaded(), path))
-      await currency.catchUp(snapshotSetAt(state(), path) && this.#knowsSteps);
-    const set = this.#shownSetAt(path);
-    const snapshot = set && currentOf(set);
-    if (!snapshot || (await writes.names(snapshot, path)))
-      return super.shownVersionOf(path, lookUp);
-    const record = await names.get(snapshot, path).catch(() => 'unknown' as const);
-    // Peers may have deleted the records of a snapshot that has gone meanwhile.
-    if (snapshotSetAt(state(), path)?.current !== snapshot.id)
-      return this.shownVersionOf(path, lookUp);
-    const view = { ...(await this.#shownIn(snapshot, path, record, lookUp)), root: set.root };
-    // Where the log has only the directory of many writes, readers get each file there as a written one.
-    const isWritten = !this.#options.changes.isChanging(path) && (await writes.has(snapshot, path));
-    if (view.shown === 'stored' || !isWritten) return view;
-    const { stored } = view;
-    const plain = await super.shownVersionOf(path, stored ? () => Promise.resolve(stored) : lookUp);
-    const mayBeOlder = plain.shown === 'older' || plain.maxAgeMs !== undefined;
-    return mayBeOlder && view.shown !== 'older' ? view : plain;
-  }
-
-  /** @param record `unknown`: the members that respond do not have all names of the snapshot */
-  async #shownIn(
-    snapshot: SnapshotRecord,
-    path: string,
-    record: FileRecord | 'unknown' | undefined,
-    lookUp: LookUp,
-  ): Promise<ShownVersion> {
-    if (record !== 'unknown') return record ? compared(record, await lookUp()) : { shown: 'none' };
-    const view = besideUnknown(await lookUp(), snapshot.createdAtMs);
-    const isNew = view.isUnsure && (await this.#options.absent.rulesOut(path, undefined, snapshot));
-    return isNew ? { shown: 'none', stored: view.stored ?? null } : view;
   }
 
   override async explainLoss(loss: Loss): Promise<WireError> {
@@ -221,25 +177,6 @@ export class SnapshotReader extends FileReader {
       ({ files: [file] }) => file?.path === path && file.snapshot !== undefined,
       () => true,
     );
-  }
-
-  /** Whether readers of a snapshot get another version of the file than this one, or none. */
-  async isHidden({ path, version }: Pick<FileRecord, 'path' | 'version'>): Promise<boolean> {
-    if (!this.#shownSetAt(path)) return false;
-    try {
-      return (await this.find(path)).version !== version;
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') return true;
-      throw thrown;
-    }
-  }
-
-  /** The files below a directory that readers get from a snapshot. */
-  async *publishedBelow(root: string): AsyncGenerator<string> {
-    if (!this.#shownAt(root).isAround(root)) return;
-    const read = (after?: string) => this.listShown({ root, after, limit: PAGE_MAX_COUNT });
-    for await (const { files } of pagesOf(read))
-      for (const { path, snapshot } of files) if (snapshot && path !== root) yield path;
   }
 
   protected override listShown(request: ScanRequest): Promise<FilePage> {
@@ -333,12 +270,12 @@ export class SnapshotReader extends FileReader {
   }
 
   /** The snapshot that decides about a file below a root. */
-  async #snapshotOf(path: string, isCopied = false): Promise<SnapshotRecord | undefined> {
+  async #snapshotOf(path: string): Promise<SnapshotRecord | undefined> {
     const { writes } = this.#parts;
     const set = this.#shownSetAt(path);
     const current = set && currentOf(set);
     const snapshot = current && ((await writes.has(current, path)) ? 'overwritten' : 'shown');
-    return decide({ snapshot, isCopied }) === 'snapshot' ? current : undefined;
+    return decide({ snapshot }) === 'snapshot' ? current : undefined;
   }
 
   async #find(path: string): Promise<MarkedFile> {

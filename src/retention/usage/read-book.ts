@@ -8,7 +8,6 @@ import {
   type CachedBytes,
   type UsagePathChange,
 } from '../../base/model/read-tally.ts';
-import { LastReads, ONLY_LENT } from './last-reads.ts';
 import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
 
 export interface ReadSums {
@@ -84,7 +83,6 @@ export class ReadBook {
     },
   });
   readonly #lookups = new BoundedMap<string, number>(PAIR_MAX_COUNT);
-  readonly #last = new LastReads();
 
   /**
    * @param onReads for metrics
@@ -110,7 +108,6 @@ export class ReadBook {
     const hasSameMounts = JSON.stringify(mounts) === JSON.stringify(this.paths.mounts);
     if (hasSameMounts && added.length + removed.length === 0) return;
     this.paths.change(change);
-    this.#last.changePaths();
     for (const listener of this.#listeners) listener(change);
   }
 
@@ -138,11 +135,7 @@ export class ReadBook {
   add(report: readonly TalliedReads[]): void {
     const lastReadAtMs = this.#clock.wallMs();
     for (const reads of report) {
-      const { principal, path, listNumber, counts, bytes } = reads;
-      const isRead = counts.hit + counts.peer + counts.miss > 0;
-      const atMs = isRead || reads.isConfirmed ? this.#clock.nowMs() : ONLY_LENT;
-      this.#last.note(path, listNumber === this.paths.number, atMs);
-      if (!isRead) continue;
+      const { principal, path, counts, bytes } = reads;
       this.#enter({
         principal,
         path,
@@ -154,16 +147,6 @@ export class ReadBook {
       });
       this.#onReads(reads);
     }
-  }
-
-  /** Notes the time at which bytes of the file were handed out, without counting a read for any principal. */
-  noteRead(file: string): void {
-    this.#last.note(this.paths.of(file), true, this.#clock.nowMs());
-  }
-
-  /** See {@link LastReads.of}. The time is by the monotonic clock, and the reads of guests do not count. */
-  lastReadOf(file: string, root?: string): number | undefined {
-    return this.#last.of(file, this.paths, root);
   }
 
   /** Empties the book of a guest, and returns its content for the upstream member. */

@@ -1,7 +1,6 @@
 /** Azure Blob Storage, also with a hierarchical namespace (ADLS Gen2). */
 import {
   OLD_VERSIONS,
-  PROTECT_HIDDEN,
   ENDPOINT_WITH_PATH,
   percentDecoded,
   RESPONSE_CHECKSUMS,
@@ -21,7 +20,6 @@ const settings = {
   clientId: { description: 'the Entra identity; the default is AZURE_CLIENT_ID', ...ID },
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
-  protectHidden: PROTECT_HIDDEN,
   oldVersions: OLD_VERSIONS,
 } as const;
 

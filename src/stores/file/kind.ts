@@ -1,9 +1,8 @@
 /** A file system that every peer has mounted at the same path. */
-import { PROTECT_HIDDEN, WRITES, type MountOf, type StoreKind } from '../kind.ts';
+import { WRITES, type MountOf, type StoreKind } from '../kind.ts';
 
 const settings = {
   writes: WRITES,
-  protectHidden: PROTECT_HIDDEN,
   inodes: {
     description:
       'whether the version of a file contains its inode number: auto (the default: unless peers see different numbers for one file), use, or ignore',

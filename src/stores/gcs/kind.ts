@@ -1,13 +1,6 @@
 /** Google Cloud Storage. */
 import { bucketFault, ENDPOINT, ownBucket, percentDecoded } from '../kind.ts';
-import {
-  RESPONSE_CHECKSUMS,
-  OLD_VERSIONS,
-  PROTECT_HIDDEN,
-  WRITES,
-  type MountOf,
-  type StoreKind,
-} from '../kind.ts';
+import { RESPONSE_CHECKSUMS, OLD_VERSIONS, WRITES, type MountOf, type StoreKind } from '../kind.ts';
 
 const settings = {
   endpoint: ENDPOINT,
@@ -18,7 +11,6 @@ const settings = {
   },
   responseChecksums: RESPONSE_CHECKSUMS,
   writes: WRITES,
-  protectHidden: PROTECT_HIDDEN,
   oldVersions: OLD_VERSIONS,
 } as const;
 

@@ -112,10 +112,6 @@ export abstract class HttpStore implements UnderStore {
     return this.#closing.signal;
   }
 
-  aheadMs(): number {
-    return this.client.aheadMs;
-  }
-
   lackOfCredentials(): RingloadError | undefined {
     return this.client.signers.lack();
   }

@@ -5,7 +5,6 @@ import {
   ownBucket,
   RESPONSE_CHECKSUMS,
   OLD_VERSIONS,
-  PROTECT_HIDDEN,
   WRITES,
   type MountOf,
   type StoreKind,
@@ -29,7 +28,6 @@ const settings = {
     values: ['requester'],
   },
   writes: WRITES,
-  protectHidden: PROTECT_HIDDEN,
   oldVersions: OLD_VERSIONS,
   serverSideEncryption: {
     description:

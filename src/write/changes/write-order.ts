@@ -24,14 +24,10 @@ import { RootSet } from '../../cluster/state/root-set.ts';
 import { inPieces, inSteps, type ChangeGroups, type Step } from './change-groups.ts';
 import type { ChangeQueue } from './change-queue.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
-import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
 import { watchResults, type LeftFiles, type WriteResultsOptions } from './write-results.ts';
 
-/**
- * Whether the write may have changed the store. `conflict`: it has not, because the store has another
- * version than its condition names. `LeftFiles`: it may have, and has left these files.
- */
-export type Outcome = boolean | 'conflict' | LeftFiles;
+/** Whether the write may have changed the store. `LeftFiles`: it may have, and has left these files. */
+export type Outcome = boolean | LeftFiles;
 
 export interface WriteNotice {
   /**
@@ -49,7 +45,7 @@ export interface WriteOrderOptions {
   /** To the peers in reach, this one among them. */
   readonly inReach: ChangeGroups;
   readonly changes: ChangesInForce;
-  readonly state: { readonly current: SnapshotState; onChange(listener: () => void): unknown };
+  readonly state: { onChange(listener: () => void): unknown };
   /** Whether the state has this start of the peer, and so is not an old one from its log. */
   readonly isAnnounced: () => boolean;
   readonly currency: { readonly isCutOff: boolean };
@@ -91,7 +87,7 @@ export class WriteOrder {
 
   /** Resolves when the store may be touched. @throws no_leader */
   async begin(paths: readonly string[], kind: WriteKind): Promise<WriteNotice> {
-    const { queue, state, targetsOf } = this.#options;
+    const { queue, targetsOf } = this.#options;
     const resultsOf = watchResults(this.#options.results, paths);
     const steps = inPieces(paths).map((piece) => ({
       begun: { id: ++this.#intentCount, paths: piece },
@@ -110,9 +106,7 @@ export class WriteOrder {
     const afterChange = this.#options.changes.log.last;
     return {
       end: async (outcome, untouched) => {
-        // A root would go on hiding that version, and the client could never meet its condition.
-        const isHidden = (path: string): boolean => !!snapshotSetAt(state.current, path);
-        const mayHaveChanged = outcome === 'conflict' ? paths.some(isHidden) : outcome !== false;
+        const mayHaveChanged = outcome !== false;
         const results = await resultsOf(
           afterChange,
           isOrdered && typeof outcome === 'object' ? outcome : undefined,
@@ -153,18 +147,9 @@ export class WriteOrder {
    * Resolves when the acknowledged writes that such a load may meet have their numbers, so that they do not
    * overtake it. Never rejects.
    */
-  untilNumbered(spec: RecordedSpec): Promise<void> {
-    return this.#flush(
-      (path) => spec.index !== undefined || RootSet.of(rootsOf(spec)).covers(path),
-    );
-  }
-
-  /** The same for the writes of one file. */
-  untilNumberedAt(file: string): Promise<void> {
-    return this.#flush((path) => path === file);
-  }
-
-  async #flush(isMeant: (path: string) => boolean): Promise<void> {
+  async untilNumbered(spec: RecordedSpec): Promise<void> {
+    const isMeant = (path: string): boolean =>
+      spec.index !== undefined || RootSet.of(rootsOf(spec)).covers(path);
     const { calls, changes } = this.#options;
     const writers = changes.log.writers.flatMap(({ id, intents }) =>
       intents.some(({ paths }) => paths.some(isMeant)) ? id : [],

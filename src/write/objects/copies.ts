@@ -1,14 +1,15 @@
 /**
  * Copies of an object, or of a range of it into a part.
  *
- * The source is the file that a snapshot shows, and otherwise the object that the under store has now. A copy
- * onto its own path always takes the store's. Rights are checked once, and the copy is then bound to the version that passed. Within one mount the store copies if
- * it can. Otherwise the bytes are read from one store and written to the other, past the caches. For the own
- * path of a snapshot, the read engine stands in for the store: see `io/thread-snapshots.ts`.
+ * A copy takes the version that a read gets, or fails. Rights are checked once, and the copy is then bound to
+ * the version that passed. Within one mount the store copies if it can. Otherwise the bytes are read from one
+ * store and written to the other, past the caches. For the own path of a snapshot, the read engine stands in for
+ * the store: see `io/thread-snapshots.ts`.
  */
 import type { Clock } from '../../base/clock.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
+import { shell } from '../../base/text/shell.ts';
 import { linkResolver, LinkRights } from '../../read/rights/link-rights.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { AMBIGUOUS_KEY, METADATA, NO_BYTES, unlessUnable } from '../../stores/copy-object.ts';
@@ -26,7 +27,7 @@ import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-stor
 import { refusal } from './refusals.ts';
 import { attributeFields, conditionFields } from './store-fields.ts';
 import { requirePath } from './write-rights.ts';
-import type { CopyOptions, CopySource, Part, SourceOptions } from './writes.ts';
+import type { ByPrincipal, CopyOptions, Part } from './writes.ts';
 
 /** Attributes that change an object which is copied onto itself. */
 const CHANGES = /^x-amz-(?:storage-class|website-redirect-location|server-side-encryption.*)$/;
@@ -46,30 +47,36 @@ export interface SourceParts {
   readonly clock: Clock;
   /** As `SnapshotReader` has it. Absent: there are no snapshots. */
   readonly snapshotPathOfCopy?: (path: string) => Promise<string | undefined>;
-  /** As `FileReader` has it. Absent: nothing is loaded. */
-  readonly isMixedSource?: (path: string, version: string) => Promise<boolean>;
+  /** As `FileReader` has it. Absent: readers get what the store has. */
+  readonly versionOfCopy?: (path: string) => Promise<string | undefined>;
 }
 
-/** @throws as a read does, so that no client takes the error for one of the target */
+/** @throws as a read does; ufs_changed if readers get a version that only the caches have */
 export async function findSource(
   parts: SourceParts,
   path: string,
-  { principal, target }: SourceOptions,
+  { principal }: ByPrincipal,
   signal: AbortSignal,
-): Promise<CopySource> {
+): Promise<UfsObject> {
   requirePath(principal, path);
-  if (target === path) return findObject(parts, path, principal, signal);
+  const find = (at: string) => findObject(parts, at, principal, signal);
   const shownAt = await parts.snapshotPathOfCopy?.(path);
-  const shown = await findObject(parts, shownAt ?? path, principal, signal);
-  if (shownAt === undefined)
-    return (await parts.isMixedSource?.(path, shown.version)) ? { ...shown, isMixed: true } : shown;
-  if (shownAt === path) return shown;
-  // A store that still has this version copies it by itself, and knows its tags.
-  const stored = await findObject(parts, path, principal, signal).catch(() => undefined);
-  return stored?.version === shown.version ? stored : shown;
+  const found = await find(shownAt ?? path);
+  if (shownAt === path) return found;
+  if (shownAt !== undefined) {
+    // A store that still has this version copies it by itself, and knows its tags.
+    const stored = await find(path).catch(() => undefined);
+    return stored?.version === found.version ? stored : found;
+  }
+  const version = (await parts.versionOfCopy?.(path)) ?? found.version;
+  // The store may have replaced the file between the two lookups.
+  const stored = found.version === version ? found : await find(path);
+  if (stored.version === version) return stored;
+  const message = `${path} is not copied: the store has replaced the version that readers get. Load it again first: ${shell`ringload load ${path}`}`;
+  throw new RingloadError('ufs_changed', message, { details: { status: 412 } });
 }
 
-/** The object as its store has it. @throws as {@link findSource} */
+/** The object as its store has it. @throws as a read does, so that no client takes the error for one of the target */
 async function findObject(
   { stores, clock }: SourceParts,
   path: string,

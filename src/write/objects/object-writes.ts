@@ -35,7 +35,7 @@ import {
 } from './copies.ts';
 import { checkObjectChecksum, checkParts } from './object-checksum.ts';
 import { Payload, type PayloadTools } from './payload.ts';
-import { isAfterPause, overtaken, refusal } from './refusals.ts';
+import { isAfterPause, refusal } from './refusals.ts';
 import { attributeFields, checksumField, conditionFields, optionalField } from './store-fields.ts';
 import { writerFor } from './write-rights.ts';
 import { WriteThrough, type WriteKeeper } from './write-through.ts';
@@ -77,7 +77,6 @@ type Attributed<T> = (fields: readonly WriteField[], seenVersion?: string | null
 /** What a change does to the names of the store. */
 interface Effect<Result> extends W.ByPrincipal {
   readonly kind: NoticeKind;
-  readonly over?: W.Over;
   /** Those of several paths that the store has left as they were. */
   readonly untouched?: ReadonlySet<string>;
   /** Is called when the store has confirmed the change. */
@@ -145,7 +144,7 @@ export class ObjectWrites implements W.Writes {
     return { ...written, checksum: payload.checksum };
   }
 
-  findSource(path: string, options: W.SourceOptions): Promise<W.CopySource> {
+  findSource(path: string, options: W.ByPrincipal): Promise<UfsObject> {
     return findSource(this.#options, path, options, NEVER_ABORTS);
   }
 
@@ -171,14 +170,13 @@ export class ObjectWrites implements W.Writes {
   }
 
   async delete(path: string, options: W.DeleteOptions): Promise<W.Written> {
-    const { ifMatch, over } = options;
+    const { ifMatch } = options;
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
     const deletion = deletionOf(options, () => [path]);
     const signal = this.#signalOf(options);
     return this.#noticed([directory ?? path], deletion, async () => {
-      if (ifMatch === undefined || directory !== undefined)
-        return deleteOver(writer, path, over, signal);
+      if (ifMatch === undefined || directory !== undefined) return writer.delete(path, signal);
       const isWanted = ({ version }: UfsObject): boolean =>
         ['*', version, `"${version}"`].includes(ifMatch);
       const store = this.#options.stores.storeOf(path);
@@ -189,10 +187,7 @@ export class ObjectWrites implements W.Writes {
     });
   }
 
-  async deleteAll(
-    paths: readonly string[],
-    { over, ...options }: W.DeleteAllOptions,
-  ): Promise<W.Deleted> {
+  async deleteAll(paths: readonly string[], options: W.ByPrincipal): Promise<W.Deleted> {
     const errors = new Map<string, WireError>();
     const writers = new Map<string, StoreWriter>();
     for (const path of paths) {
@@ -206,7 +201,7 @@ export class ObjectWrites implements W.Writes {
     const signal = this.#signalOf(options);
     let paused: RingloadError | undefined;
     const remove = async ([path, writer]: [string, StoreWriter]): Promise<void> => {
-      await deleteOver(writer, path, over?.get(path), signal).catch((thrown: unknown) => {
+      await writer.delete(path, signal).catch((thrown: unknown) => {
         // Clients repeat a request that fails, but not a key that fails in it.
         if (isAfterPause(thrown)) paused = toRingloadError(thrown);
         if (leftUntouched(thrown)) untouched.add(path);
@@ -306,7 +301,7 @@ export class ObjectWrites implements W.Writes {
    */
   async #noticed<T extends object>(
     paths: readonly string[],
-    { kind, arrival, over, untouched, leaves }: Effect<NoInfer<T>>,
+    { kind, arrival, untouched, leaves }: Effect<NoInfer<T>>,
     change: () => Promise<T>,
     mayHaveChanged: () => boolean = () => true,
   ): Promise<T & W.Ordered> {
@@ -315,10 +310,8 @@ export class ObjectWrites implements W.Writes {
     try {
       result = await change();
     } catch (thrown) {
-      const isChanged = mayHaveChanged() && !leftUntouched(thrown);
-      const isUnmet = toRingloadError(thrown).code === 'ufs_changed';
-      await notice.end(isChanged || (isUnmet && over === undefined && 'conflict'), untouched);
-      throw isUnmet && over !== undefined ? overtaken(paths.join()) : thrown;
+      await notice.end(mayHaveChanged() && !leftUntouched(thrown), untouched);
+      throw thrown;
     }
     return {
       ...result,
@@ -340,19 +333,6 @@ function writeOf(by: W.ByPrincipal, path: string, sizeBytes?: number): Effect<Wr
 
 function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect<unknown> {
   return { ...by, kind: 'delete', leaves: () => new Map(deleted().map((path) => [path, null])) };
-}
-
-/** @throws as the writer; {@link overtaken} */
-async function deleteOver(
-  writer: StoreWriter,
-  path: string,
-  over: W.Over,
-  signal: AbortSignal,
-): Promise<WriteResponse> {
-  if (over === null) return { fields: [] };
-  return writer.delete(path, signal, over).catch((thrown: unknown) => {
-    throw toRingloadError(thrown).code === 'ufs_changed' ? overtaken(path) : thrown;
-  });
 }
 
 /** A part changes no object, so there is nothing to order. */

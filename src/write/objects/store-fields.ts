@@ -2,7 +2,7 @@
 import { invalidArgument } from '../../base/errors.ts';
 import type { WriteField } from '../../stores/store-writer.ts';
 import { refusal } from './refusals.ts';
-import type { Checksum, Conditions, Over } from './writes.ts';
+import type { Checksum, Conditions } from './writes.ts';
 
 const DEFAULT_TYPE: WriteField = ['content-type', 'binary/octet-stream'];
 
@@ -15,10 +15,7 @@ export function attributeFields(attributes: readonly WriteField[] = []): WriteFi
 }
 
 /** @throws for conditions that S3 does not support either */
-export function conditionFields(options: Conditions & { readonly over?: Over }): WriteField[] {
-  const { ifMatch, ifNoneMatch, over } = options;
-  if (over !== undefined)
-    return [over === null ? ['if-none-match', '*'] : ['if-match', `"${over}"`]];
+export function conditionFields({ ifMatch, ifNoneMatch }: Conditions): WriteField[] {
   if (ifNoneMatch !== undefined && ifNoneMatch !== '*') {
     throw refusal('unsupported', 'If-None-Match of a write can only be *.');
   }

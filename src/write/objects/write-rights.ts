@@ -12,6 +12,7 @@ import {
 } from '../../read/rights/principal.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
+import { throughRemedy, throughText } from '../../stores/retired-settings.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -33,8 +34,7 @@ export function writerFor(stores: UnderStores, path: string, principal: Principa
     throw new RingloadError('forbidden', 'The path of a snapshot is read only.');
   }
   const { writer } = stores.storeOf(path);
-  if (!writer)
-    throw readOnly(mountOf(path, stores.mounts) ?? path, path, writableIn(stores, path, principal));
+  if (!writer) throw readOnly(stores, path, writableIn(stores, path, principal));
   requireWriter(principal);
   requireLoad(principal, path);
   return writer;
@@ -73,7 +73,8 @@ export function requireWriter({ name, role }: Principal): void {
  * @param path what was to be written
  * @param writable a store inside this one that takes writes
  */
-export function readOnly(mount: string, path = mount, writable?: string): RingloadError {
+export function readOnly(stores: UnderStores, path: string, writable?: string): RingloadError {
+  const mount = mountOf(path, stores.mounts) ?? path;
   const refused = (advice: string): RingloadError =>
     new RingloadError('method_not_allowed', `The store ${mount} refuses writes. ${advice}`);
   const kind = kindOf(mount);
@@ -83,7 +84,11 @@ export function readOnly(mount: string, path = mount, writable?: string): Ringlo
   const isBelow = directory.startsWith(`${mount}/`);
   // Both commands would read what follows a comma as a setting of the store, such as its endpoint.
   const prefix = isBelow && !directory.includes(',') ? directory : `${mount}/PREFIX`;
-  const nested = `give the prefix that programs write a store of its own, with the same endpoint and credentials: ${shell`ringload mount add ${prefix} writes=live`}, or ${shell`--mount ${prefix},writes=live`}.`;
+  if (stores.storeOf(path).wasThrough) {
+    const message = `The store ${throughText(mount)}. To allow writes: ${throughRemedy(mount, prefix)}.`;
+    return new RingloadError('method_not_allowed', message);
+  }
+  const nested = `give the prefix that programs write a store of its own: ${shell`ringload mount add ${prefix} writes=live`}, or ${shell`--mount ${prefix},writes=live`}.`;
   if (writable !== undefined) return refused(`Write below ${writable}, or ${nested}`);
   const whole = ` If the store has no published data sets, it can take writes itself: ${shell`ringload mount set ${mount} writes=live`}.`;
   return refused(`To allow them, ${nested}${!isBelow && isPrefix(mount) ? whole : ''}`);

@@ -7,7 +7,6 @@
  */
 import type { WireError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
-import type { MountReads } from '../../base/http/mount-reads.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { PartPage, WriteField } from '../../stores/store-writer.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
@@ -69,25 +68,7 @@ export interface ByPrincipal {
   readonly arrival?: Arrival | undefined;
 }
 
-/**
- * The version that a change was judged by: the only one that it may destroy. Null: the store had no object.
- * Undefined: any. Unlike a client's condition, it changes nothing for readers if it does not hold.
- */
-export type Over = string | null | undefined;
-
-export interface ByMount {
-  /** Present if the client is a FUSE mount. */
-  readonly mountReads?: MountReads | undefined;
-}
-
-export interface DeleteOptions extends ByPrincipal, ByMount, Pick<Conditions, 'ifMatch'> {
-  readonly over?: Over;
-}
-
-export interface DeleteAllOptions extends ByPrincipal {
-  /** By path. */
-  readonly over?: ReadonlyMap<string, Over>;
-}
+export type DeleteOptions = ByPrincipal & Pick<Conditions, 'ifMatch'>;
 
 export interface UploadOptions extends ByPrincipal {
   /** Of the new object: content type, user metadata, encryption. See `store-writer.ts`. */
@@ -101,9 +82,7 @@ export interface BeginOptions extends UploadOptions {
   readonly like?: UfsObject | undefined;
 }
 
-export interface WriteOptions extends UploadOptions, Conditions, ByMount {
-  /** In place of conditions. */
-  readonly over?: Over;
+export interface WriteOptions extends UploadOptions, Conditions {
   /** The bytes are this part of an upload. It has no attributes and no conditions. */
   readonly part?: Part | undefined;
   /** Whether the caches keep the bytes for a load: see `kept-writes.ts`. */
@@ -119,20 +98,8 @@ export interface CopyOptions extends WriteOptions {
   readonly replaces?: { readonly metadata: boolean; readonly tags: boolean };
   /** As a rename, and unlike CopyObject, it keeps the encryption and the storage class of the source. */
   readonly keepsProperties?: boolean;
-  /** The client has named the version of the source. */
-  readonly isBound?: boolean;
   /** With `ifNoneMatch`, as `PutRequest` has it. */
   readonly isExclusive?: boolean;
-}
-
-export interface CopySource extends UfsObject {
-  /** Readers may get another, loaded version. */
-  readonly isMixed?: true;
-}
-
-export interface SourceOptions extends ByPrincipal {
-  /** The path that it is copied to. An object that is copied onto itself is the store's, also under a snapshot. */
-  readonly target?: string;
 }
 
 export interface ListedPart {
@@ -182,13 +149,13 @@ export interface Writes {
   collect(body: Body, maxBytes: number): Promise<Uint8Array>;
   /** On a file system, an empty `name/` is a directory. */
   write(path: string, body: Body, options: WriteOptions): Promise<Written>;
-  /** The file of a snapshot, or else the object that the under store has now, if the principal may read it. */
-  findSource(path: string, options: SourceOptions): Promise<CopySource>;
+  /** The version that a read gets, if the principal may read it. @throws ufs_changed if it cannot be copied */
+  findSource(path: string, options: ByPrincipal): Promise<UfsObject>;
   /** @param source from {@link findSource}. No other version is copied. */
   copy(path: string, source: UfsObject, options: CopyOptions): Promise<Written>;
   delete(path: string, options: DeleteOptions): Promise<Written>;
   /** They are one change in the log. */
-  deleteAll(paths: readonly string[], options: DeleteAllOptions): Promise<Deleted>;
+  deleteAll(paths: readonly string[], options: ByPrincipal): Promise<Deleted>;
   /** @returns the id of an upload in parts. Only its completion changes the object. */
   beginUpload(path: string, options: BeginOptions): Promise<string>;
   /** @param onHead gets the fields that the store sends before it has joined the parts */

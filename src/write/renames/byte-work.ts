@@ -32,7 +32,7 @@ export function byteWorkIn(stores: UnderStores, clock: Clock): ByteWork {
   return {
     copy: async ({ file, path, ...facts }, signal) => {
       const store = stores.storeOf(path);
-      if (!store.writer) throw readOnly(path);
+      if (!store.writer) throw readOnly(stores, path);
       const limit = partLimits.get(store) ?? new WorkLimit(clock, PART_BOUNDS);
       partLimits.set(store, limit);
       const step = async <T>(request: () => Promise<T>, attempt = 1): Promise<T> => {

@@ -43,12 +43,6 @@ const TIME_ERROR_MS = 1000;
 
 type Deleted = Pick<UfsObject, 'path' | 'version'> & Partial<Pick<UfsObject, 'mtimeMs'>>;
 
-/** A rename moves what the store has. It would publish a hidden version, and leave a deleted file behind. */
-interface SnapshotView {
-  isHidden(file: UfsObject): Promise<boolean>;
-  publishedBelow(directory: string): AsyncIterable<string>;
-}
-
 /**
  * @returns all that the rename may move
  * @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin
@@ -57,7 +51,6 @@ export async function checkDirectory(
   store: UnderStore,
   rename: Rename,
   signal: AbortSignal,
-  shown?: SnapshotView,
 ): Promise<Tree> {
   const { source, target } = rename;
   const prefix = `${target}/`;
@@ -79,19 +72,6 @@ export async function checkDirectory(
   const roomBytes = PATH_MAX_BYTES - utf8Length(target) + utf8Length(source);
   if (paths.some((path) => utf8Length(path) > roomBytes)) {
     throw invalidArgument(`a path below ${target} would have more than ${PATH_MAX_BYTES} bytes`);
-  }
-  await allOf(tree.files, async (file) => {
-    if (await shown?.isHidden(file))
-      throw new RingloadError(
-        'ufs_changed',
-        `the store has a version of ${file.path} that the current snapshot does not show`,
-      );
-  });
-  const stored = new Set(paths);
-  for await (const path of shown?.publishedBelow(source) ?? []) {
-    if (stored.has(path)) continue;
-    const message = `the current snapshot shows ${path}, which the store has deleted`;
-    throw new RingloadError('ufs_changed', message);
   }
   if (paths.length > 1 || tree.marked.length > 0) return tree;
   // An empty directory may show only in its parent.

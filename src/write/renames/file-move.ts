@@ -38,8 +38,7 @@ export class FileMove extends Move {
     await this.noticed([source, target], async () => {
       const { file, described } = checked;
       const replaced = await this.stat(target);
-      const { over = replaced?.version } = this.parts;
-      if ((over ?? undefined) !== replaced?.version) throw this.#overtaken();
+      if (this.parts.isExclusive && replaced) throw this.#overtaken();
       const facts = { over: replaced?.version, isOverSeen: true, described };
       await this.copy(file, facts).catch(async (thrown: unknown) => {
         if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
@@ -64,11 +63,10 @@ export class FileMove extends Move {
     if (!(await this.parts.confirm())) throw interrupted('its quorum was lost');
   }
 
-  /** The next attempt is judged anew, so a version of the target that is hidden has to stay so. */
   #overtaken(): RingloadError {
     const { target } = this.rename;
-    if (this.parts.over !== undefined) this.untouched.add(target);
-    if (this.parts.isExclusive) return new RingloadError('conflict', `${target} exists`);
-    return interrupted(`${target} was written or deleted meanwhile`);
+    if (!this.parts.isExclusive) return interrupted(`${target} was written or deleted meanwhile`);
+    this.untouched.add(target);
+    return new RingloadError('conflict', `${target} exists`);
   }
 }

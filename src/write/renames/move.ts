@@ -9,7 +9,6 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
-import type { Over } from '../objects/writes.ts';
 import { checkedSignal } from '../../stores/change-checks.ts';
 import { deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
@@ -32,8 +31,6 @@ export interface MoveParts {
   /** Asked for each request, because the settings of a mount may change. */
   readonly store: () => WritableStore;
   readonly bytes: ByteWork;
-  /** Of the target of a file. */
-  readonly over: Over;
   /** A target that exists ends the rename of a file for good. */
   readonly isExclusive?: boolean | undefined;
   /** The source as this peer saw it. Absent unless it has just opened the rename. */

@@ -28,9 +28,6 @@ import {
   type RenameCommand,
   type RenameRecord,
 } from '../../cluster/state/records/renames.ts';
-import type { MountReads } from '../../base/http/mount-reads.ts';
-import type { VersionGuard } from '../hidden/version-guard.ts';
-import type { Over } from '../objects/writes.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -53,11 +50,6 @@ export interface RenamerOptions extends Pick<
   readonly catchUp: () => Promise<boolean>;
   /** Called before the client is told. Never rejects. */
   readonly onMoved: (files: readonly StoredWrite[]) => Promise<void>;
-  /** As `checkDirectory` takes it. */
-  readonly shown: Parameters<typeof checkDirectory>[3];
-  /** As `FileReader` has it. */
-  readonly isMixedSource: (directory: string) => Promise<boolean>;
-  readonly guard: Pick<VersionGuard, 'admitReplace'>;
   readonly stores: UnderStores;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -72,8 +64,6 @@ export interface RenameProgress {
   readonly isDone: boolean;
   /** Only the runner knows them, and only of the files that it has copied. */
   readonly versions: readonly NewVersion[];
-  /** It takes other files than the loaded ones. Only the peer that has opened it knows. */
-  readonly isMixed?: boolean;
 }
 
 /** How long a request waits for the end. */
@@ -95,12 +85,8 @@ export class Renamer {
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
   readonly #askedAtMs = new BoundedMap<string, number>(ASKED_MAX_COUNT);
-  readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
   /** Renames whose proposal is under way, each with what the store has shown of its names. */
-  readonly #proposing = new Map<
-    string,
-    Pick<MoveParts, 'over' | 'checked' | 'sinceMs' | 'isExclusive'>
-  >();
+  readonly #proposing = new Map<string, Pick<MoveParts, 'checked' | 'sinceMs' | 'isExclusive'>>();
   /** By number: the attempts that this peer runs. */
   readonly #moves = new Map<number, Move>();
   /** By number and attempt: what this peer runs, or is about to claim. */
@@ -127,19 +113,14 @@ export class Renamer {
 
   /**
    * Begins the rename unless it has begun, and waits for a short time.
-   * @param reads of the target
    * @throws why it has failed
    */
-  async rename(
-    rename: RenameOrder,
-    principal?: string,
-    reads?: MountReads,
-  ): Promise<RenameProgress> {
+  async rename(rename: RenameOrder, principal?: string): Promise<RenameProgress> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
     this.#askedAtMs.set(key, clock.nowMs());
-    const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal, reads);
+    const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal);
     this.#opening.set(key, opening);
     const reported = opening.finally(() => {
       if (clock.nowMs() < untilMs) this.#opening.delete(key);
@@ -148,10 +129,9 @@ export class Renamer {
     for (;;) {
       const renameRecord = recordOf(this.#log, rename);
       if (renameRecord?.end?.failure) throw fromWireError(renameRecord.end.failure);
-      const mark = this.#mixed.get(key);
       if (renameRecord?.end)
-        return { isDone: true, versions: this.#versions.get(renameRecord.number) ?? [], ...mark };
-      if (clock.nowMs() >= untilMs) return { isDone: false, versions: [], ...mark };
+        return { isDone: true, versions: this.#versions.get(renameRecord.number) ?? [] };
+      if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
       await this.#nextState(untilMs - clock.nowMs());
     }
   }
@@ -171,17 +151,13 @@ export class Renamer {
   }
 
   /** A rename counts toward the share of its principal until it has ended. */
-  #openInTurn(
-    rename: RenameOrder,
-    principal: string | undefined,
-    reads?: MountReads,
-  ): Promise<true> {
+  #openInTurn(rename: RenameOrder, principal: string | undefined): Promise<true> {
     const arrivedMs = this.#options.clock.nowMs();
     if (!isPrincipal(principal) || recordOf(this.#log, rename))
-      return this.#open(rename, arrivedMs, reads);
+      return this.#open(rename, arrivedMs);
     return new Promise((resolve, reject) => {
       const work = async (): Promise<void> => {
-        resolve(await this.#open(rename, arrivedMs, reads));
+        resolve(await this.#open(rename, arrivedMs));
         const isOpen = (renameRecord?: RenameRecord): boolean =>
           !!renameRecord && !renameRecord.end;
         while (isOpen(recordOf(this.#log, rename))) await this.#nextState(RESPONSE_MS);
@@ -191,9 +167,9 @@ export class Renamer {
   }
 
   /** Resolves when the state has the rename. */
-  async #open(order: RenameOrder, arrivedMs: number, reads?: MountReads): Promise<true> {
+  async #open(order: RenameOrder, arrivedMs: number): Promise<true> {
     const { isExclusive = false, ...rename } = order;
-    const { commit, runner, shown, guard, clock } = this.#options;
+    const { commit, runner, clock } = this.#options;
     const { signal } = this.#closed;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
@@ -203,25 +179,18 @@ export class Renamer {
       if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
       while (openRename(this.#log, touches)) await this.#nextState(RETRY_MS);
       const after = this.#log.last;
-      let over: Over;
       let checked: MoveParts['checked'];
       const [store, sinceMs] = [this.#storeOf(rename), clock.nowMs()];
-      refusal = await Promise.all([
-        isOfDirectory(rename)
-          ? checkDirectory(store, rename, signal, shown).then((tree) => (checked = tree))
-          : checkFile(store, rename, signal).then((file) => (checked = file)),
-        isExclusive
-          ? (over = null)
-          : guard.admitReplace(rename.target, reads).then((version) => (over = version)),
-      ]).then(
-        () => undefined,
+      const checking = isOfDirectory(rename)
+        ? checkDirectory(store, rename, signal)
+        : checkFile(store, rename, signal);
+      refusal = await checking.then(
+        (source) => void (checked = source),
         (thrown: unknown) => ({ thrown, after }),
       );
-      if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource(rename.source)))
-        this.#mixed.set(keyOf(rename), { isMixed: true });
       if (clock.nowMs() - (this.#askedAtMs.get(keyOf(rename)) ?? -Infinity) > UNASKED_MAX_MS)
         throw new RingloadError('deadline_exceeded', 'the rename has not begun: ask again at once');
-      this.#proposing.set(keyOf(rename), { over, checked, sinceMs, isExclusive });
+      this.#proposing.set(keyOf(rename), { checked, sinceMs, isExclusive });
       const listed = checked && 'files' in checked && { listed: listedOf(checked) };
       try {
         if (!refusal)
@@ -290,9 +259,8 @@ export class Renamer {
     const store = () => this.#storeOf(renameRecord);
     // A proposal may reach the log long after its client was told of a failure.
     const opened = attempt === 1 ? this.#proposing.get(keyOf(renameRecord)) : undefined;
-    const { over, checked, sinceMs = clock.nowMs(), isExclusive } = opened ?? {};
+    const { checked, sinceMs = clock.nowMs(), isExclusive } = opened ?? {};
     const parts = {
-      over,
       checked,
       sinceMs,
       pauses,

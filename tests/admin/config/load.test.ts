@@ -378,7 +378,7 @@ test('config: a mount may have another spelling, and the settings that releases 
     'S3://b',
     'https://c.s3.amazonaws.com/data',
     'file:///d,region=eu-west-1,endpoint=http://h,credentials=env:A:B,requestPayer=requester',
-    'hf://org,writes=through,forcePathStyle=true,responseChecksums=ignore',
+    'hf://org,writes=live,forcePathStyle=true,responseChecksums=ignore',
   ];
   const { mounts } = (await load(t, { flags: { mount } })).config.ufs;
   t.deepEqual(

@@ -178,3 +178,21 @@ test('mount health: a look at an old fault asks that store again, and no other',
   }
   health.close();
 });
+
+test('live mounts: a stored writes=through opens as read-only, and a configured one is refused', async (t) => {
+  const { mounted, opened } = await world();
+  await mounted.use([JSON.parse('{"path":"s3://b","writes":"through","protectHidden":false}')]);
+  t.deepEqual(Object.keys(opened[0]!), ['path', 'limits']);
+  t.true(mounted.storeOf('s3://b/f').wasThrough);
+  await t.throwsAsync(world('s3://b,writes=through'), { message: /use live.*"To upgrade"/ });
+  await t.throwsAsync(world('s3://b/d,protectHidden=false'), { message: /leave it out/ });
+});
+
+test('live mounts: an inner store of the configuration inherits, and a stored one does not', async (t) => {
+  const { mounted, opened } = await world('s3://b/out,writes=live', 's3://b,endpoint=http://e:1');
+  await mounted.use([{ path: 's3://b/stored' }]);
+  t.deepEqual(
+    opened.map(({ endpoint }) => endpoint),
+    ['http://e:1', 'http://e:1', undefined],
+  );
+});

@@ -7,7 +7,7 @@ test('mount service: a store that was added under another spelling is removed by
   const call = { handle: () => undefined, askAll: async () => ({ responses: new Map() }) };
   const service = new MountService({
     state: () => ({ mounts, members: new Map() }),
-    calls: { facts: call, mountInForce: call },
+    calls: { facts: call, mountInForce: call, mountTrial: call },
     proposer: { commit: async ({ path }: { path: string }) => ({ removed: mounts.delete(path) }) },
     clock: new ManualClock(),
   } as unknown as MountServiceOptions);

@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import test from 'ava';
+import { MountTable } from '../../../src/stores/mount-table.ts';
+import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { cited, shell } from '../../../src/base/text/shell.ts';
 import { CONTROL_CHARACTER } from '../../../src/base/text/printable.ts';
@@ -30,7 +32,11 @@ test('advice: a sentence puts quotes only around a command that has none', (t) =
 });
 
 test("advice: the advice after a refused write takes neither a command nor a setting from the client's key", (t) => {
-  const adviceFor = (name: string): string => readOnly('s3://b', `s3://b/${name}/file`).message;
+  const adviceFor = (name: string): string =>
+    readOnly(
+      new MountTable([{ path: 's3://b', store: new MemoryUnderStore() }]),
+      `s3://b/${name}/file`,
+    ).message;
   t.regex(adviceFor('$(x)'), /mount add 's3:\/\/b\/\$\(x\)' writes=live/);
   t.regex(adviceFor('a,endpoint=x'), /mount add s3:\/\/b\/PREFIX writes=live/);
 });

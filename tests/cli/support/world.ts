@@ -39,7 +39,7 @@ import { FAKE_BENCH, fakeDoctor, fakeSupport } from '../../http/rest/fake-doctor
 import { fakeHistory } from '../../http/rest/fake-history.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-setup.ts';
 import { fakeMounts } from '../../http/rest/fake-mounts.ts';
-import { FAKE_WRITES, NOTHING_HIDDEN } from '../../support/fake-writes.ts';
+import { FAKE_WRITES } from '../../support/fake-writes.ts';
 import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
 import type { HttpServices } from '../../../src/http/rest/services.ts';
 import { systemClock } from '../../../src/node/system.ts';
@@ -186,7 +186,6 @@ export class World {
       readers: FAKE_READERS,
       resolveLinks: (path) => Promise.resolve(path),
       write: () => FAKE_WRITES,
-      ...NOTHING_HIDDEN,
       renames: {
         ready: () => Promise.resolve(),
         rename: () => Promise.resolve({ isDone: true, versions: [] }),

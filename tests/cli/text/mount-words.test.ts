@@ -4,7 +4,7 @@ import { runInside } from '../support/run-inside.ts';
 import { TestPeer } from '../support/test-peer.ts';
 import { PEER_A, PEER_B, PEER_C, World } from '../support/world.ts';
 
-/** `mount add` of a store that these peers cannot use. */
+/** `mount add --force` of a store that these peers cannot use. */
 async function added(failing: readonly PeerId[], ...flags: string[]): ReturnType<typeof runInside> {
   const world = new World();
   for (const [at, id] of failing.entries()) {
@@ -14,7 +14,7 @@ async function added(failing: readonly PeerId[], ...flags: string[]): ReturnType
   }
   await using peer = await TestPeer.start(world);
   const env = { RINGLOAD_PEER: peer.address };
-  return await runInside(['mount', 'add', 's3://b', ...flags], { env });
+  return await runInside(['mount', 'add', 's3://b', '--force', ...flags], { env });
 }
 
 test('mount add: a store that no peer can use does not look like a success, and its reason is told once', async (t) => {

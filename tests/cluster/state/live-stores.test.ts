@@ -10,7 +10,7 @@ const FIXED = `${LIVE}/fixed`;
 const MOUNTS = [
   { path: 's3://b' },
   { path: LIVE, writes: 'live' },
-  { path: FIXED, writes: 'through' },
+  { path: FIXED, writes: 'refused' },
 ];
 const setOf = (root: string): SnapshotSet => ({ root, current: '', snapshots: [] });
 

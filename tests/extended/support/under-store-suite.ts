@@ -44,7 +44,7 @@ export function testRealStore({ missing, start, ...suite }: RealStoreSuite): voi
       {
         path: `s3://${bucket}`,
         endpoint: server.endpoint,
-        writes: 'through',
+        writes: 'live',
         credentials: { kind: 'env', accessKeyIdName: 'ID', secretAccessKeyName: 'SECRET' },
       },
       ufsDependencies({ ID: server.accessKeyId, SECRET: server.secretAccessKey }),

@@ -42,7 +42,7 @@ test.serial('azure: peers load and write with tokens, and keep no secret', async
   fake.intercept = undefined;
 
   const managed = [`${MOUNT}/data`, 'identity=managed', `endpoint=${fake.endpoint}`];
-  t.regex(await ringload(cluster, 'mount', 'add', ...managed), /^0 /);
+  t.regex(await ringload(cluster, 'mount', 'add', ...managed, '--force'), /^0 /);
 
   const pasted = `https://account.blob.core.windows.net/container/data?sp=rl&sig=${SECRET}`;
   const told = [

@@ -15,7 +15,7 @@ sharedByTests(
   async () => {
     stage = await Stage.open({
       mountsAt: (endpoint) => [
-        `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=through`,
+        `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=live`,
       ],
       env: {
         ...DEFAULT_PATIENCE,
@@ -126,53 +126,6 @@ test.serial(
   },
 );
 
-test.serial('names: a written file is never denied while the store is away', async (t) => {
-  const { origin, cluster } = stage;
-  await stage.restore();
-  const path = 's3://origin/ck';
-  for (const key of ['ck/data/a', 'ck/run/1']) origin.objects.put(key, 100);
-  await cluster.waitForState(await cluster.submit({ path, replicas: 3 }), 'SUCCEEDED');
-  const [writer, other, absent] = cluster.peers as [Peer, Peer, Peer];
-  await absent.kill();
-  origin.script({
-    when: ({ method }) => method === 'PUT',
-    action: { kind: 'status', status: 200, headers: { etag: '"2"' } },
-  });
-  t.is((await fetch(`${writer.s3Url}/origin/ck/run/2`, { method: 'PUT', body: '2' })).status, 200);
-  origin.objects.put('ck/run/2', 1);
-  const expectNotDenied = async (peer: Peer): Promise<void> => {
-    // After an election a peer has no lease at first, and vouches for no listing.
-    await cluster.waitFor(async () => {
-      t.is(await head(peer, 'ck/run/2'), 503);
-      return (await list(peer, 'prefix=ck/data/')).status !== 503;
-    }, 'the peer to hold a lease');
-    t.is(await head(peer, 'ck/run/2'), 503);
-    await expectKnown(t, peer, 'prefix=ck/run/', ['ck/run/1', 'ck/run/2']);
-    await expectKnown(t, peer, 'prefix=ck/&delimiter=/', ['ck/data/', 'ck/run/']);
-    await expectKnown(t, peer, 'prefix=ck/data/', ['ck/data/a']);
-  };
-  origin.script({ action: { kind: 'status', status: 500 } });
-  await expectNotDenied(other);
-
-  // No peer has the write in its memory, and one was never told.
-  for (const peer of [writer, other]) await peer.kill();
-  await absent.start();
-  await cluster.waitFor(async () => {
-    const status = await head(absent, 'ck/data/a').catch(() => 0);
-    return status === 200;
-  }, 'the peer to serve alone');
-  t.is(await head(absent, 'ck/run/2'), 503);
-  await Promise.all([writer, other].map((peer) => peer.start()));
-  await stage.restore();
-  origin.script({ action: { kind: 'status', status: 500 } });
-  for (const peer of [absent, writer]) await expectNotDenied(peer);
-
-  origin.script();
-  await cluster.waitForState(await cluster.submit({ path, replicas: 3 }), 'SUCCEEDED');
-  origin.script({ action: { kind: 'status', status: 500 } });
-  await expectKnown(t, await cluster.waitForLeader(), 'prefix=ck/run/', ['ck/run/1', 'ck/run/2']);
-});
-
 test.serial(
   'names: a listing fails when the only peer with some of the names is gone',
   async (t) => {
@@ -215,25 +168,6 @@ test.serial(
       const statuses = await Promise.all(cluster.peers.map((peer) => head(peer, 'ck/late/gone')));
       return statuses.every((status) => status === 404);
     }, 'all peers to forget the file');
-  },
-);
-
-test.serial(
-  'writes: a file that is loaded after its write is served without the store',
-  async (t) => {
-    const { origin, cluster } = stage;
-    await stage.restore();
-    origin.script({
-      when: ({ method }) => method === 'PUT',
-      action: { kind: 'status', status: 200, headers: { etag: '"1"' } },
-    });
-    const url = `${cluster.peers[0]?.s3Url}/origin/ck/fresh`;
-    t.is((await fetch(url, { method: 'PUT', body: '1' })).status, 200);
-    origin.objects.put('ck/fresh', 1);
-    const id = await cluster.submit({ path: 's3://origin/ck/fresh' });
-    await cluster.waitForState(id, 'SUCCEEDED');
-    origin.script({ action: { kind: 'status', status: 500 } });
-    for (const peer of cluster.peers) t.is(await head(peer, 'ck/fresh'), 200);
   },
 );
 

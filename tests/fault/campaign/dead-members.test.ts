@@ -9,9 +9,7 @@ import { Stage } from '../stage.ts';
 test('dead members: cached names are listed, and a snapshot waits for an election', async (t) => {
   await using stage = await Stage.open({
     timers: 'default',
-    mountsAt: (endpoint) => [
-      `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=through`,
-    ],
+    mountsAt: (endpoint) => [`s3://origin/ck,endpoint=${endpoint},credentials=anonymous`],
     env: {
       RINGLOAD_RAFT_MAX_VOTERS: 3,
       // An election outlasts a lease.

@@ -32,7 +32,7 @@ sharedByTests(
     await writeFile(key, JSON.stringify(google.key));
     cluster = await Cluster.start({
       peers: 2,
-      mounts: [`gs://bucket,endpoint=${gcs.endpoint},billingProject=my-project,writes=through`],
+      mounts: [`gs://bucket,endpoint=${gcs.endpoint},billingProject=my-project,writes=live`],
       env: { GOOGLE_APPLICATION_CREDENTIALS: key, RINGLOAD_LOG_LEVEL: 'debug' },
     });
     const credentials = { accessKeyId: 'any', secretAccessKey: 'any' };

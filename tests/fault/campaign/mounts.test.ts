@@ -53,7 +53,7 @@ function peers(): [Peer, Peer, Peer] {
 async function add(peer: Peer, path: string, settings: object = {}): Promise<MountAnswer> {
   const credentials = { kind: 'anonymous' };
   const request = { path, endpoint: east.endpoint, credentials, ...settings };
-  return peer.api.json('POST', '/v1/mounts', request);
+  return peer.api.json('POST', '/v1/mounts?force=true', request);
 }
 
 async function remove(peer: Peer, path: string): Promise<RemovedMount> {

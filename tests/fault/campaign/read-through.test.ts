@@ -7,12 +7,12 @@ import type { Peer } from '../../support/peer-process.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { Stage } from '../stage.ts';
 
-test('read through: immutable keeps versions across restarts, until a write or a free', async (t) => {
+test('read through: immutable keeps versions across restarts, until a free', async (t) => {
   await using temp = await tempFolder('read-through');
   const folder = join(temp.path, 'files');
   await mkdir(folder);
   await using stage = await Stage.open({
-    mountsAt: () => [`file://${folder},writes=through,freshness=immutable`],
+    mountsAt: () => [`file://${folder},freshness=immutable`],
     env: { RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0 },
   });
   const { cluster, origin } = stage;
@@ -52,25 +52,15 @@ test('read through: immutable keeps versions across restarts, until a write or a
     await mkdir(join(folder, directory), { recursive: true });
     for (const name of names) await writeFile(join(folder, directory, name), text);
   };
-  for (const directory of ['written', 'freed']) {
-    await fill(directory, 'old');
-    t.deepEqual(await readAll(pathsIn(directory)), ['old']);
-  }
+  await fill('freed', 'old');
+  t.deepEqual(await readAll(pathsIn('freed')), ['old']);
   await away.stop();
   await cluster.waitForLeader();
-  for (const name of names) {
-    const put = await fetch(`${first.s3Url}/files/written/${name}`, {
-      method: 'PUT',
-      body: 'newer',
-    });
-    t.is(put.status, 200);
-  }
   await fill('freed', 'newer');
   await cli('cache', 'free', `file://${folder}/freed`);
   for (const peer of cluster.runningPeers) await peer.stop();
   await stage.restore();
   const requestCount = origin.countOf('head') + origin.countOf('get');
-  t.deepEqual(await readAll(pathsIn('written')), ['newer']);
   for (const path of pathsIn('freed'))
     t.like(await away.api.json('GET', `/v1/files?path=${path}`), { sizeBytes: 5 });
   t.deepEqual(await readAll(objects), contents);

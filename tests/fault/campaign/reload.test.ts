@@ -23,7 +23,7 @@ sharedByTests(
     stage = await Stage.open({
       cacheCapacity: '32MiB',
       env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB', RINGLOAD_RAFT_ELECTION_TICKS: 20 },
-      mountsAt: () => [`file://${folder.path}/share,writes=through,bucket=share`],
+      mountsAt: () => [`file://${folder.path}/share,writes=live,bucket=share`],
     });
   },
   async () => {

@@ -80,7 +80,6 @@ test.serial('snapshots: repair and drain move them, and a lost one fails loudly'
   await world.put(keys.slice(8), 'two', 130 * KIB);
   await world.publish(root);
   const [first, second] = world.peers;
-  t.is(await world.write(first, 'ds/written', 'written'), 200);
   await world.put(keys, 'newer', 130 * KIB);
 
   await cluster.addPeers(3);
@@ -95,8 +94,7 @@ test.serial('snapshots: repair and drain move them, and a lost one fails loudly'
   await world.run(['cache', 'free', root]);
   t.deepEqual(await world.readAll(older), ['one']);
   t.deepEqual(await world.readAll(keys.slice(8)), ['two']);
-  t.deepEqual(await world.readAll(['ds/written']), ['written']);
-  t.deepEqual(await world.list(world.peers[0], 'prefix=ds/'), [...keys, 'ds/written']);
+  t.deepEqual(await world.list(world.peers[0], 'prefix=ds/'), keys);
   t.is((await world.run(['snapshot', 'list', '--check'])).exitCode, 0);
 
   const leader = await cluster.waitForLeader();

@@ -105,43 +105,19 @@ test.serial(
   },
 );
 
-test.serial(
-  'snapshots: writes through peers stay through a rollback and a restart of all',
-  async (t) => {
-    const [one, two] = world.peers;
-    const root = world.pathOf('writes');
-    const [kept, changed, deleted, added] = numbered('writes/', 4) as [
-      string,
-      string,
-      string,
-      string,
-    ];
-    await world.put([kept, changed, deleted], 'one');
-    const first = await world.publish(root);
-    t.is(await world.write(one, changed, 'written'), 200);
-    t.is(await world.write(two, added, 'written'), 200);
-    t.is(await world.write(two, deleted), 204);
-    const expect = async (text: string): Promise<void> => {
-      t.deepEqual(await world.readAll([kept]), [text]);
-      t.deepEqual(await world.readAll([changed, added]), ['written']);
-      t.deepEqual(await world.readAll([deleted]), [404]);
-      for (const peer of world.peers) {
-        t.deepEqual(await world.list(peer, 'prefix=writes/&max-keys=2'), [kept, changed, added]);
-      }
-      const own = [kept, changed, deleted].map((key) => key.replace('writes', world.keyOf(first)));
-      t.deepEqual(await world.readAll(own), ['one']);
-    };
-    await expect('one');
-    await world.put([kept], 'two');
+test.serial('snapshots: a rollback stays through a restart of all', async (t) => {
+  const [root, keys] = [world.pathOf('restart'), numbered('restart/', 3)];
+  for (const text of ['one', 'two']) {
+    await world.put(keys, text);
     await world.publish(root);
-    await expect('two');
-    t.is((await world.run(['snapshot', 'rollback', root])).exitCode, 0);
-    await expect('one');
-    await Promise.all(world.peers.map((peer) => peer.kill()));
-    await world.stage.restore();
-    await expect('one');
-  },
-);
+  }
+  t.is((await world.run(['snapshot', 'rollback', root])).exitCode, 0);
+  await Promise.all(world.peers.map((peer) => peer.kill()));
+  await world.stage.restore();
+  t.deepEqual(await world.readAll(keys), ['one']);
+  for (const peer of world.peers)
+    t.deepEqual(await world.list(peer, 'prefix=restart/&max-keys=2'), keys);
+});
 
 test.serial('snapshots: served without the store, and a failed load changes nothing', async (t) => {
   const { origin, cluster } = world.stage;

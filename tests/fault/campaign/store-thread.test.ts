@@ -78,7 +78,7 @@ test('store thread: it follows the mounts, and shares listings, limits and metri
   const put = async (target: string): Promise<number> =>
     (await fetch(`${peer.s3Url}/${target}`, { method: 'PUT', body: 'text' })).status;
   const mount = (path: string, settings: object) =>
-    peer.api.json('POST', '/v1/mounts', {
+    peer.api.json('POST', '/v1/mounts?force=true', {
       path,
       endpoint,
       region: 'us-east-1',
@@ -101,7 +101,7 @@ test('store thread: it follows the mounts, and shares listings, limits and metri
   const makesIndex = segments[0]?.owners[0] === (await peer.api.self()).id;
   t.is(listings.length, copied[peer.index] === 0 && makesIndex ? 1 : 2);
 
-  await mount('s3://later', { writes: 'through' });
+  await mount('s3://later', { writes: 'live' });
   t.is(await put('later/a'), 200);
   t.is(await metric(peer, 'ufs_requests_total{op="write",code="ok"}'), 1);
   await peer.api.json('DELETE', '/v1/mounts?path=s3://later');
@@ -109,7 +109,7 @@ test('store thread: it follows the mounts, and shares listings, limits and metri
   t.is(await put('later/b'), 405);
   t.deepEqual(written, ['/later/a']);
 
-  await mount('s3://stalled', { writes: 'through' });
+  await mount('s3://stalled', { writes: 'live' });
   const waiting = put('stalled/a');
   await cluster.waitFor(() => written.includes('/stalled/a'), 'the write to reach the store');
   const ufsBytes = await metric(peer, 'ufs_bytes_total');

@@ -20,7 +20,10 @@ sharedByTests(
     parts.unshift(weed);
     const { bucket, endpoint, accessKeyId, secretAccessKey } = weed;
     stage = await openPythonStage({
-      mounts: [`s3://${bucket},endpoint=${endpoint},credentials=env:ID:SECRET,writes=through`],
+      mounts: [
+        `s3://${bucket},endpoint=${endpoint},credentials=env:ID:SECRET`,
+        `s3://${bucket}/write,writes=live`,
+      ],
       env: { ID: accessKeyId, SECRET: secretAccessKey },
     });
     parts.unshift(stage);

@@ -5,10 +5,10 @@ import { MIB } from '../../../src/base/units.ts';
 import type { BenchResult } from '../../../src/cli/bench/bench-text.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { Folder, load } from '../../fuse/folder.ts';
-import { cluster, disk, peer, withFuse } from './cluster.ts';
+import { cluster, fixedDisk, peer, withFuse } from './cluster.ts';
 
 withFuse('bench measures each part of real peers, and a mount', async (t) => {
-  const directory = join(disk.path, 'bench');
+  const directory = join(fixedDisk.path, 'bench');
   const path = `file://${directory}`;
   await mkdir(directory);
   await writeFile(join(directory, 'large'), randomBytes(5 * MIB));

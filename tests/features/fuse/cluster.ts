@@ -28,9 +28,11 @@ export let writable: StoreServer;
 export let hub: TestHub;
 /** A `file://` store that takes writes. It is the bucket `disk` of the S3 port. */
 export let disk: TempFolder;
+/** A `file://` store that is read-only. */
+export let fixedDisk: TempFolder;
 /** The store of `s3://demo`, which takes writes. Below `versioned/` it responds as one with versioning. */
 export let weed: SeaweedFs;
-/** How peers reach {@link weed}, as `--mount` takes it. `s3://demo/live` is a live store. */
+/** How peers reach {@link weed}, as `--mount` takes it. `s3://demo/fixed` is a read-only store. */
 export let demoSettings: string;
 /** The keys that the peers have asked {@link weed} to send. */
 export const fetched: string[] = [];
@@ -56,6 +58,7 @@ sharedByTests(
     writable = own(await startGcs());
     hub = own(await TestHub.start());
     disk = own(await tempFolder('fuse-store'));
+    fixedDisk = own(await tempFolder('fuse-fixed'));
     weed = own(await startSeaweedFs());
     const proxy = own(
       await startProxy(weed.endpoint, (message) => {
@@ -73,11 +76,12 @@ sharedByTests(
     demoSettings = `endpoint=http://127.0.0.1:${port},credentials=env:ID:SECRET`;
     const mounts = [
       store.mount,
-      `${writable.mount},writes=through,bucket=google`,
+      `${writable.mount},writes=live,bucket=google`,
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
-      `file://${disk.path},writes=through,bucket=disk`,
-      `s3://demo,${demoSettings},writes=through`,
-      `s3://demo/live,${demoSettings},writes=live`,
+      `file://${disk.path},writes=live,bucket=disk`,
+      `file://${fixedDisk.path}`,
+      `s3://demo,${demoSettings},writes=live`,
+      `s3://demo/fixed,${demoSettings}`,
     ];
     const keys = { ID: weed.accessKeyId, SECRET: weed.secretAccessKey };
     const env = { ...keys, ...writable.env, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };

@@ -1,7 +1,6 @@
 /** What a mount lists in a loaded directory. */
-import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { Folder, load, ringload } from '../../fuse/folder.ts';
-import { cluster, disk, outage, peer, store, withFuse } from './cluster.ts';
+import { cluster, outage, peer, store, withFuse } from './cluster.ts';
 import type { ClusterChecks } from '../../../src/contract/values.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
@@ -21,24 +20,31 @@ withFuse('--refresh shows a new name beside loaded files', async (t) => {
   t.is((await folder.sh(SIZES)).trim(), 'loaded 3\nnew 1');
 });
 
-withFuse('without the store, a loaded directory lists what was written since', async (t) => {
-  const root = 's3://demo/since';
-  await using writer = await Folder.mount(peer(), root, ['--write']);
-  await writer.sh('cd "$M"; mkdir a b; for f in a/{kept,over,gone,old} b/f; do echo >$f; done');
-  await load(cluster, root);
-  await writer.sh(
-    'cd "$M"; echo 12 >a/over; rm a/gone; mv a/old a/moved; mv b c; head -c 20000000 /dev/zero >parts',
-  );
-  outage.isOn = true;
-  t.teardown(async () => {
-    outage.isOn = false;
-    // Any answer of the store ends the outage for a peer.
-    for (const { api } of cluster.peers)
-      await api.json('GET', `/v1/files/children?path=${root}&check=true`);
-  });
-  await using reader = await Folder.mount(cluster.peers[1]!.restUrl, root);
-  t.is((await reader.sh(SIZES)).trim(), 'a/kept 1\na/moved 1\na/over 3\nc/f 1\nparts 20000000');
-});
+withFuse(
+  'a store that is read-only again lists what was written, also while it is away',
+  async (t) => {
+    const root = 's3://demo/since';
+    const mount = async (...words: string[]) =>
+      t.like(await ringload(['mount', ...words, '--peer', peer()]), { code: 0 });
+    await mount('add', root, 'writes=live');
+    await using writer = await Folder.mount(peer(), root, ['--write']);
+    await writer.sh('cd "$M"; mkdir a b; for f in a/{kept,over,gone,old} b/f; do echo >$f; done');
+    await load(cluster, root);
+    await writer.sh(
+      'cd "$M"; echo 12 >a/over; rm a/gone; mv a/old a/moved; mv b c; head -c 20000000 /dev/zero >parts',
+    );
+    await mount('set', root, 'writes=refused');
+    outage.isOn = true;
+    t.teardown(async () => {
+      outage.isOn = false;
+      // Any answer of the store ends the outage for a peer.
+      for (const { api } of cluster.peers)
+        await api.json('GET', `/v1/files/children?path=${root}&check=true`);
+    });
+    await using reader = await Folder.mount(cluster.peers[1]!.restUrl, root);
+    t.is((await reader.sh(SIZES)).trim(), 'a/kept 1\na/moved 1\na/over 3\nc/f 1\nparts 20000000');
+  },
+);
 
 withFuse('a rewritten table is whole, or its mixture is reported until it is mended', async (t) => {
   const root = `${store.root}/table`;
@@ -67,42 +73,6 @@ withFuse('a rewritten table is whole, or its mixture is reported until it is men
   const remedy = /\(ringload (cache .*)\)/.exec(finding!.remedy!)![1]!;
   t.is((await command(...remedy.split(' '))).code, 0);
   t.deepEqual(await findings(), []);
-});
-
-withFuse('a copy or rename of rewritten files says that it takes those of the store', async (t) => {
-  const directory = `${disk.path}/rewritten`;
-  for (const name of ['same', 'other']) {
-    await mkdir(`${directory}/${name}`, { recursive: true });
-    await writeFile(`${directory}/${name}/f`, 'old');
-  }
-  await writeFile(`${directory}/other/dropped`, 'old');
-  await load(cluster, `file://${directory}`);
-  await rm(`${directory}/other/dropped`);
-  await writeFile(`${directory}/other/f`, 'newer');
-  await using folder = await Folder.mount(peer(), `file://${directory}`, ['--write']);
-  for (const [name, mark] of [
-    ['same', null],
-    ['other', 'true'],
-  ] as const) {
-    const query = `source=file://${directory}/${name}/f&path=file://${directory}-copy`;
-    const overRest = await fetch(`${peer()}/v1/writes/copy?${query}`, { method: 'POST' });
-    const overS3 = await fetch(`${cluster.peers[0]!.s3Url}/disk/rewritten-copy`, {
-      method: 'PUT',
-      headers: { 'x-amz-copy-source': `disk/rewritten/${name}/f` },
-    });
-    for (const response of [overRest, overS3])
-      t.deepEqual(
-        [response.status, response.headers.get('x-ringload-mixed')],
-        [200, mark],
-        await response.text(),
-      );
-    await folder.sh(`mv "$M"/${name} "$M"/${name}.moved`);
-  }
-  await cluster.waitFor(async () => /rename takes.*other/.test(folder.log()), 'the warning');
-  t.notRegex(folder.log(), /rename takes.*same/);
-  t.is(await folder.sh('cat "$M"/other.moved/f'), 'newer');
-  t.is((await fetch(`${peer()}/v1/files?path=file://${directory}/other/dropped`)).status, 404);
-  t.regex(await (await fetch(`${peer()}/metrics`)).text(), /^ringload_mixed_copies_total [1-9]/m);
 });
 
 withFuse('a kept listing ends when another one shows that a file has moved', async (t) => {

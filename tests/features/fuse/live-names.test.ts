@@ -71,7 +71,7 @@ withFuse('names: mv -n replaces no file that a snapshot hides, and mv does', asy
 });
 
 withFuse('names: ls and get -r show a live store, also from above it', async (t) => {
-  const [direct, above] = [directWeed(weed), 'listed'];
+  const [direct, above] = [directWeed(weed), 'fixed/listed'];
   const [top, root] = [`s3://demo/${above}`, `s3://demo/${above}/m`];
   const added = await command('mount', 'add', `${root},${demoSettings}`, 'writes=live');
   t.is(added.code, 0, added.stderr);
@@ -97,20 +97,20 @@ withFuse('names: ls and get -r show a live store, also from above it', async (t)
 });
 
 withFuse('names: a start above a live store names it as the reason for no snapshot', async (t) => {
-  const [direct, top] = [directWeed(weed), 's3://demo/started'];
+  const [direct, top] = [directWeed(weed), 's3://demo/fixed/started'];
   await command('mount', 'add', `${top}/runs,${demoSettings}`, 'writes=live');
-  for (const name of ['runs/f', 'other']) await direct.put(`started/${name}`, 'old');
+  for (const name of ['runs/f', 'other']) await direct.put(`fixed/started/${name}`, 'old');
   await load(cluster, `${top}/runs`);
-  await direct.put('started/runs/f', 'newer');
+  await direct.put('fixed/started/runs/f', 'newer');
   const { stderr } = await command('load', top, '--if-missing', '--snapshot');
   t.regex(stderr, /no snapshot, because it contains the live store/);
   t.notRegex(stderr, /stay as they were loaded/);
 });
 
 withFuse('names: the first start above a live store loads plainly', async (t) => {
-  const top = 's3://demo/first-start';
+  const top = 's3://demo/fixed/first-start';
   await command('mount', 'add', `${top}/runs,${demoSettings}`, 'writes=live');
-  await directWeed(weed).put('first-start/other', 'old');
+  await directWeed(weed).put('fixed/first-start/other', 'old');
   const started = await command('load', top, '--if-missing', '--snapshot');
   t.like(started, { code: 0, stdout: '' });
   t.regex(started.stderr, /no snapshot, because it contains the live store/);

@@ -1,4 +1,4 @@
-/** A live store inside one with `writes=through`: what readers see, and what that costs. */
+/** A live store: what readers see, and what that costs. */
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { forEachAtOnce } from '../../../src/base/limits/work-limit.ts';
@@ -232,8 +232,8 @@ withFuse(
 );
 
 withFuse('live: a switch says what readers see, and needs --force for snapshots', async (t) => {
-  const [direct, key] = [directWeed(weed), 'switched/d'];
-  const store = 's3://demo/switched';
+  const [direct, key] = [directWeed(weed), 'fixed/switched/d'];
+  const store = 's3://demo/fixed/switched';
   await direct.put(`${key}/f`, 'old');
   await publish(key);
   await direct.put(`${key}/f`, 'newer');
@@ -249,10 +249,10 @@ withFuse('live: a switch says what readers see, and needs --force for snapshots'
   await expect('old');
   t.regex((await add(store, '--force')).stderr, /get the store's files/);
   await expect('newer');
-  const back = ['mount', 'set', store, 'writes=through'];
+  const whole = await command('load', 's3://demo/fixed', '--snapshot');
+  t.regex(whole.stderr, /cannot contain the live store s3:\/\/demo\/fixed\//);
+  const back = ['mount', 'set', store, 'writes=refused'];
   t.regex((await command(...back)).stderr, /go back to their current snapshot.*add --force/s);
   t.is((await command(...back, '--force')).code, 0);
   await expect('old');
-  const whole = await command('load', 's3://demo', '--snapshot');
-  t.regex(whole.stderr, /cannot contain the live store s3:\/\/demo\/live/);
 });

@@ -9,7 +9,7 @@ import { Folder, load } from '../../fuse/folder.ts';
 import { untilPlaced } from '../../fuse/local-reads.ts';
 import { requires } from '../../support/requires.ts';
 import { waitFor } from '../../support/wait-for.ts';
-import { cluster, disk, MISSING, peer, withFuse } from './cluster.ts';
+import { cluster, fixedDisk, MISSING, peer, withFuse } from './cluster.ts';
 
 const TMPFS_MAGIC = 0x01021994;
 const onDisk = requires(statfsSync(tmpdir()).type === TMPFS_MAGIC ? 'a TMPDIR on a disk' : MISSING);
@@ -30,7 +30,7 @@ for name in sys.argv[1:]:
 print(count * mmap.PAGESIZE >> 20)`;
 
 withFuse('a folder reads the caches of all peers of its host', async (t) => {
-  const directory = join(disk.path, 'local');
+  const directory = join(fixedDisk.path, 'local');
   const large = randomBytes(19 * MIB + 77);
   await mkdir(join(directory, 'small'), { recursive: true });
   await writeFile(join(directory, 'large'), large);
@@ -52,7 +52,7 @@ withFuse('a folder reads the caches of all peers of its host', async (t) => {
 });
 
 onDisk('a large file is once in the page cache, and the pages of others stay', async (t) => {
-  const directory = join(disk.path, 'once');
+  const directory = join(fixedDisk.path, 'once');
   await mkdir(directory);
   await writeFile(join(directory, 'used'), randomBytes(12 * MIB));
   await writeFile(join(directory, 'cold'), randomBytes(24 * MIB));

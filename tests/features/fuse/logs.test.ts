@@ -85,7 +85,7 @@ withFuse('open logs follow the appends of other mounts, and no other change', (t
 further('open logs follow appends from guest to guest, on file://', async (t) => {
   await using store = await tempFolder('logs');
   const root = `file://${store.path}`;
-  await using own = await Cluster.start({ peers: 2, mounts: [`${root},writes=through`] });
+  await using own = await Cluster.start({ peers: 2, mounts: [`${root},writes=live`] });
   await followLogs(t, own, root, [await own.addGuest(), await own.addGuest()]);
 });
 
@@ -115,7 +115,7 @@ further('link is refused, with the reason, at a store that ignores conditions', 
     return undefined;
   });
   const endpoint = `endpoint=http://127.0.0.1:${(store.address() as AddressInfo).port}`;
-  const mounts = [`s3://disk,${endpoint},region=local,credentials=anonymous,writes=through`];
+  const mounts = [`s3://disk,${endpoint},region=local,credentials=anonymous,writes=live`];
   await using own = await Cluster.start({ peers: 1, mounts });
   await using folder = await Folder.mount(own.peers[0]!.restUrl, 's3://disk', ['--write']);
   const { stdout, stderr } = await folder.try(

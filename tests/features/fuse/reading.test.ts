@@ -8,7 +8,17 @@ import { inCampaignWith } from '../../support/campaign.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
 import { seedOf } from '../../support/seed.ts';
 import { Folder, lacks, load, ringload } from '../../fuse/folder.ts';
-import { cluster, disk, further, hub, MISSING, peer, store, withFuse } from './cluster.ts';
+import {
+  cluster,
+  disk,
+  fixedDisk,
+  further,
+  hub,
+  MISSING,
+  peer,
+  store,
+  withFuse,
+} from './cluster.ts';
 
 const MiB = 1024 * 1024;
 const SIZES = String.raw`find . -type f -printf '%p %s\n' -o -printf '%p/\n' | sort`;
@@ -221,7 +231,7 @@ withFuse('an open file keeps a version that is replaced or deleted, until a free
 });
 
 withFuse('a reload or a free shows other bytes of the same version, and mixes none', async (t) => {
-  const file = join(disk.path, 'same-version/file');
+  const file = join(fixedDisk.path, 'same-version/file');
   const root = `file://${dirname(file)}`;
   const fill = async (letter: string): Promise<void> => {
     await writeFile(file, Buffer.alloc(8 * MiB, letter));

@@ -14,36 +14,32 @@ withFuse('S3: a directory is renamed with its open files, and removed', async (t
   await expectDirectoryRename(t, () => Folder.mount(peer(), 's3://demo/renames', ['--write']));
 });
 
-for (const [kind, key] of Object.entries({ through: 'chunks', live: 'live/chunks' })) {
-  withFuse(
-    `S3: a small file that is saved by a rename costs at most eight requests, with writes=${kind}`,
-    async (t) => {
-      await directWeed(weed).put(`${key}/beside`, 'x');
-      await using folder = await Folder.mount(peer(), `s3://demo/${key}`, ['--write']);
-      const save = (names: string) =>
-        python(
-          folder,
-          `for name in ${names}:
+withFuse('S3: a small file that is saved by a rename costs at most eight requests', async (t) => {
+  const key = 'chunks';
+  await directWeed(weed).put(`${key}/beside`, 'x');
+  await using folder = await Folder.mount(peer(), `s3://demo/${key}`, ['--write']);
+  const save = (names: string) =>
+    python(
+      folder,
+      `for name in ${names}:
     with open(f'c/{name}.tmp', 'w') as f: f.write(str(name))
     os.replace(f'c/{name}.tmp', f'c/{name}')`,
-        );
-      await folder.sh('mkdir "$M/c"');
-      // The first ones show which form of a condition the store takes.
-      await save('range(2)');
-      const from = requested.length;
-      await save('range(2, 14)');
-      const own = requested.slice(from).filter((line) => line.includes(`${key}/c/`));
-      t.true(own.length <= 8 * 12, own.join('\n'));
-      t.is(await folder.sh('cat "$M/c/13"; ls "$M/c" | wc -l'), '1314\n');
+    );
+  await folder.sh('mkdir "$M/c"');
+  // The first ones show which form of a condition the store takes.
+  await save('range(2)');
+  const from = requested.length;
+  await save('range(2, 14)');
+  const own = requested.slice(from).filter((line) => line.includes(`${key}/c/`));
+  t.true(own.length <= 8 * 12, own.join('\n'));
+  t.is(await folder.sh('cat "$M/c/13"; ls "$M/c" | wc -l'), '1314\n');
 
-      // The mount has stored another version than the one that moves.
-      await folder.sh('printf own > "$M/c/mine"');
-      await directWeed(weed).put(`${key}/c/mine`, 'replaced');
-      await delay(1100);
-      await python(folder, `os.rename('c/mine', 'c/moved'); same(read('c/moved'), b'replaced')`);
-    },
-  );
-}
+  // The mount has stored another version than the one that moves.
+  await folder.sh('printf own > "$M/c/mine"');
+  await directWeed(weed).put(`${key}/c/mine`, 'replaced');
+  await delay(1100);
+  await python(folder, `os.rename('c/mine', 'c/moved'); same(read('c/moved'), b'replaced')`);
+});
 
 withFuse(
   'S3: renames outlast the timeout and a late error, and other mounts and S3 clients wait for them',

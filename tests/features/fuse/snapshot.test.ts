@@ -4,12 +4,12 @@ import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { waitFor } from '../../support/wait-for.ts';
 import { Folder, ringload } from '../../fuse/folder.ts';
-import { cluster, disk, peer, withFuse } from './cluster.ts';
+import { cluster, fixedDisk, peer, withFuse } from './cluster.ts';
 import type { SnapshotStatus } from '../../../src/contract/values.ts';
 
 const KEYS = ['set/a', 'set/sub/b', 'set/sub/c', 'set/unread'];
 
-const fileOf = (key: string): string => join(disk.path, key);
+const fileOf = (key: string): string => join(fixedDisk.path, key);
 const command = (words: readonly string[]) => ringload([...words, '--peer', peer()]);
 
 /** Replaces these files directly in the store. */

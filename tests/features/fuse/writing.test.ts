@@ -342,7 +342,7 @@ withFuse(
     await load(cluster, `file://${directory}/a`);
     const source = `
 name, a = '../${basename(directory)}/a', '${directory}/a'
-write(a, b'newer'); same(read(name), b'old'); append(name, b'!'); same(read(a), b'newer!')
+write(a, b'newer'); append(name, b'!'); same(read(a), b'newer!')
 `;
     await python(t, source);
   },

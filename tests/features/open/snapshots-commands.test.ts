@@ -2,6 +2,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import test from 'ava';
 import { MIB } from '../../../src/base/units.ts';
+import { OUTPUT } from '../../fault/snapshot-stage.ts';
 import { world, VACANT } from './cluster.ts';
 import { inCampaign } from '../../support/campaign.ts';
 
@@ -22,19 +23,6 @@ inCampaign('snapshots: a load without a file fails, and changes nothing', async 
   const failed = await world.stage.cluster.waitForState(await world.submit(VACANT), 'FAILED');
   t.regex(failed.failure?.message ?? '', /no snapshot of s3:\/\/origin\/vacant .* lists no file/);
   t.deepEqual(await world.snapshots(VACANT), []);
-});
-
-test.serial('snapshots: a plan counts no file that readers get already', async (t) => {
-  const root = world.pathOf('planned');
-  await world.put(['planned/a', 'planned/b', 'planned/c'], 'one');
-  await world.publish(root);
-  const [peer] = world.peers;
-  for (const key of ['planned/a', 'planned/new']) await world.write(peer, key, 'written');
-  await world.write(peer, 'planned/b');
-  await world.put(['planned/c'], 'direct');
-  const { stdout } = await world.run(['load', root, '--snapshot', '--plan']);
-  t.deepEqual(stdout.match(/^[-+~] .*/gm), [`~ ${root}/c`]);
-  await world.run(['snapshot', 'remove', root, '--all']);
 });
 
 inCampaign('snapshots: none is made without files whose deletion is not proved', async (t) => {
@@ -142,19 +130,21 @@ inCampaign('snapshots: a copy from an own path has the bytes of that snapshot', 
   await world.publish(root);
   const put = async (target: string, source: string, more = {}): Promise<string> => {
     const headers = { 'x-amz-copy-source': `dir/${source}`, ...more };
-    return (await fetch(`${peer.s3Url}/dir/${target}`, { method: 'PUT', headers })).text();
+    return (
+      await fetch(`${peer.s3Url}/dir/${OUTPUT}/${target}`, { method: 'PUT', headers })
+    ).text();
   };
   t.regex(await put('copy/a', `${own}/a`), /<CopyObjectResult/);
-  t.true((await readFile(world.fileOf('copy/a'), 'utf8')) === text);
+  t.true((await readFile(world.fileOf(`${OUTPUT}/copy/a`), 'utf8')) === text);
   t.regex(await put('copy/b', `${own}/none`), /NoSuchKey/);
 
-  const begun = await fetch(`${peer.s3Url}/dir/part?uploads`, { method: 'POST' });
+  const begun = await fetch(`${peer.s3Url}/dir/${OUTPUT}/part?uploads`, { method: 'POST' });
   const upload = `part?uploadId=${/<UploadId>([^<]+)/.exec(await begun.text())?.[1] ?? ''}`;
   const range = { 'x-amz-copy-source-range': 'bytes=100-199' };
   const etag = /<ETag>.*<\/ETag>/.exec(await put(`${upload}&partNumber=1`, `${own}/a`, range));
   const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>${etag?.[0] ?? ''}</Part></CompleteMultipartUpload>`;
-  await (await fetch(`${peer.s3Url}/dir/${upload}`, { method: 'POST', body })).text();
-  t.is(await world.read(peer, 'part'), text.slice(100, 200));
+  await (await fetch(`${peer.s3Url}/dir/${OUTPUT}/${upload}`, { method: 'POST', body })).text();
+  t.is(await world.read(peer, `${OUTPUT}/part`), text.slice(100, 200));
 
   await world.run(['snapshot', 'remove', root, snapshot.id]);
   t.regex(await put('copy/b', `${own}/a`), /was removed/);
@@ -208,14 +198,12 @@ inCampaign(
   },
 );
 
-inCampaign('snapshots: a directory is listed while it has a file', async (t) => {
+inCampaign('snapshots: a directory is listed level by level, in pages', async (t) => {
   const [peer] = world.peers;
   await world.put(['level/a/1', 'level/a/2', 'level/b/1', 'level/c/1', 'level/cc'], 'one');
   const own = world.keyOf(await world.publish(world.pathOf('level')));
-  for (const key of ['level/a/1', 'level/b/1']) t.is(await world.write(peer, key), 204);
-  for (const key of ['level/c/2', 'level/d/1']) t.is(await world.write(peer, key, 'new'), 200);
   const level = (prefix: string) => world.list(peer, `delimiter=/&max-keys=2&prefix=${prefix}`);
-  t.deepEqual(await level('level/'), ['level/a/', 'level/c/', 'level/cc', 'level/d/']);
+  t.deepEqual(await level('level/'), ['level/a/', 'level/b/', 'level/c/', 'level/cc']);
   t.deepEqual(
     await level(`${own}/`),
     ['a/', 'b/', 'c/', 'cc'].map((name) => `${own}/${name}`),

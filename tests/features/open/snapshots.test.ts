@@ -1,9 +1,8 @@
 /** A directory with snapshots changes in one step, and keeps its versions whatever the store does. */
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import test from 'ava';
 import { sha256 } from '../../support/faulty-origin.ts';
-import { BUCKET, numbered } from '../../fault/snapshot-stage.ts';
+import { BUCKET, numbered, OUTPUT } from '../../fault/snapshot-stage.ts';
 import { SEGMENT_BYTES } from '../../fault/stage.ts';
 import { world } from './cluster.ts';
 import type { ScheduleStatus } from '../../../src/contract/values.ts';
@@ -217,73 +216,21 @@ test.serial(
   },
 );
 
-test.serial(
-  'snapshots: the rename of a directory moves exactly what readers get, or fails',
-  async (t) => {
-    const { cluster } = world.stage;
-    const [peer] = world.peers;
-    const root = world.pathOf('moves');
-    await world.put(['moves/same/a', 'moves/other/a', 'moves/less/a', 'moves/less/b'], 'good');
-    await cluster.waitForState(await cluster.submit({ path: root, snapshot: true }), 'SUCCEEDED');
-    await world.put(['moves/other/a'], 'bad');
-    const rename = async (name: string) => {
-      const route = `/v1/writes/rename?source=${root}/${name}&path=${root}/${name}2&id=${crypto.randomUUID()}`;
-      while (!(await peer.api.json<{ isDone: boolean }>('POST', route)).isDone);
-    };
-    await t.throwsAsync(rename('other'), { message: /snapshot does not show/ });
-    await rm(world.fileOf('moves/less/b'));
-    await t.throwsAsync(rename('less'), {
-      message: /shows .*less\/b, which the store has deleted/,
-    });
-    await rename('same');
-    t.deepEqual(await world.readAll(['moves/other/a', 'moves/same2/a']), ['good']);
-    await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });
-  },
-);
-
 test.serial('snapshots: a copy has the bytes that a read gets', async (t) => {
   const [peer] = world.peers;
   await world.put(
-    ['same', 'changed', 'gone', 'written'].map((name) => `copied/${name}`),
+    ['same', 'changed', 'gone'].map((name) => `copied/${name}`),
     'one',
   );
   await world.publish(world.pathOf('copied'));
   await world.put(['copied/changed', 'copied/new'], 'unpublished');
   await rm(world.fileOf('copied/gone'));
-  await world.write(peer, 'copied/written', 'two');
-  const expected = { same: 'one', changed: 'one', gone: 'one', written: 'two', new: 404 };
+  const expected = { same: 'one', changed: 'one', gone: 'one', new: 404 };
   for (const [name, text] of Object.entries(expected)) {
     const headers = { 'x-amz-copy-source': `/${BUCKET}/copied/${name}` };
     await (
-      await fetch(`${peer.s3Url}/${BUCKET}/backup/${name}`, { method: 'PUT', headers })
+      await fetch(`${peer.s3Url}/${BUCKET}/${OUTPUT}/backup/${name}`, { method: 'PUT', headers })
     ).text();
-    t.deepEqual(await world.readAll([`copied/${name}`, `backup/${name}`]), [text], name);
+    t.deepEqual(await world.readAll([`copied/${name}`, `${OUTPUT}/backup/${name}`]), [text], name);
   }
-});
-
-test.serial('snapshots: a move does not destroy the version that a snapshot hides', async (t) => {
-  const keys = ['same', 'changed', 'gone', 'removed'].map((name) => `hidden/${name}`);
-  await world.put(keys, 'one');
-  await world.publish(world.pathOf('hidden'));
-  await world.put(['hidden/changed', 'hidden/removed'], 'unpublished');
-  await rm(world.fileOf('hidden/gone'));
-  const send = async (method: string, target: string, more: RequestInit = {}) =>
-    (await fetch(`${world.peers[0].s3Url}/${BUCKET}${target}`, { method, ...more })).text();
-  const stored = () => keys.filter((key) => existsSync(world.fileOf(key)));
-  t.is(await send('DELETE', '/hidden/removed'), '', 'a delete without a copy is no move');
-
-  await send('PUT', '/moved', { headers: { 'x-amz-copy-source': `/${BUCKET}/hidden/changed` } });
-  t.regex(
-    await send('DELETE', '/hidden/changed'),
-    /InvalidRequest.*hidden\/changed is not deleted/,
-  );
-  const objects = [...keys, 'hidden/never'].map((key) => `<Object><Key>${key}</Key></Object>`);
-  const result = await send('POST', '?delete', { body: `<Delete>${objects.join('')}</Delete>` });
-  t.deepEqual(
-    [...result.matchAll(/<Error><Key>([^<]*)/g)].map(([, key]) => key),
-    ['hidden/changed'],
-  );
-  t.deepEqual(stored(), ['hidden/changed']);
-  t.is(await send('DELETE', '/hidden/changed', { headers: { 'if-match': '*' } }), '');
-  t.deepEqual(stored(), []);
 });

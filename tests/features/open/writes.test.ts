@@ -1,6 +1,6 @@
 /** Which files a write changes: also those whose symbolic links lead to it, and none if it is not sent. */
 import test from 'ava';
-import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { GONE, read, write } from '../../fault/written-files.ts';
 import { stage, writable as mount } from './cluster.ts';
@@ -32,11 +32,6 @@ async function texts(name: string, ...keys: string[]): Promise<string[]> {
   return [...new Set(await Promise.all(reads))].sort();
 }
 
-async function withoutStore(work: () => Promise<void>): Promise<void> {
-  await rename(mount, `${mount}.away`);
-  await work().finally(() => rename(`${mount}.away`, mount));
-}
-
 for (const isLoaded of sampled([true], [false])) {
   const name = isLoaded ? 'loaded' : 'unloaded';
   test.serial(`changes: ${name} links show what is written to their target`, async (t) => {
@@ -58,28 +53,4 @@ inCampaign('changes: a write that replaces a link shows in the links through it'
   await write(stage.cluster.peers[1]!, 'chain/latest', 'new');
   t.deepEqual(await texts('chain', 'chained', 'latest'), ['new']);
   t.deepEqual(await texts('chain', 'real/f', 'current/f'), ['old']);
-});
-
-inCampaign('changes: without the store, only the links to a written file fail', async (t) => {
-  await linkedFiles('away');
-  await load('away');
-  await write(stage.cluster.peers[2]!, 'away/real/f', 'new');
-  await withoutStore(async () => {
-    t.deepEqual(await texts('away', 'latest', 'current/f'), ['fails']);
-    t.deepEqual(await texts('away', 'beside', 'current/other'), ['old']);
-  });
-});
-
-inCampaign('changes: writes that cannot reach the store leave its files cached', async (t) => {
-  await linkedFiles('unsent');
-  await load('unsent');
-  const writer = stage.cluster.peers[0]!;
-  await withoutStore(async () => {
-    for (const text of ['new', GONE])
-      await t.throwsAsync(write(writer, 'unsent/real/f', text), { message: /: 503 / });
-    const body = '<Delete><Object><Key>unsent/real/other</Key></Object></Delete>';
-    const response = await fetch(`${writer.s3Url}/data?delete`, { method: 'POST', body });
-    t.regex(await response.text(), /<Error>/);
-    t.deepEqual(await texts('unsent', 'real/f', 'real/other', 'latest'), ['old']);
-  });
 });

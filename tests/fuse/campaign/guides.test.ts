@@ -60,7 +60,7 @@ ava.before(async () => {
   checkpoints = join(kept(await tempFolder('guides')).path, 'checkpoints');
   await mkdir(checkpoints);
   // The sample store takes no writes, so another peer is the store of the checkpoints.
-  const mounts = [`file://${checkpoints},writes=through`];
+  const mounts = [`file://${checkpoints},writes=live`];
   const store = kept(await Cluster.start({ peers: 1, mounts }));
   cluster = kept(
     await Cluster.start({

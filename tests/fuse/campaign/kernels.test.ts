@@ -44,7 +44,7 @@ ava.before(async () => {
     },
   });
   const s3 = `s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`;
-  const mounts = [`file://${temp.path},writes=through`, s3];
+  const mounts = [`file://${temp.path},writes=live`, s3];
   cluster = await Cluster.start({ peers: 1, mounts });
   peer = cluster.peers[0]!.restUrl;
 });

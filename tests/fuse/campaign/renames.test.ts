@@ -66,7 +66,7 @@ ava.before(async () => {
   const mounts = [bucket, roots['file://'], azure.mount, google.mount];
   cluster = own(
     await Cluster.start({
-      mounts: mounts.map((mount) => `${mount},writes=through`),
+      mounts: mounts.map((mount) => `${mount},writes=live`),
       env: { ...keys, RINGLOAD_ACCESS_FILE: accessFile },
       token: 'token-of-admin',
     }),
@@ -216,7 +216,7 @@ test('below a snapshot an append goes behind the bytes that the store has', asyn
   for (const name of ['log', 'other', 'hidden']) await put(name, 'two\n');
   await using folder = await mount(`${roots.S3}/set`);
   await folder.sh('cd "$M"; echo three >> log; echo four >> hidden');
-  await folder.until('cd "$M"; test "$(cat log hidden other | xargs)" = "two three two four one"');
+  await folder.until('cd "$M"; test "$(cat log hidden other | xargs)" = "two three two four two"');
   t.deepEqual((await folder.status()).unstored, []);
 });
 
@@ -233,7 +233,7 @@ test('a folder refuses to open files for writing while its mount refuses writes'
     path,
     `endpoint=${endpointOfS3}`,
     'credentials=env:ID:SECRET',
-    'writes=through',
+    'writes=live',
   );
   await using folder = await mount(path);
   await command('set', path, 'writes=refused');
@@ -242,7 +242,7 @@ test('a folder refuses to open files for writing while its mount refuses writes'
     folder,
     "fails(errno.EROFS, open, 'new', 'w'); fails(errno.EROFS, os.rename, 'old', 'new')",
   );
-  await command('set', path, 'writes=through');
+  await command('set', path, 'writes=live');
   await folder.until('echo new > "$M/new"');
   await command('remove', path);
 });

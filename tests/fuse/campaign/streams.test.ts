@@ -19,7 +19,7 @@ for (const socket of ['auto', 'off']) {
       const env = { RINGLOAD_CACHE_LOCAL_SOCKET: socket };
       await using cluster = await Cluster.start({
         peers: 3,
-        mounts: [`${root},writes=through`],
+        mounts: [`${root},writes=live`],
         env,
       });
       await load(cluster, root, 2);

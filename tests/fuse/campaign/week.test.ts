@@ -16,7 +16,7 @@ test('a first week: each output keeps the rules, and no warning outlives its cau
       .map(({ lines }) => lines.join('\n'));
   t.regex(
     outputsOf('mount add')[0]!,
-    /^added .*, but no peer can use it\n.*ECONNREFUSED.*endpoint=.*$/,
+    /is not added, because no peer can use it.*ECONNREFUSED.*endpoint=/s,
   );
   t.regex(outputsOf('job list')[0]!, /WAITING for _SUCCESS/);
   t.notRegex(outputsOf('job status s3://data/train')[0]!, /limited by/);

@@ -6,6 +6,7 @@ import type { Command } from '../../../src/cluster/state/commands.ts';
 import { type MountFacts, type PeerFacts, peerCalls } from '../../../src/peers/peer-calls.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { MountService } from '../../../src/admin/mounts/mount-service.ts';
+import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { World } from '../../cluster/state/support.ts';
 import { FakeNetwork } from '../../node/support/fakes.ts';
@@ -58,7 +59,11 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
     calls,
     proposer: proposer as Proposer,
     state: () => world.state,
-    mounted: { ofCluster: (path) => world.state.mounts.get(path), inForce: [] },
+    mounted: {
+      ofCluster: (path) => world.state.mounts.get(path),
+      inForce: [],
+      withStoreOf: (_mount, use) => use(new MemoryUnderStore()),
+    },
     catchUp: () => Promise.resolve(),
     clock: systemClock,
   });

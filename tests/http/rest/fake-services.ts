@@ -37,7 +37,7 @@ import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
-import { FAKE_WRITES, NOTHING_HIDDEN } from '../../support/fake-writes.ts';
+import { FAKE_WRITES } from '../../support/fake-writes.ts';
 import type { HttpServices } from '../../../src/http/rest/services.ts';
 import { firstAttempts } from '../../support/stand-ins/admin.ts';
 import { APP_STAND_INS } from '../../support/stand-ins/ports.ts';
@@ -401,7 +401,6 @@ export function fakeServices(): FakeServices {
     },
     resolveLinks: (path) => Promise.resolve(path),
     write: () => FAKE_WRITES,
-    ...NOTHING_HIDDEN,
     renames: {
       ready: () => Promise.resolve(),
       rename: () => Promise.resolve({ isDone: true, versions: [] }),

@@ -193,7 +193,7 @@ export class S3World implements AsyncDisposable {
         this.notices.push(...paths.map((path) => `begin ${path}`));
         return {
           end: async (given) => {
-            const mayHaveChanged = given !== false && given !== 'conflict';
+            const mayHaveChanged = given !== false;
             const outcome = mayHaveChanged ? 'changed' : 'same';
             for (const path of paths) {
               this.notices.push(`end ${path} ${outcome}`);

@@ -17,7 +17,8 @@ test('mixed peers: a free ends the versions that `immutable` keeps, also while t
   await using stage = await Stage.open({
     program: released,
     env: { ...PATIENT, RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0 },
-    mountsAt: (endpoint) => writableMounts(endpoint).map((mount) => `${mount},freshness=immutable`),
+    mountsAt: (endpoint) =>
+      writableMounts(endpoint).map((mount) => mount.replace('writes=live', 'freshness=immutable')),
   });
   const [old, , upgraded] = stage.cluster.peers as [Peer, Peer, Peer];
   const names = Array.from({ length: 24 }, (_, at) => String(at));

@@ -2,14 +2,14 @@
 import { cp, rm, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import type { SnapshotStage } from '../../fault/snapshot-stage.ts';
+import { OUTPUT, type SnapshotStage } from '../../fault/snapshot-stage.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import { type TempFolder, tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { folderOf, PREVIOUS, releasedProgram } from '../releases.ts';
 
-const DIRECTORY = 'checkpoints';
+const DIRECTORY = `${OUTPUT}/checkpoints`;
 
 /** Each step saves a file by a rename, reads it back, and adds its number to a log. */
 const TRAIN = `

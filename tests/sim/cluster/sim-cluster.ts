@@ -79,7 +79,7 @@ export class SimCluster {
   }
 
   #newPeer(index: number, members: readonly SimPeer[], guestLabels?: readonly string[]): SimPeer {
-    const { seed, ufs } = this.world;
+    const { seed } = this.world;
     const peer = {
       join: members.map(({ address }) => address),
       // Every third seed has two or three zones.
@@ -95,7 +95,6 @@ export class SimCluster {
       config: simConfig(this.#plan, {
         index,
         peer,
-        takesWrites: ufs.takesWrites,
         areFetchesFollowed,
       }),
       index,

@@ -4,7 +4,7 @@ import type { RingloadConfig } from '../../../src/admin/config/schema/schema.ts'
 import { ConfigSecrets } from '../../../src/admin/config/secrets.ts';
 import type { AccessList } from '../../../src/auth/access-list.ts';
 import { type PeerConfig, peerConfigOf } from '../../../src/node/peer-config.ts';
-import { simMount } from './sim-ufs.ts';
+import { SIM_MOUNT } from './sim-ufs.ts';
 
 export const SEGMENT_BYTES = 1024;
 export const CACHE_DIRECTORY = '/cache';
@@ -37,13 +37,12 @@ export function asPeerConfig(config: RingloadConfig, access?: AccessList): PeerC
 interface Place {
   readonly index: number;
   readonly peer: Partial<RingloadConfig['peer']>;
-  readonly takesWrites: boolean;
   readonly areFetchesFollowed: boolean;
 }
 
 export function simConfig(
   options: Settings,
-  { index, peer, takesWrites, areFetchesFollowed }: Place,
+  { index, peer, areFetchesFollowed }: Place,
 ): PeerConfig {
   const config = DEFAULT_CONFIG;
   const load = {
@@ -86,7 +85,7 @@ export function simConfig(
           pruneAfterMs: 86_400_000,
         },
     load,
-    ufs: { ...config.ufs, listTimeoutMs: 10_000, mounts: [simMount(takesWrites)] },
+    ufs: { ...config.ufs, listTimeoutMs: 10_000, mounts: [SIM_MOUNT] },
   };
   const whole = asPeerConfig(options.configure?.(short, index) ?? short, options.access);
   const limits: PeerConfig['limits'] = {

@@ -91,7 +91,7 @@ function writesOf(
   return new ObjectWrites({
     stores: withOwnPaths(stores, files),
     snapshotPathOfCopy: (path) => files.snapshotPathOfCopy(path),
-    isMixedSource: (path, version) => files.isMixedSource(path, version),
+    versionOfCopy: (path) => files.versionOfCopy(path),
     notices,
     keeper: {
       segmentSizeBytes,

@@ -152,7 +152,8 @@ function platformOf(options: ProcessOptions, metrics: SimMetrics): Platform {
       socketMaxCount: 1024,
       mountPoints: { typeAt: () => null },
       connect: async () => undefined,
-      open: async (_mount, needs) => world.ufs.storeFor(identity.peerId, life, needs),
+      open: async ({ writes }, needs) =>
+        world.ufs.storeFor(identity.peerId, life, needs, writes === 'live'),
     },
     data: simData({
       ...options,

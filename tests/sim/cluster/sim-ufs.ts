@@ -65,10 +65,7 @@ export interface Get {
 }
 
 export const MOUNT = 's3://b';
-export const simMount = (takesWrites: boolean) => ({
-  path: MOUNT,
-  ...(takesWrites && { writes: 'through' as const }),
-});
+export const SIM_MOUNT = { path: MOUNT };
 
 const CHUNK_BYTES = 700;
 const STALL_MS = 4000;
@@ -153,7 +150,11 @@ export class SimUfs {
     return this.lies.some((lie) => lie.path === path && lie.atMs >= sinceMs);
   }
 
-  /** Whether a store that peers open from now on has a writer. Clients change the objects here by themselves. */
+  /**
+   * Whether a store that peers open from now on has a writer, whatever its settings. Clients change the objects here
+   * by themselves. Unless the store is live, only the log of changes then keeps readers from the older versions, as
+   * beside a peer of 0.8.0 that writes.
+   */
   takesWrites = false;
   /** By root, when its last listing began. */
   readonly listedMs = new Map<string, number>();
@@ -163,11 +164,11 @@ export class SimUfs {
   onWrite: (path: string, bytes: Uint8Array | undefined, life: Life) => void = () => undefined;
 
   /** What a peer gets when it opens the mount. */
-  storeFor(peer: PeerId, life: Life, _needs: StoreNeeds): UnderStore {
-    return this.storesFor(peer, life).storeOf(MOUNT);
+  storeFor(peer: PeerId, life: Life, _needs: StoreNeeds, isLive = false): UnderStore {
+    return this.storesFor(peer, life, isLive).storeOf(MOUNT);
   }
 
-  storesFor(peer: PeerId, life: Life): UnderStores {
+  storesFor(peer: PeerId, life: Life, isLive = false): UnderStores {
     const store: UnderStore = {
       listsByKey: true,
       list: (request, signal) => this.#list(life, request, signal),
@@ -185,7 +186,7 @@ export class SimUfs {
     return {
       mounts: [MOUNT],
       storeOf: (path) => {
-        if (isAtOrBelow(MOUNT, path)) return this.takesWrites ? writable : store;
+        if (isAtOrBelow(MOUNT, path)) return this.takesWrites || isLive ? writable : store;
         throw new RingloadError('path_not_mounted', `${path} lies in no mount`);
       },
     };

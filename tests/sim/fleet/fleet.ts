@@ -5,7 +5,7 @@ import { ReplicatedState } from '../../../src/cluster/membership/consensus/repli
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
 import { targetVoterCount } from '../../../src/raft/membership.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
-import { SimUfs, simMount, MOUNT } from '../cluster/sim-ufs.ts';
+import { SimUfs, SIM_MOUNT, MOUNT } from '../cluster/sim-ufs.ts';
 import type { SimWeather } from '../cluster/sim-weather.ts';
 import { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
@@ -108,7 +108,7 @@ export class Fleet {
       apply({ kind: 'member.admit', member, atMs: 0 });
       apply({ kind: 'member.announce', member, atMs: 0 });
     }
-    const mounts = this.config.ufs.mounts.length > 0 ? [] : [simMount(this.world.ufs.takesWrites)];
+    const mounts = this.config.ufs.mounts.length > 0 ? [] : [SIM_MOUNT];
     for (const mount of mounts) apply({ kind: 'mount.add', mount });
     const ids = peers.map((_peer, at) => raftId(at + 1));
     const voters = ids.slice(0, targetVoterCount(count, CONFIG.raft.maxVoters));
@@ -126,7 +126,7 @@ export class Fleet {
   /** Changes the mount of the cluster, and resolves when all running peers have it. */
   async setWrites(takesWrites: boolean): Promise<void> {
     this.world.ufs.takesWrites = takesWrites;
-    const changes = { writes: takesWrites ? 'through' : null };
+    const changes = { writes: takesWrites ? 'through' : 'refused' };
     const { proposer } = this.leader!.services!.cluster;
     await this.settle('a mount', proposer.commit({ kind: 'mount.set', path: MOUNT, changes }));
     await this.until('the mount at all peers', () =>

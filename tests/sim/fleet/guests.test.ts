@@ -8,7 +8,7 @@ import { GRANT_MS } from '../../../src/versions/leases/lease-grants.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { SEED } from '../../support/seed.ts';
 import { REGION_BYTES } from '../cluster/sim-config.ts';
-import { MOUNT, simMount } from '../cluster/sim-ufs.ts';
+import { MOUNT, SIM_MOUNT } from '../cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { joinCostAmong } from './guest-joins.ts';
 import { logIndex } from '../../../src/base/ids.ts';
@@ -174,7 +174,7 @@ test.serial('guests: one that cannot copy ends a load promptly, with the cause',
 });
 
 test.serial('guests: one that lacks the store does not count as having the files', async (t) => {
-  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, mounts: [simMount(false)] } });
+  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, mounts: [SIM_MOUNT] } });
   scene.config = CONFIG;
   await scene.guest();
   const { warning = '' } = await scene.load({ on: POOL });

@@ -160,7 +160,7 @@ function requestOf(request: Request): string {
     case 'switch':
       return `ringload mount set ${BUCKET} writes=${request.writes}${flag('force', request.force)}`;
     case 'remount':
-      return `ringload mount remove ${BUCKET} && ringload mount add ${BUCKET} writes=through`;
+      return `ringload mount remove ${BUCKET} && ringload mount add ${BUCKET} --force`;
   }
 }
 

@@ -144,7 +144,7 @@ export const FIELDS: {
   'POST /v1/cluster/placement': { placement: SENT, dryRun: DRY },
   'POST /v1/mounts': {
     ...REACH,
-    force: BY_PATCH,
+    force: SENT,
     writes: SENT,
     freshness: { excuse: 'a PATCH sets it' },
   },

@@ -46,6 +46,9 @@ const PREPARED_SHARE = 0.85;
 const CROWDED_SHARE = 0.15;
 /** Of so many seeds, one has a live store. */
 const LIVE_STEP = 5;
+/** Of the writes that are drawn while the store is read-only. */
+const REFUSED_WRITE_SHARE = 0.1;
+const WRITES: readonly Step['kind'][] = ['put', 'delete', 'download', 'copy', 'move', 'rename'];
 const TRIAL_SHARE = 0.4;
 
 const RELIEF: readonly Step[] = [
@@ -63,7 +66,8 @@ export function drawRun(seed: number): Run {
   const rounds = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
   const drawn = [...rounds, ...drawTrial(new Chance(seed, 31), hostCount), ...ENDING];
   const tagged = withImports(withTags(drawn, new Chance(seed, 31)), new Chance(seed, 32));
-  const steps = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
+  const switched = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
+  const steps = withLiveWrites(switched, new Chance(seed, 41));
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }
 
@@ -77,9 +81,22 @@ function withSwitches(given: readonly Step[], chance: Chance): Step[] {
     const change: Step = { ...ofAdmin(), kind: 'switch', writes, force: chance.hit(0.8) };
     steps.splice(at, 0, change, { ...ofAdmin(), kind: 'read' });
   };
-  if (chance.hit(0.5)) insert(chance.whole(fromAt, lastAt), 'through');
+  if (chance.hit(0.5)) insert(chance.whole(fromAt, lastAt), 'refused');
   insert(fromAt, 'live');
   return steps;
+}
+
+/** A read-only store is live for most of its writes, which then lie on top of its loads and snapshots. */
+function withLiveWrites(steps: readonly Step[], chance: Chance): Step[] {
+  const to = (writes: StepOf<'switch'>['writes']): Step => {
+    return { kind: 'switch', path: BUCKET, by: 'admin', at: 0, writes, force: true };
+  };
+  let isLive = false;
+  return steps.flatMap((step) => {
+    if (step.kind === 'switch') isLive = step.writes === 'live';
+    if (isLive || !WRITES.includes(step.kind) || chance.hit(REFUSED_WRITE_SHARE)) return step;
+    return [to('live'), step, to('refused')];
+  });
 }
 
 /**

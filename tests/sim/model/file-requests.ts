@@ -108,7 +108,6 @@ export class FileRequests {
     this.#stage.world.say(`read ${path}: ${JSON.stringify(got)}`);
     check(got);
     if (typeof got === 'string') return ABSENT;
-    this.#originals.handOut(path, got.value);
     return got.value;
   }
 
@@ -128,7 +127,7 @@ export class FileRequests {
       if (!this.#stage.leader())
         for (const [path, older] of before) model.unordered.set(path, older);
     } catch (thrown) {
-      if ((thrown as Refusal).code !== 'forbidden')
+      if (!['forbidden', 'method_not_allowed'].includes((thrown as Refusal).code))
         for (const path of changed) model.write(path, false);
       throw thrown;
     } finally {
@@ -165,7 +164,7 @@ export class FileRequests {
     const content = this.#model.bucket.has(path);
     const ifMatch = isConditional && content !== ABSENT;
     const headers = ifMatch ? { 'if-match': `"${etagOf(content)}"` } : {};
-    return this.#write({ kind: 'delete', path, ifMatch }, () =>
+    return this.#write({ kind: 'delete', path }, () =>
       this.#stage.ask(caller, 'DELETE /v1/writes', { path }, undefined, headers),
     );
   }

@@ -212,9 +212,9 @@ test.serial(
   'imports: a live store takes them, also when it has no file left, and plans compare with its snapshot',
   inScene(async (t, scene) => {
     const lock = await twoVersions(scene);
-    await scene.ask(ADMIN, 'PATCH /v1/mounts', { force: 'true' }, { path: BUCKET, writes: 'live' });
-    await scene.sleep(5000);
     await scene.write({ c: 13 });
+    await scene.switchTo('live');
+    await scene.sleep(5000);
     const plan = await scene.ask(ADMIN, 'POST /v1/plan', {}, { path: ROOT, snapshot: true });
     t.deepEqual(
       plan.changes?.examples?.map(({ kind, path }) => [kind, path]),

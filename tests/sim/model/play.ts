@@ -84,7 +84,7 @@ async function playSteps(stage: Stage, model: Model, run: Run, commands: string[
   const happenings = new Happenings(stage, model);
   const files = new FileRequests(stage, model, happenings);
   const requests = new Requests(stage, model, happenings, files);
-  await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: 'through' });
+  await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET });
   // A new cluster gets its voters one by one.
   const voterCount = () => stage.leader()?.services?.cluster.consensus.status().voters.length ?? 0;
   await stage.waitFor(() => voterCount() >= run.hostCount, 10_000);

@@ -453,6 +453,7 @@ export class Requests {
     await stage.sleep(100);
     model.free(BUCKET, true, true);
     model.rules.mountFreshness = null;
-    await stage.ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: model.rules.writes });
+    const mount = { path: BUCKET, writes: model.rules.writes };
+    await stage.ask(ADMIN, 'POST /v1/mounts', { force: 'true' }, mount);
   }
 }

@@ -28,7 +28,7 @@ export class SharedBucket extends SimUfs {
   /** Has to make the change. */
   onPeerWrite: (path: string, content: Content) => void = () => undefined;
 
-  override storeFor(peer: PeerId, life: Life, needs: StoreNeeds): UnderStore {
+  override storeFor(peer: PeerId, life: Life, needs: StoreNeeds, isLive = false): UnderStore {
     const plain = super.storeFor(peer, life, needs);
     const findId = versionIdFinder({ ...needs, onMainThread: (_name, work) => work }, (path) => {
       const kept = this.isVersioned ? (this.versions.get(path) ?? []) : [];
@@ -42,7 +42,7 @@ export class SharedBucket extends SimUfs {
     return {
       ...plain,
       browse: (request, signal) => browseByList((list) => plain.list(list, signal), request),
-      writer: this.#writerFor(life),
+      ...(isLive && { writer: this.#writerFor(life) }),
       async *readRange(range: RangeRequest, signal: AbortSignal) {
         try {
           yield* plain.readRange(range, signal);

@@ -19,13 +19,22 @@ export class SnapshotScene extends Stage {
     }
   }
 
-  /** Changes the bucket through a peer. */
+  /** Changes the bucket through a peer. The store is live meanwhile, and read-only afterwards. */
   async write(contents: Readonly<Record<string, Content>>): Promise<void> {
-    for (const [name, content] of Object.entries(contents)) {
-      const path = `${ROOT}/${name}`;
-      if (content === ABSENT) await this.ask(WRITER, 'DELETE /v1/writes', { path });
-      else await this.ask(WRITER, 'PUT /v1/writes', { path }, bytesOf(content));
+    await this.switchTo('live');
+    try {
+      for (const [name, content] of Object.entries(contents)) {
+        const path = `${ROOT}/${name}`;
+        if (content === ABSENT) await this.ask(WRITER, 'DELETE /v1/writes', { path });
+        else await this.ask(WRITER, 'PUT /v1/writes', { path }, bytesOf(content));
+      }
+    } finally {
+      await this.switchTo('refused');
     }
+  }
+
+  async switchTo(writes: 'live' | 'refused'): Promise<void> {
+    await this.ask(ADMIN, 'PATCH /v1/mounts', { force: 'true' }, { path: BUCKET, writes });
   }
 
   /** Submits a load with `snapshot`. The result waits for its end. */
@@ -69,7 +78,7 @@ export function inScene(
     await scene.formed();
     let isOver = false;
     const played = scene
-      .ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET, writes: 'through' })
+      .ask(ADMIN, 'POST /v1/mounts', {}, { path: BUCKET })
       .then(() => scene.sleep(1000))
       .then(() => story(t, scene));
     void played.catch(() => undefined).then(() => (isOver = true));

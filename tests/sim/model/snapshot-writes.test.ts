@@ -44,6 +44,21 @@ test.serial(
 );
 
 test.serial(
+  'snapshot writes: a plan counts no file that readers get already',
+  inScene(async (t, scene) => {
+    scene.store({ a: 1, b: 1, c: 1 });
+    await scene.publish();
+    await scene.write({ a: 2, added: 2, b: ABSENT });
+    scene.store({ c: 3 });
+    const plan = await scene.ask(ADMIN, 'POST /v1/plan', {}, { path: ROOT, snapshot: true });
+    t.deepEqual(
+      plan.changes?.examples?.map(({ kind, path }) => [kind, path]),
+      [['replaced', `${ROOT}/c`]],
+    );
+  }),
+);
+
+test.serial(
   'snapshot writes: without the store, a listing shows what the writes have left',
   inScene(async (t, scene) => {
     scene.store({ a: 1, b: 1, c: 1 });

@@ -75,7 +75,6 @@ export class Stage extends SimCluster {
   /** Stalled, stopping or starting. */
   readonly away = new Set<SimPeer>();
   /** Every load of the bucket has that warning, which would pass for any other. */
-  showsWriterWarning = false;
   #requestCount = 0;
 
   constructor({ seed, hostCount, isVersioned }: Run, log?: (line: string) => void) {
@@ -99,7 +98,7 @@ export class Stage extends SimCluster {
       log ? { log } : {},
     );
     this.bucket = this.world.ufs = new SharedBucket(this.world, new Chance(seed, 4), 10);
-    Object.assign(this.bucket, { isVersioned, takesWrites: true });
+    this.bucket.isVersioned = isVersioned;
     this.world.history.checksFiles = false;
     for (let count = 0; count < hostCount; count++) this.addPeer();
   }
@@ -169,7 +168,7 @@ export class Stage extends SimCluster {
         const names = fields.flatMap(([field, value]) => (value === undefined ? [] : field));
         this.called.set(name, [...new Set([...(this.called.get(name) ?? []), ...names])]);
         const lock = name === 'GET /v1/snapshots/export' && { lock: reply.text };
-        const value = this.#withoutWriterWarning(reply.value as object);
+        const value = reply.value as object;
         return { ...value, ...lock, isCutOff: reply.isCutOff } as never;
       }
       const { code, detail } = error as { code: string; detail: string };
@@ -215,20 +214,12 @@ export class Stage extends SimCluster {
     return this.ask(caller, 'POST /v1/jobs', {}, { ...load, from });
   }
 
-  #withoutWriterWarning(value: { readonly warnings?: readonly string[] }): object {
-    const isOther = (warning: string): boolean => !warning.includes('has writes=through');
-    const { warnings: all = [], ...rest } = value;
-    if (this.showsWriterWarning || all.every(isOther)) return value;
-    const warnings = all.filter(isOther);
-    return { ...rest, ...(warnings.length > 0 && { warnings }) };
-  }
-
   /** A copy of an object onto itself, which only the S3 port takes. @throws Refusal */
   async changeMetadata({ by, at }: Caller, path: string): Promise<void> {
     const principal = ACCESS.ofToken(by)!;
     try {
       const writes = (await this.hostAt(at)).services!.http.write([path], true);
-      const source = await writes.findSource(path, { principal, target: path });
+      const source = await writes.findSource(path, { principal });
       await writes.copy(path, source, { principal, replaces: { metadata: true, tags: false } });
     } catch (thrown) {
       const { code, message } = toRingloadError(thrown);

@@ -219,7 +219,7 @@ test('azure: a listing that is cut or malformed is an error, never a short one',
 test('azure: a name that Azure would resolve to another blob is never requested', async (t) => {
   await using fake = await startAzure();
   await fake.put('a/../b', BYTE);
-  await using store = await open(`${fake.mount},writes=through`, fake.env);
+  await using store = await open(`${fake.mount},writes=live`, fake.env);
   t.is((await listAll(store, MOUNT, 9))[0]?.refusal?.code, 'invalid_argument');
   const queries = queriesTo(fake);
   for (const key of ['a/../b', 'a/..\\b', 'a/.']) {
@@ -286,7 +286,7 @@ test('azure: the store copies, with a key and with a SAS, and only the named ver
   await using fake = await startAzure();
   for (const secret of [KEY, containerSas('rwl')]) {
     await fake.put('from ü', Buffer.from('bytes'), { 'x-ms-meta-kept': 'yes' });
-    const mount = `${fake.mount},writes=through,credentials=env:MINE`;
+    const mount = `${fake.mount},writes=live,credentials=env:MINE`;
     await using store = await open(mount, { MINE: secret });
     const source = { ...(await store.stat(`${MOUNT}/from ü`, never)), range: undefined };
     const copy = () => store.writer!.copy!({ path: `${MOUNT}/to`, source, fields: [] }, never);
@@ -342,7 +342,7 @@ test("azure: a part that meets the blocks of another program's upload names that
     ).status,
     201,
   );
-  await using store = await open(`${fake.mount},writes=through`, fake.env);
+  await using store = await open(`${fake.mount},writes=live`, fake.env);
   const [writer, path] = [store.writer!, `${MOUNT}/big`];
   const uploadId = await writer.uploads!.create(path, [], never);
   const content = { path, body: BYTE, sizeBytes: 1, fields: [] };

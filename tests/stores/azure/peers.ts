@@ -26,7 +26,7 @@ export async function startPeers(server: StoreServer, entra: Entra): Promise<Clu
   const identity = { AZURE_CLIENT_ID: 'pod', AZURE_FEDERATED_TOKEN_FILE: tokenFile };
   return Cluster.start({
     peers: 2,
-    mounts: [`${server.mount},writes=through`],
+    mounts: [`${server.mount},writes=live`],
     env: { ...entra.env, ...entra.managedEnv, ...identity },
   });
 }

@@ -28,7 +28,7 @@ class Mount implements AsyncDisposable {
     this.#folder = folder;
     this.path = join(folder.path, 'mount');
     this.root = `file://${this.path}`;
-    this.store = new FileUnderStore({ path: this.root, writes: 'through' }, ufsDependencies());
+    this.store = new FileUnderStore({ path: this.root, writes: 'live' }, ufsDependencies());
   }
 
   static async open(): Promise<Mount> {

@@ -22,7 +22,7 @@ function storeOf(t: ExecutionContext, directory: string, cached = '', types: str
     fstab: `${directory}/fstab`,
   }));
   const store = new FileUnderStore(
-    { path: `file://${directory}`, writes: 'through' },
+    { path: `file://${directory}`, writes: 'live' },
     {
       ...ufsDependencies(),
       isCached: () => Promise.resolve(false),

@@ -45,7 +45,7 @@ class Mount {
   /** A new one each time, which knows nothing of the others. */
   store(): FileUnderStore {
     const store = new FileUnderStore(
-      { path: this.root, writes: 'through' },
+      { path: this.root, writes: 'live' },
       ufsDependencies({}, this.clock),
     );
     this.#stores.push(store);

@@ -70,7 +70,7 @@ async function twoHosts(top: string, settings?: Omit<MountConfig, 'path'>): Prom
 
 test('file versions: inodes that agreed by chance are given up at the first that does not', async (t) => {
   await using folder = await tempFolder('versions');
-  const [a, b] = await twoHosts(folder.path, { writes: 'through' });
+  const [a, b] = await twoHosts(folder.path, { writes: 'live' });
   t.teardown(() => Promise.all([a.store.close(), b.store.close()]));
   t.regex(await a.version('same'), /^3-\w+-\w+$/);
   t.is(await b.read('own', await a.version('own')), 'own');

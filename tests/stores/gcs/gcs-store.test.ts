@@ -129,7 +129,7 @@ test('gcs: refusals name their cause and the setting, in both APIs', async (t) =
 
 test('gcs: a failed write is sent again only if that is safe', async (t) => {
   await using gcs = await startGcs();
-  await using store = await openGcs(`${gcs.mount},writes=through`, gcs.env);
+  await using store = await openGcs(`${gcs.mount},writes=live`, gcs.env);
   const request = { path: `${gcs.root}/a`, sizeBytes: 1, body: Buffer.from('x'), fields: [] };
   const failures = [500, undefined, 500, 500];
   gcs.onRequest = () => failures.shift();
@@ -147,7 +147,7 @@ test('gcs: a failed write is sent again only if that is safe', async (t) => {
 
 test('gcs: a write that needs an object, and finds none, has not met its condition', async (t) => {
   await using gcs = await startGcs();
-  await using store = await openGcs(`${gcs.mount},writes=through`, gcs.env);
+  await using store = await openGcs(`${gcs.mount},writes=live`, gcs.env);
   const fields = [['if-match', '*']] as const;
   const request = { path: `${gcs.root}/none`, sizeBytes: 1, body: Buffer.from('x'), fields };
   await t.throwsAsync(store.writer!.put(request, never), { code: 'ufs_changed' });
@@ -157,7 +157,7 @@ test('gcs: a write that needs an object, and finds none, has not met its conditi
 test('gcs: a write waits for a slow client, but not for a store that does not respond', async (t) => {
   const clock = new ManualClock();
   await using gcs = await startGcs();
-  await using store = await openGcs(`${gcs.mount},writes=through`, gcs.env, clock);
+  await using store = await openGcs(`${gcs.mount},writes=live`, gcs.env, clock);
   async function* slow(): AsyncGenerator<Uint8Array> {
     yield Buffer.from('x');
     clock.advance(3_600_000);

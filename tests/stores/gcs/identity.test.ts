@@ -79,7 +79,7 @@ test('gcs identity: federation and impersonation, with the authorities of the mo
 test('gcs identity: a refused token is replaced, also for a write', async (t) => {
   const { gcs, google, write, mount, path } = await setUp(t);
   const key = await write('key', google.key);
-  await using store = await openGcs(`${mount},credentials=file:${key},writes=through`);
+  await using store = await openGcs(`${mount},credentials=file:${key},writes=live`);
   await store.stat(path, never);
   gcs.tokens.clear();
   await write('key', google.user);

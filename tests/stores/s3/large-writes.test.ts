@@ -27,7 +27,7 @@ async function setUp(
     region: 'local',
     endpoint,
     credentials,
-    writes: 'through',
+    writes: 'live',
   } as const;
   const store = new S3UnderStore(mount, ufsDependencies());
   t.teardown(async () => {

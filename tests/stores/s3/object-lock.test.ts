@@ -58,7 +58,7 @@ async function open(refuses: 'early' | 'late' | 'never') {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   const store = await openMount(
-    `s3://b,endpoint=http://127.0.0.1:${port},region=local,writes=through,credentials=env:ID:KEY`,
+    `s3://b,endpoint=http://127.0.0.1:${port},region=local,writes=live,credentials=env:ID:KEY`,
     { ID: 'id', KEY: 'key' },
   );
   const close = async (): Promise<void> => {

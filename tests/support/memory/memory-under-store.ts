@@ -49,7 +49,7 @@ export class MemoryUnderStore implements UnderStore {
     return this.#readBytes;
   }
 
-  /** Accepts writes from now on, as a mount with writes=through does. */
+  /** Accepts writes from now on, as a mount with writes=live does. */
   takeWrites(): void {
     this.writer = new MemoryWriter({
       find: (path) => this.#at(path)?.version,

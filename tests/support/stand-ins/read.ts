@@ -38,12 +38,11 @@ export const UNWATCHED = {
 export const LISTER_STAND_INS = {
   guest: undefined,
   guestNames: undefined,
-  absent: { of: async () => new Map(), rulesOut: async () => false, damagedSince: async () => 0 },
+  absent: { of: async () => new Map(), damagedSince: async () => 0 },
   inThread: ignore,
   stat: <T>(_path: string, statHere: () => T): T => statHere(),
   onUnsure: ignore,
   onMixed: ignore,
-  onMixedSource: ignore,
 } satisfies Partial<FileReaderOptions>;
 
 /** A cluster without loads in its state, and without rules, writes and renames. */

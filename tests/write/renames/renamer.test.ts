@@ -47,15 +47,12 @@ function open(format = LISTED_FORMAT) {
   const start = (generation: number, more: Partial<RenamerOptions> = {}) =>
     new Renamer({
       onMoved: async () => undefined,
-      shown: { isHidden: async () => false, async *publishedBelow() {} },
-      isMixedSource: async () => false,
       async *cachedBelow() {},
       runner: { peer: peerId('peer-a'), generation },
       state,
       commit,
       catchUp: async () => true,
       writes: { begin: async () => ({ end: async () => true }) },
-      guard: { admitReplace: async () => undefined },
       pauses: new Pauses({ clock, stalls, onRefused: () => undefined }),
       stores,
       bytes: byteWorkIn(stores, clock),

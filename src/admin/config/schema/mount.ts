@@ -10,6 +10,7 @@ import {
 import { kindOf, refusalOf, respelled, STORE_KINDS } from '../../../stores/table.ts';
 import type { MountSettings } from '../../../stores/mounts.ts';
 import { PATH_MAX_BYTES, splitPath } from '../../../stores/path.ts';
+import { isThrough, THROUGH_RULE } from '../../../stores/retired-settings.ts';
 import { hasSecret, SECRET_IN_PATH } from '../../../stores/secret-text.ts';
 
 export const MOUNT_PATHS = anyOf(STORE_KINDS.map(({ form }) => form));
@@ -60,7 +61,10 @@ function typeOf(name: string): z.ZodType {
   const error = `expected ${anyOf([...new Set(forms.map(expectedOf))])}`;
   if (forms.some((form) => 'pattern' in form)) return z.string({ error });
   const values = [...new Set(forms.flatMap((form) => ('values' in form ? form.values : [])))];
-  return values.length === 0 ? z.boolean({ error }) : z.literal(values, { error });
+  if (values.length === 0) return z.boolean({ error });
+  return z.literal(values, {
+    error: ({ input }) => (isThrough({ [name]: input }) ? THROUGH_RULE : error),
+  });
 }
 
 const settings = Object.fromEntries(

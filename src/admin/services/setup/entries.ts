@@ -19,11 +19,12 @@ import { parseSchedule, type SpecBounds } from '../../../load/job/spec/parse-spe
 import { pathList, SCHEDULE_FIELDS, specFieldOf } from '../../../load/job/spec/spec-fields.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { canonicalRoot as withoutSlash } from '../../../stores/path.ts';
+import { isThrough, withoutRetired } from '../../../stores/retired-settings.ts';
 import { parseField, refused } from '../../../load/job/spec/fields.ts';
 import { ruleChange } from '../../../contract/requests.ts';
 import type { ScheduleRequest, SetupEntry } from '../../../contract/values.ts';
 
-export function mountEntry(mount: MountRecord): SetupEntry {
+export function mountEntry({ protectHidden: _, ...mount }: MountRecord): SetupEntry {
   const { credentials } = mount;
   // The short form cannot have a name with a colon.
   if (!credentials || Object.values(credentials).some((name) => name.includes(':'))) return mount;
@@ -32,14 +33,16 @@ export function mountEntry(mount: MountRecord): SetupEntry {
 }
 
 /** No message repeats a value that may be a secret. @throws invalid_argument */
-export function parseMountEntry({ path, ...given }: SetupEntry): MountRecord {
+export function parseMountEntry(entry: SetupEntry): MountRecord {
+  const { path, ...given } = withoutRetired(entry);
+  const retired = isThrough(entry) && { writes: 'through' };
   const mount = { path: withoutSlash(checkClusterMountPath(pathIn(path))) };
   const written = Object.entries(given).flatMap(([name, value]) =>
     typeof value === 'string' ? `${name}=${value}` : [],
   );
   const settings = { ...given, ...parseMountSettings(written) };
   try {
-    return changedMount(mount, checkMountSettings(mount.path, settings));
+    return changedMount(mount, { ...checkMountSettings(mount.path, settings), ...retired });
   } catch (thrown) {
     const { message } = toRingloadError(thrown);
     const [, name = ''] = /^setting (\w+) /.exec(message) ?? [];

@@ -11,8 +11,8 @@ import { apply } from '../../../cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../cluster/state/commands.ts';
 import { isSameLoad, rootsOf } from '../../../cluster/state/records/job-record.ts';
-import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
-import { RulesInForce, type RuledMount } from '../../../cluster/state/rule-book.ts';
+import { changedMount, type MountRecord } from '../../../cluster/state/records/mount-record.ts';
+import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { ScheduleRecord } from '../../../cluster/state/records/schedule-record.ts';
 import { didYouMean } from '../../config/nearest.ts';
 import { isJsonObject } from '../../../contract/strict-json.ts';
@@ -27,6 +27,8 @@ import {
 import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
+import { withInherited } from '../../../stores/inner-stores.ts';
+import { isThrough, throughRemedy, throughText } from '../../../stores/retired-settings.ts';
 import * as entries from './entries.ts';
 import { ANYONE } from '../../../read/rights/principal.ts';
 import type { ScheduleRequest, Setup, SetupChange, SetupEntry } from '../../../contract/values.ts';
@@ -42,7 +44,7 @@ export interface PlanOptions extends SpecBounds {
   /** The principal. It is the maker of the snapshots of a new schedule that names none. */
   readonly by?: string | undefined;
   /** The mounts of this peer's configuration. */
-  readonly configured: readonly RuledMount[];
+  readonly configured: readonly MountRecord[];
   readonly segmentMaxBytes: number;
   readonly newId: () => string;
   readonly atMs: number;
@@ -111,7 +113,12 @@ class SetupPlan {
       const { prune } = this.#options;
       if (prune) this.#pruneSchedules(schedules.map(({ value }) => value));
       if (prune) this.#pruneRules(rules.map(({ value }) => value.path));
-      for (const each of mounts) this.#attempt(each, () => this.#setMount(each.value));
+      const whole = withInherited(
+        mounts.map(({ value }) => value),
+        [...this.#options.configured, ...this.#state.mounts.values()],
+      );
+      for (const [at, each] of mounts.entries())
+        this.#attempt(each, () => this.#setMount(changedMount(each.value, whole[at] ?? {})));
       // This ends the schedules below them, so those of the setup are set afterwards.
       if (prune) this.#pruneMounts(mounts.map(({ value }) => value.path));
       for (const each of rules) this.#attempt(each, () => this.#setRule(each.value));
@@ -197,7 +204,12 @@ class SetupPlan {
       : { kind: 'mount.add', mount };
     const { configured, force = false } = this.#options;
     const warning = checkLiveSwitch({ state: this.#state, configured, force }, command);
-    this.#add(change, command, warning === undefined ? [] : [warning]);
+    const through = isThrough(mount) ? `${throughText(path)}: ${throughRemedy(path)}` : undefined;
+    this.#add(
+      change,
+      command,
+      [warning, through].filter((it) => it !== undefined),
+    );
   }
 
   /** A rule without fields is removed. */

@@ -86,11 +86,9 @@ export class SetupService {
   /** The service of mounts waits until a change is in force, and asks all peers what a removal keeps. */
   async #commit(command: Command, attempt: Attempt, force: boolean): Promise<unknown> {
     const { mounts, proposer } = this.#options;
-    if (command.kind === 'mount.set')
-      return mounts.set(command.path, command.changes, attempt, force);
+    if (command.kind === 'mount.add' || command.kind === 'mount.set')
+      return mounts.change(attempt, command, force);
     if (command.kind === 'mount.remove') return mounts.remove(command.path, attempt);
-    if (command.kind !== 'mount.add') return attempt.commit(proposer, command);
-    const { path, ...settings } = command.mount;
-    return mounts.add(path, settings, attempt, force);
+    return attempt.commit(proposer, command);
   }
 }

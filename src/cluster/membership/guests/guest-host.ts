@@ -60,8 +60,6 @@ interface Guest {
 export class GuestHost {
   /** Until then the guests of this peer's last process may have leases. */
   unknownUntilMs = -Infinity;
-  /** When a guest has last left, or was forgotten. */
-  lastLeftMs = -Infinity;
   readonly #options: GuestHostOptions;
   readonly #tail: FollowedLog;
   /** By address: when a guest was forgotten that had not said that it leaves. */
@@ -185,7 +183,6 @@ export class GuestHost {
     const guest = this.#guests.get(id);
     if (!guest) return;
     this.#guests.delete(id);
-    this.lastLeftMs = this.#options.clock.nowMs();
     guest.forget?.cancel();
     wakeAll(guest.waiting);
   }

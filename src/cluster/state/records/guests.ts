@@ -71,10 +71,3 @@ export function filtersOf(spec: RecordedSpec): LastingFilters | undefined {
 export function isWithin(root: string, path: string): boolean {
   return root === '' || isAtOrBelow(root, path);
 }
-
-/** Whether guests may keep the file. */
-export function mayBeSelected(guests: GuestState | undefined, path: string): boolean {
-  return (
-    guests?.selections.some(({ paths }) => paths.some((root) => isWithin(root, path))) === true
-  );
-}

@@ -17,7 +17,6 @@ import { retried } from '../../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type NodeLocation } from '../drafts.ts';
 import { runAfter } from '../orphans.ts';
 import type { WritingParts } from '../parts.ts';
-import { MIXED_SOURCE } from '../../../base/http/mixed-source.ts';
 
 type Ask = WritingParts['client']['renames']['ask'];
 type Versions = Awaited<ReturnType<Ask>>['versions'];
@@ -40,14 +39,12 @@ export function isResent({ unique }: FuseRequest): boolean {
 
 /** Asks until the cluster has ended the rename. @throws why it has failed */
 export async function untilRenamed(
-  { client, settings, logger, readFiles }: WritingParts,
+  { client, settings, logger }: WritingParts,
   ask: Parameters<Ask>[0],
 ): Promise<Versions> {
-  const headers = ask.version === undefined ? {} : readFiles.headersFor(ask.path);
   for (;;) {
     const deadlineMs = performance.now() + settings.timeoutMs;
-    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask, headers));
-    if (progress.isMixed) logger.warn(MIXED_SOURCE, { path: ask.source });
+    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
     if (progress.isDone) return progress.versions;
   }
 }

@@ -235,8 +235,13 @@ export const CLUSTER_ROUTES = [
   route('POST /v1/mounts', {
     right: { role: 'admin', paths: 'own' },
     change: 'keyed',
-    summary: 'Add a store (a bucket, or a prefix of it) on all peers',
-    input: { force: forceSwitch },
+    summary:
+      'Add a store (a bucket, or a prefix of it) on all peers. Inside another store, it takes the endpoint and the credentials of that one, unless it names an endpoint',
+    input: {
+      force: forceSwitch.describe(
+        'true also adds a store that no peer can use, or one that switches snapshots to or from `writes=live`',
+      ),
+    },
     body: { schema: () => schemas.mount, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
     run: async ({ body: { path, settings }, force }, call) =>

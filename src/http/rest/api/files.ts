@@ -1,6 +1,5 @@
 /** Routes for files: metadata, bytes, listings, placement. */
 import * as z from 'zod';
-import { MOUNT_READS_HEADER, mountReadsIn } from '../../../base/http/mount-reads.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { parseRange } from '../../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
@@ -169,7 +168,6 @@ export const FILE_ROUTES = [
     right: { role: 'read', paths: 'own' },
     summary:
       'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed. The stream ends when the paths of the caller change',
-    headers: { [MOUNT_READS_HEADER]: 'a FUSE mount names itself' },
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
@@ -183,9 +181,7 @@ export const FILE_ROUTES = [
         requirePart(caller, path);
         const begin = (gone: AbortSignal) =>
           changesFor(caller, services.changes.follow(path, gone), ctx.state.hasOtherPaths);
-        const { mount } = mountReadsIn(ctx.get(MOUNT_READS_HEADER)) ?? {};
-        const onEnd = services.followers.add({ root: path, mount });
-        await streamLines(ctx, deps, begin, deps.requestLimits.watches).finally(onEnd);
+        await streamLines(ctx, deps, begin, deps.requestLimits.watches);
       }
     },
   }),

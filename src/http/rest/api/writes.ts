@@ -31,19 +31,12 @@ import {
   etagOf,
   PART_MAX_NUMBER,
   type Body,
-  type ByMount,
   type Conditions,
   type Part,
   type Writes,
   type Written,
 } from '../../../write/objects/writes.ts';
 import { arrivedAt } from '../../../write/objects/arrived-writes.ts';
-import {
-  MOUNT_READS_HEADER,
-  mountReadsIn,
-  type MountReads,
-} from '../../../base/http/mount-reads.ts';
-import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
 const path = file.describe('a file in a store that takes writes');
@@ -71,25 +64,13 @@ const sizedVersion = {
 
 const INHERITS = '`true`: the object keeps what a rename of the one that it replaces keeps';
 
-const OF_MOUNT = { [MOUNT_READS_HEADER]: 'a FUSE mount tells whether it has read the file' };
-
 export const WRITE_ROUTES = [
   route('GET /v1/writes', {
     right: { role: 'load', paths: 'own' },
-    summary:
-      'Check that the caller may write a path. Only for a FUSE mount that has read the file, it may ask the under store',
-    headers: OF_MOUNT,
+    summary: 'Check that the caller may write a path',
     input: { path },
     output: { 200: json(written, 'it may') },
-    run: ({ path }, call) =>
-      operationOn(
-        call,
-        path,
-      )(async (writes, principal) => {
-        writes.check(path, principal);
-        await call.services.guard.admitReplace(path, mountReadsOf(call.ctx));
-        return {};
-      }),
+    run: ({ path }, call) => check(call, path),
   }),
 
   route('PUT /v1/writes', {
@@ -99,7 +80,6 @@ export const WRITE_ROUTES = [
     headers: {
       [INHERIT_HEADER]: `${INHERITS}. The body may have 16 MiB`,
       [ANY_ETAG_HEADER]: '`true`: the ETag of a part with `crc32c` need not be its MD5',
-      ...OF_MOUNT,
     },
     input: {
       path,
@@ -138,8 +118,7 @@ export const WRITE_ROUTES = [
   route('POST /v1/writes/copy', {
     right: { role: 'load', paths: 'own' },
     summary:
-      'Copy an object of the under store, or a range of it as a part; 5 GiB at most. An object keeps what a rename keeps',
-    headers: OF_MOUNT,
+      'Copy the version of a file that a read gets, or a range of it as a part; 5 GiB at most. An object keeps what a rename keeps',
     input: {
       path,
       ...ofPart,
@@ -159,16 +138,13 @@ export const WRITE_ROUTES = [
       return run(async (writes, principal) => {
         writes.check(path, principal);
         const keep = keepOf(ctx);
-        const object = await writes.findSource(source, { principal, target: path });
+        const object = await writes.findSource(source, { principal });
         requireMatch(object, match);
-        if (object.isMixed) ctx.set(...MIXED_FIELD);
-        const isBound = !['', '*'].includes(match ?? '');
-        const options = { principal, part, keep, isBound, range: copiedRange(range, object) };
+        const options = { principal, part, keep, range: copiedRange(range, object) };
         const condition = exclusive && { ifNoneMatch: '*', isExclusive: true };
         const copying = writes.copy(path, object, {
           ...options,
           ...condition,
-          mountReads: mountReadsOf(ctx),
           keepsProperties: true,
         });
         return exclusive ? copying.catch(unlessExisting) : copying;
@@ -202,7 +178,6 @@ export const WRITE_ROUTES = [
   route('POST /v1/writes/complete', {
     right: { role: 'load', paths: 'own' },
     summary: 'Join the parts of an upload to the object. It obeys If-Match and If-None-Match: *',
-    headers: OF_MOUNT,
     input: { path, upload },
     body: fields('Completion', {
       etags: z
@@ -257,7 +232,6 @@ export const WRITE_ROUTES = [
     change: 'unkeyed',
     summary:
       'Rename a file or a directory within its store. Repeat the request at once until it is done',
-    headers: OF_MOUNT,
     input: {
       path: file.describe('the new name; for a directory a missing or empty one'),
       source: file.describe('the file or the directory'),
@@ -283,14 +257,13 @@ export const WRITE_ROUTES = [
         await links.require({ path });
       }
       const rename = { id, source, target, version, ...(exclusive && { isExclusive: true }) };
-      return services.renames.rename(rename, call.caller.name, mountReadsOf(call.ctx));
+      return services.renames.rename(rename, call.caller.name);
     },
   }),
 
   route('DELETE /v1/writes', {
     right: { role: 'load', paths: 'own' },
     summary: 'Delete an object from the under store, or abort an upload. An object obeys If-Match',
-    headers: OF_MOUNT,
     input: { path, upload: upload.optional().describe('abort this upload, and keep the object') },
     output,
     run: async ({ path, upload: uploadId }, call) => {
@@ -299,10 +272,8 @@ export const WRITE_ROUTES = [
         await run((writes, principal) => writes.abortUpload(path, { principal, uploadId }));
         return {};
       }
-      const { ifMatch, mountReads } = conditionsOf(call.ctx);
-      const deleted = await run((writes, principal) =>
-        writes.delete(path, { principal, ifMatch, mountReads }),
-      );
+      const { ifMatch } = conditionsOf(call.ctx);
+      const deleted = await run((writes, principal) => writes.delete(path, { principal, ifMatch }));
       return outcomeOf(call.ctx, deleted);
     },
   }),
@@ -364,13 +335,9 @@ function partOf(given: {
   throw invalidArgument('the parameters upload and part go together');
 }
 
-function conditionsOf(ctx: HttpContext): Conditions & ByMount {
+function conditionsOf(ctx: HttpContext): Conditions {
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = ctx.req.headers;
-  return { ifMatch, ifNoneMatch, mountReads: mountReadsOf(ctx) };
-}
-
-function mountReadsOf(ctx: HttpContext): MountReads | undefined {
-  return mountReadsIn(ctx.get(MOUNT_READS_HEADER));
+  return { ifMatch, ifNoneMatch };
 }
 
 function keepOf(ctx: HttpContext): boolean {

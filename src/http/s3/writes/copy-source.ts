@@ -1,8 +1,8 @@
 /** CopyObject and UploadPartCopy: the name of the source, and the conditions on it. */
 import type { Field } from '../../../base/http/header-map.ts';
-import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
-import { etagOf, type CopySource, type Part, type Written } from '../../../write/objects/writes.ts';
+import { etagOf, type Part, type Written } from '../../../write/objects/writes.ts';
 import { bucketsOf, pathOf } from '../../../contract/buckets.ts';
 import type { LongResponse } from '../message.ts';
 import { checkVersionId, verdictOf } from '../objects.ts';
@@ -26,7 +26,6 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
   const keep = keepOf(headers);
   const source = await sourceOf(call);
   const range = copiedRange(headers.find(`${COPY_SOURCE}-range`), source);
-  const isBound = (headers.find(`${COPY_SOURCE}-if-match`) ?? '*').trim() !== '*';
   const ofTarget = part
     ? { part }
     : {
@@ -34,29 +33,27 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
         attributes: attributesOf(headers),
         ...conditionsOf(headers),
       };
-  const copying = writes.copy(path, source, { principal, keep, range, isBound, ...ofTarget });
+  const copying = writes.copy(path, source, { principal, keep, range, ...ofTarget });
   const id = source.attributes?.find(([name]) => name === 'x-amz-version-id')?.[1];
   const fields: Field[] = id === undefined ? [] : [[`${COPY_SOURCE}-version-id`, id]];
-  if (source.isMixed) fields.push(MIXED_FIELD);
   const xmlOf = (written: Written): string =>
     copyXml(part ? 'CopyPartResult' : 'CopyObjectResult', etagOf(written), written.mtimeMs ?? 0);
   return { pending: resultOf(copying, xmlOf, fields), earlyHeaders: () => fields };
 }
 
 /** @throws unless the caller may read the source and it meets the conditions */
-async function sourceOf(call: WriteCall): Promise<CopySource> {
-  const { writes, stores, path: target, principal, headers, body } = call;
+async function sourceOf(call: WriteCall): Promise<UfsObject> {
+  const { writes, stores, principal, headers, body } = call;
   refuseUnsupported(headers);
   if (body) throw new S3Error('InvalidRequest', 'A request to copy must not have a body.');
   const name = parseSource(headers.get(COPY_SOURCE));
   const bucket = bucketsOf(stores).get(name.bucket);
   if (!bucket) throw noSuchBucket(name.bucket);
-  const object = await writes.findSource(pathOf(bucket, name.key), { principal, target });
+  const object = await writes.findSource(pathOf(bucket, name.key), { principal });
   const versionId = versionIdOf(name);
   if (versionId !== undefined) checkVersionId(versionId, object.attributes);
   if (verdictOf(object, headers, `${COPY_SOURCE}-`) === 'go-on') return object;
-  const mixed = 'A copy takes the version of the store, but another one is loaded: load it again.';
-  throw new S3Error('PreconditionFailed', object.isMixed ? mixed : undefined);
+  throw new S3Error('PreconditionFailed');
 }
 
 /** The header is encoded like the target of a request, and its first slash is optional. @throws S3Error */

@@ -97,7 +97,8 @@ async function writeBucket(parts: WriteParts, call: Call, bucket: Bucket): Promi
   const { method, target } = call;
   const roots = bucket.mounts.map(({ path }) => path);
   const inBucket = stores.mounts.filter((mount) => roots.some((root) => isAtOrBelow(root, mount)));
-  if (!inBucket.some((mount) => stores.storeOf(mount).writer)) throw readOnly(roots[0] ?? '');
+  if (!inBucket.some((mount) => stores.storeOf(mount).writer))
+    throw readOnly(stores, roots[0] ?? '');
   refuseAnonymous(call);
   requireWriter(principalOf(call.caller));
   if (method === 'POST' && queryValue(target, 'delete') !== undefined) {

@@ -7,8 +7,6 @@ import type { LoadFilters } from '../../../base/model/load-filters.ts';
 import { formatIsoTime } from '../../../base/text/iso-time.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { Fit, KeptFiles } from '../../../cluster/state/records/job-record.ts';
-import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
-import type { UnderStores } from '../../../stores/under-store.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
@@ -150,25 +148,6 @@ export function hiddenWarnings(
       (set) =>
         `readers of ${set.root} stay on snapshot ${currentOf(set).id}; ${nextSnapshotText(state, set)}`,
     );
-}
-
-/** For a load of directories. The guard of hidden versions sees single files, and no append to a table. */
-export function writerWarnings(
-  { path, paths = [path], index }: JobSpec,
-  stores: UnderStores,
-  live: LiveStores,
-): string[] {
-  const { mounts } = stores;
-  // An index file lists other paths than its own.
-  const roots = index ? [] : paths;
-  const own = new Set(roots.map((root) => mountOf(root, mounts)));
-  const store = mounts
-    .filter((mount) => stores.storeOf(mount).writer && !live.has(mount))
-    .find((mount) => own.has(mount) || roots.some((root) => isAtOrBelow(root, mount)));
-  if (store === undefined) return [];
-  return [
-    `${store} has writes=through, so programs that write there act on the loaded files: if the store also changes directly, an append can destroy newer rows, an overwrite or a recursive delete can leave files, and a commit can make a table unreadable; give the prefixes that programs write a store with writes=live`,
-  ];
 }
 
 export function singleCopyWarnings(spec: JobSpec): string[] {

@@ -148,8 +148,6 @@ export function openServices(context: Context): ServiceParts {
     }),
     attempts: writing.attempts,
     clusterId: cluster.membership.clusterId,
-    guard: writing.hidden.guard,
-    followers: writing.hidden.followers,
     write: writing.write,
     renames: writing.renamer,
     pathOfBucket: pathsOf(local.stores).pathOf,

@@ -1,6 +1,5 @@
 /** Opens the renames of files and directories on this peer, and makes writes wait for them. */
 import { Renamer } from '../../../write/renames/renamer.ts';
-import type { VersionGuard } from '../../../write/hidden/version-guard.ts';
 import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../../../write/objects/object-writes.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
@@ -16,7 +15,6 @@ interface Context {
   readonly order: Pick<ChangeParts, 'writes'>;
   readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
-  readonly guard: VersionGuard;
   readonly kept: KeptWrites;
 }
 
@@ -43,7 +41,6 @@ function openRenamer(context: Context): Renamer {
     reads: { files },
     pauses,
     kept,
-    guard,
   } = context;
   const { local, cluster, closer, logger } = context.wiring;
   const { clock, stores, identity } = local;
@@ -64,16 +61,13 @@ function openRenamer(context: Context): Renamer {
     stores,
     writes: order.writes,
     bytes: local.movers.byteWork,
-    shown: files,
-    guard,
     cachedBelow: (directory) => files.cachedBelow(directory),
-    isMixedSource: (directory) => files.isMixedSource(directory),
     onMoved: (moved) => kept.stored(moved),
     clock,
     logger,
   });
   calls.renameReady.handle((mayWait) => renamer.ready(mayWait));
   calls.renameAdvances.handle((number) => renamer.advances(number));
-  calls.rename.handle(({ rename, principal, reads }) => renamer.rename(rename, principal, reads));
+  calls.rename.handle(({ rename, principal }) => renamer.rename(rename, principal));
   return closer.own('renames', renamer);
 }

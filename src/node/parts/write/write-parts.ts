@@ -3,7 +3,6 @@ import { mayOpenS3, isLoopback } from '../../../admin/config/trust.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { WriteService } from '../../../http/rest/services.ts';
 import { Authenticator } from '../../../http/s3/authenticator.ts';
-import { guardedWrites } from '../../../write/hidden/guarded-writes.ts';
 import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import { withShares } from '../../../write/objects/shared-writes.ts';
 import type { Writes } from '../../../write/objects/writes.ts';
@@ -11,7 +10,6 @@ import { s3Clients } from '../access-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
-import { type HiddenParts, openHiddenParts } from './hidden-parts.ts';
 import { openKeptWrites } from './kept-parts.ts';
 import { openOnceParts } from './once-parts.ts';
 import { type RenameParts, openRenameParts } from './rename-parts.ts';
@@ -27,7 +25,6 @@ interface Context {
 
 export interface WritingParts extends RenameParts {
   readonly attempts: Attempts;
-  readonly hidden: HiddenParts;
   readonly kept: KeptWrites;
   /** For the S3 port. */
   readonly writes: Writes;
@@ -45,14 +42,12 @@ export function openWriteParts(context: Context): WritingParts {
   const { files } = reads;
   const { pauses, attempts } = openOnceParts(context.wiring);
   const kept = openKeptWrites(context.wiring);
-  const hidden = openHiddenParts(context);
   const { renamer, notices } = openRenameParts({
     wiring: context.wiring,
     order: context.order,
     reads,
     pauses,
     kept,
-    guard: hidden.guard,
   });
   const atStores = local.movers.openWrites({
     stores,
@@ -62,10 +57,7 @@ export function openWriteParts(context: Context): WritingParts {
     endpointsOf: (peers, bytes) => nearestFirst(context, peers, bytes),
   });
   const connectionCount = Math.min(config.ufs.connectionMaxCount, platform.stores.socketMaxCount);
-  const writes = meteredWrites(
-    withShares(guardedWrites(atStores, hidden), connectionCount, clock),
-    reads.waitBook.meter,
-  );
+  const writes = meteredWrites(withShares(atStores, connectionCount, clock), reads.waitBook.meter);
   const authenticator = new Authenticator({
     ...s3Clients(settings, access.list),
     wallMs: () => clock.wallMs(),
@@ -78,7 +70,7 @@ export function openWriteParts(context: Context): WritingParts {
     authenticator,
     isS3Public: mayOpenS3(config, secrets) && !isLoopback(config.s3.host),
   });
-  return { renamer, notices, attempts, hidden, kept, writes, write, authenticator };
+  return { renamer, notices, attempts, kept, writes, write, authenticator };
 }
 
 /** The data endpoints of these peers. @param bytes will be read from the first one */

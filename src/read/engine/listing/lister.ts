@@ -28,7 +28,6 @@ export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
   readonly onMixed: () => void;
   readonly onUnsure: () => void;
   /** A copy or rename of this path takes another state than the loaded one. */
-  readonly onMixedSource: (path: string) => void;
   readonly names: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
   /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
   readonly inThread: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
@@ -47,7 +46,6 @@ export class Lister {
   readonly #limit: WorkLimit;
   readonly #served: ServedLevels;
   readonly #walks: Walks;
-  readonly #changes: StoreChanges;
 
   constructor(options: ListerOptions) {
     this.#options = options;
@@ -57,7 +55,6 @@ export class Lister {
     const changes = new StoreChanges({ ...options, browse });
     const mixtureOf = async (listing: Scope & BrowseRequest): Promise<Mixture | undefined> =>
       (await this.#served.of(await browse(listing.mount, listing), listing)).mixture;
-    this.#changes = changes;
     this.#served = new ServedLevels(options, changes);
     this.mixed = new MixedListings({ ...options, mixtureOf }, changes);
     this.absent = new AbsentNames({ ...options, browse });
@@ -109,17 +106,6 @@ export class Lister {
     this.mixed.note(listing, mixture);
     this.#options.onMixed();
     return level;
-  }
-
-  /** Whether the store may have replaced or dropped a loaded file below the directory. @throws ufs_* */
-  async isRewritten(directory: string): Promise<boolean> {
-    if (!(await this.#served.mayHaveLoaded(directory))) return false;
-    const mount = mountOf(directory, this.#options.stores.mounts) ?? directory;
-    const differs = ({ replaced, dropped }: Mixture): boolean =>
-      (replaced ?? dropped) !== undefined;
-    const scope = { mount, prefix: `${directory}/`, delimiter: '' };
-    const changes = await this.#changes.ofListing(scope, differs);
-    return changes.isPartial || differs(changes);
   }
 
   readonly recordsAsRead: ListRecords = (request, leftOut) =>

@@ -6,33 +6,27 @@
  * witness could be asked, a file that is newer than its load counts as changed. A member whose catalogue was
  * repaired since the load vouches for no absence.
  *
- * A read asks only a few members. A change that would otherwise be refused asks all: see `rulesOut`.
+ * A read asks only a few members.
  */
 import type { Call } from '../../../base/calls/peer-call.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import { isLaterTime } from '../../../base/model/file-time.ts';
 import { withoutSlow, type Owners, type ReadPlacement } from '../../../base/model/placement.ts';
-import { nameOf, WITNESS_SPACE, type FileRecord } from '../../../cache/file-catalog.ts';
+import { type FileRecord } from '../../../cache/file-catalog.ts';
 import { isWithin } from '../../../cluster/state/records/guests.ts';
-import {
-  hasCatalogue,
-  isBeingLoaded,
-  type HoldingState,
-} from '../../../cluster/state/records/holdings.ts';
+import { type HoldingState } from '../../../cluster/state/records/holdings.ts';
 import {
   activeJobsAround,
   isTouchedByLoad,
   provedLoadOf,
   recordsAround,
 } from '../../../cluster/state/records/loaded-paths.ts';
-import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { Away } from '../../../versions/decide.ts';
 import type { Currency } from '../../../versions/leases/currency.ts';
 import { peersNearFile } from '../../../versions/loads/records-near.ts';
 import { witnessedAt, witnessOf } from '../../../versions/loads/witnesses.ts';
-import { coverOfLoads, coverOfSnapshot, isCovered } from './record-cover.ts';
 
 /** Only the path, if the store has no such file. */
 type StoredFile = Pick<FileRecord, 'path'> & Partial<Pick<FileRecord, 'version' | 'mtimeMs'>>;
@@ -46,13 +40,11 @@ export interface AbsentRecord {
   readonly away: Away;
   /** With `other`: the member that is not down yet. */
   readonly holder?: PeerId;
-  /** A witness has named the loaded version. Otherwise the file may have none. */
-  readonly isWitnessed?: boolean;
 }
 
 export interface AbsentRecordsOptions {
   readonly calls: {
-    readonly records: Pick<Call<readonly string[], readonly FileRecord[]>, 'ask' | 'askAll'>;
+    readonly records: Pick<Call<readonly string[], readonly FileRecord[]>, 'ask'>;
     readonly lostUpTo: Pick<Call<null, number>, 'askAll'>;
   };
   readonly placement: () => ReadPlacement;
@@ -102,38 +94,11 @@ export class AbsentRecords {
       if (holders) {
         const holder = holders.find((peer) => !this.#isDown(peer));
         const away = holder ? ({ away: 'other', holder } as const) : ({ away: 'lost' } as const);
-        absent.set(file.path, { ...away, isWitnessed: record !== undefined });
+        absent.set(file.path, away);
       } else if (!record && this.#mayBeAway(file.path, placement, losses))
         absent.set(file.path, { away: 'unknown' });
     }
     return absent;
-  }
-
-  /**
-   * Whether the members that respond prove that no other one has a version of the file: none of them has a
-   * record of it, not even as a witness, and too few are away to have all such records among themselves.
-   * @param snapshot the one from which readers get the file
-   */
-  async rulesOut(path: string, wasSilent?: WasSilent, snapshot?: SnapshotRecord): Promise<boolean> {
-    const { calls, changes } = this.#options;
-    const state = this.#options.state.current;
-    const cover = snapshot ? coverOfSnapshot(state, snapshot) : coverOfLoads(state, path);
-    // Witnesses hear later of what a running load stores.
-    if (!cover || isBeingLoaded(state, [path])) return false;
-    const placement = this.#placementWithDown(wasSilent);
-    const members = [...state.members.values()].filter(hasCatalogue).map(({ id }) => id);
-    const asked = members.filter(placement.isReachable);
-    const spaces = [WITNESS_SPACE, ...(snapshot ? [snapshot.space] : [])];
-    const [{ responses }, losses] = await Promise.all([
-      calls.records.askAll(asked, [path, ...spaces.map((space) => nameOf({ path, space }))]),
-      this.#lossesAt(asked, placement),
-    ]);
-    // No change takes a version out of a snapshot.
-    const counts = (record: FileRecord): boolean => !!snapshot || !changes.isOvertaken(record);
-    const away = [...new Set([...members, ...cover.holders])].filter(
-      (peer) => !responses.has(peer) || (losses.get(peer) ?? -1) >= cover.pass,
-    );
-    return isCovered(cover, away.length) && ![...responses.values()].flat().some(counts);
   }
 
   /** How many of the members that respond may have lost records of this pass to a damaged catalogue. */

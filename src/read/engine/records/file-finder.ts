@@ -12,7 +12,7 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import type { Freshness } from '../../../base/model/path-rule.ts';
-import { isCorrupt, type FileRecord, type ScanRequest } from '../../../cache/file-catalog.ts';
+import { type FileRecord, type ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
@@ -34,9 +34,7 @@ import { asUnsure } from '../../../base/http/unsure.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { asAbsence, StoreLookups, type FoundFile, directoryError } from './store-lookups.ts';
-import { shownVersionOf, type LookUp, type ShownVersion } from './shown-version.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import type { LookupBy } from '../../../base/http/lookup-by.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
@@ -70,7 +68,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup: (path: string) => void;
   readonly waits: WaitMeter;
-  readonly absent: Pick<AbsentRecords, 'of' | 'rulesOut' | 'damagedSince'>;
+  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   readonly loaded: () => ClusterState;
   readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
   /** A file or a page was served with the decision `mark`. */
@@ -426,32 +424,6 @@ export abstract class FileFinder {
     const decision = this.decisionOf(path, record, { mayLackWrites: false, snapshot: undefined });
     if (decision === 'serve' && record) return { ...record, source: 'catalog' };
     return decision === 'remember' ? this.#keptVersion({ path }) : undefined;
-  }
-
-  /** What readers get in place of the store's object. @throws as `lookUp` */
-  shownVersionOf(path: string, lookUp: LookUp): Promise<ShownVersion> {
-    const { freshnessOf, loaded, changes, absent } = this.#options;
-    const state = loaded();
-    const search = async (): Promise<SearchResult> => {
-      if (!isTouchedByLoad(state, path) && !(await this.mayBeLoaded(path))) return {};
-      const { record, ...rest } = await this.#records.find(path);
-      const holds = record && !isCorrupt(record) && !changes.isSuperseded(record);
-      return holds ? { record } : rest;
-    };
-    const remembered = () =>
-      this.#keptVersion({ path }, undefined, 'writer').catch(
-        (thrown: unknown) => void asAbsence(thrown),
-      );
-    const parts = { freshness: freshnessOf(path), state, search, absent, remembered };
-    return shownVersionOf(parts, path, lookUp);
-  }
-
-  /** The version that this peer alone may serve: see {@link ShownVersion.maxAgeMs}. */
-  async ownVersionOf(path: string, maxAgeMs: number): Promise<string | undefined> {
-    const { guestNames, catalog, changes } = this.#options;
-    const copy = guestNames && this.mayTrustCaches(path) ? await catalog.get(path) : undefined;
-    if (copy?.isGuestCopy && isInForce(copy, changes)) return copy.version;
-    return this.#heads.freshVersionOf(path, maxAgeMs);
   }
 
   /** Makes the first home of a file that was read through ask the store again. It decides for all peers. */

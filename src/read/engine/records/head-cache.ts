@@ -89,12 +89,6 @@ export class HeadCache {
     return this.#entries.get(path)?.object;
   }
 
-  /** The version that `get` would return from memory. */
-  freshVersionOf(path: string, maxAgeMs: number): string | undefined {
-    const { askedMs = -Infinity, object } = this.#entries.get(path) ?? {};
-    return this.#clock.nowMs() - askedMs < maxAgeMs ? object?.version : undefined;
-  }
-
   /** The remembered objects at or below `root`. */
   below(root: string): UfsObject[] {
     const found: UfsObject[] = [];

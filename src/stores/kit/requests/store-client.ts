@@ -111,9 +111,6 @@ export class StoreClient {
   readonly #heads: HeadRequests;
   readonly #schemes: SchemeCheck;
   readonly #urls = new BoundedMap<string, URL>(URL_MAX_COUNT);
-  /** The last `Date` of the store, and when it came. */
-  #date = '';
-  #dateAtMs = 0;
   readonly #limits: UfsLimits;
   readonly #dependencies: UnderStoreDependencies;
   readonly #budget: RetryBudget;
@@ -141,17 +138,6 @@ export class StoreClient {
     this.#dependencies = dependencies;
   }
 
-  /** As `UnderStore.aheadMs`. */
-  get aheadMs(): number {
-    return Math.max(0, Date.parse(this.#date) - this.#dateAtMs) || 0;
-  }
-
-  /** A date has whole seconds, so its first response says the most. */
-  #noteDate({ headers: { date = '' } }: ResponseHead): void {
-    if (date !== this.#date)
-      [this.#date, this.#dateAtMs] = [date, this.#dependencies.clock.wallMs()];
-  }
-
   /**
    * One attempt: the response with a status of success, after its head. Its body has to be read or
    * destroyed. @throws what {@link failureOf} can read
@@ -171,7 +157,6 @@ export class StoreClient {
         ([{ status, headers }, sent]) => ({ status, headers, body: sent }),
       );
       this.protocol.observe?.(head);
-      this.#noteDate(head);
       const isRedirect = this.isRedirect(head);
       if (head.status < 300 || (isRedirect && keepsRedirect))
         return { status: head.status, headers: head.headers, body, request, sign };

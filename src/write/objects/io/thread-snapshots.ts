@@ -17,10 +17,7 @@ import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { overriding } from '../../../stores/wrap-stores.ts';
 
 export const PATH_OF_COPY: CallName<string, string | undefined> = 'snapshot-path-of-copy';
-export const IS_MIXED_SOURCE: CallName<
-  Pick<UfsObject, 'path' | 'version'>,
-  boolean
-> = 'is-mixed-source';
+export const VERSION_OF_COPY: CallName<string, string | undefined> = 'version-of-copy';
 const STAT: CallName<string, UfsObject> = 'snapshot-stat';
 /** A file of a snapshot never changes, so its path names its version. */
 type FileRange = ByteRange & { readonly path: string };
@@ -46,12 +43,12 @@ export function handleSnapshotReads(
   thread: ThreadCalls,
   files: Pick<
     SnapshotReader,
-    'snapshotPathOfCopy' | 'isMixedSource' | 'find' | 'open' | 'placement'
+    'snapshotPathOfCopy' | 'versionOfCopy' | 'find' | 'open' | 'placement'
   >,
   { endpointsOf, token }: Holders,
 ): void {
   thread.handle(PATH_OF_COPY, (path) => files.snapshotPathOfCopy(path));
-  thread.handle(IS_MIXED_SOURCE, ({ path, version }) => files.isMixedSource(path, version));
+  thread.handle(VERSION_OF_COPY, (path) => files.versionOfCopy(path));
   thread.handle(LOCATE, async ({ path, offset, length }) => {
     const file = await files.find(path);
     const wanted = [

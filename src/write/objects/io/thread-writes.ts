@@ -104,8 +104,8 @@ export function spreadOf(path: string, { part }: Pick<WriteOptions, 'part'> = {}
 
 /** What a store's writer knows of conditions and uploads is in its instances of the store threads. */
 function isSimple({ bytes, loan }: Body, options: WriteOptions): boolean {
-  const { part, keep, ifMatch, ifNoneMatch, over } = options;
-  const isConditional = [ifMatch, ifNoneMatch, over].some((each) => each !== undefined);
+  const { part, keep, ifMatch, ifNoneMatch } = options;
+  const isConditional = (ifMatch ?? ifNoneMatch) !== undefined;
   return (
     bytes instanceof Uint8Array && loan === undefined && !part && keep !== true && !isConditional
   );

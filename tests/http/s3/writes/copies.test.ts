@@ -81,7 +81,7 @@ async function open(paths?: readonly string[]): Promise<Setting> {
     await mkdir(join(folder.path, name));
     await writeFile(join(folder.path, name, 'a'), TEXT);
     const path = `file://${folder.path}/${name}`;
-    const mount = name === 'fixed' ? { path } : ({ path, writes: 'through' } as const);
+    const mount = name === 'fixed' ? { path } : ({ path, writes: 'live' } as const);
     files.push({ path, store: new FileUnderStore(mount, ufsDependencies()) });
   }
   const all = [...files, { path: 's3://b', store: scripted.store }];

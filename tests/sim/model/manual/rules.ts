@@ -23,7 +23,7 @@ export class Rules {
   /** Of the store. A rule comes before it. */
   mountFreshness: string | null = null;
   /** Of the store. */
-  writes: 'live' | 'through' = 'through';
+  writes: 'live' | 'refused' = 'refused';
   /** A quota evicts nothing at first, so its path may have what it had then, and the quota on top. */
   readonly quotas = new Map<string, { readonly mostBytes: number; readonly sinceMs: number }>();
   readonly #rules = new Map<string, RuleChange>();

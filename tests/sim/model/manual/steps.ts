@@ -129,7 +129,7 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'placement'; readonly placement: 'zones' | 'ring' }
   | { readonly kind: 'mount'; readonly freshness: string | null }
   /** Gives the store another value of `writes`. */
-  | { readonly kind: 'switch'; readonly writes: 'live' | 'through'; readonly force: boolean }
+  | { readonly kind: 'switch'; readonly writes: 'live' | 'refused'; readonly force: boolean }
 >;
 
 export type Happening = ByKind<
