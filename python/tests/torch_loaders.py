@@ -23,6 +23,9 @@ type Expected = Callable[[str], bytes]
 PATHS = [f"{BUCKET}/{name}" for name in small_names()]
 WORKERS = 3
 
+# Otherwise each of the many workers would take seconds to import it.
+multiprocessing.set_forkserver_preload(["torch", "torchdata.stateful_dataloader"])
+
 
 def named(path: str, data: bytes) -> tuple[str, str]:
     return path, hashlib.sha256(data).hexdigest()

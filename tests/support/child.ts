@@ -148,9 +148,12 @@ function killAll(): void {
   for (const child of alive) child.kill('SIGKILL');
 }
 
-/** Reading the certificate authorities of a host would cost each process a tenth of a second. */
+/**
+ * Reading the certificate authorities of a host would cost each process a tenth of a second. Without
+ * stored bytecode, each start of Python would compile all its libraries.
+ */
 const FOREIGN_SETTINGS =
-  /^(?:AWS_|AZURE_|IDENTITY_|IMDS_|MSI_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
+  /^(?:AWS_|AZURE_|IDENTITY_|IMDS_|MSI_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|PYTHONDONTWRITEBYTECODE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
 
 /**
  * This process's environment without what changes how clients and peers behave (AWS settings such
