@@ -3,7 +3,9 @@
  * installed, used, upgraded and changed, and hosts come and go. Commands for Docker are in
  * `containers.test.ts`, and the demo is in `tooling/package.test.ts`.
  */
-import { readFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { readFile, realpath } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
@@ -39,6 +41,9 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
     ...[...NODES, 'node4'].map((name) => hosts.boot(name)),
   ]);
   await hosts.run('workstation', `cat >train.py <<'END'${TRAIN}END`, { cwd: CHECKOUT });
+  // The hosts have a home of their own, and so lack a `python3` that a version manager has put there.
+  const python = execFileSync('python3', ['-c', 'import sys; print(sys.executable, end="")']);
+  await hosts.run('workstation', `export PATH=${dirname(await realpath(python.toString()))}:$PATH`);
   // pip on these hosts reaches no registry, and the command needs no other Python package.
   await hosts.run('workstation', 'export PIP_NO_DEPS=1; rm -f ringload-*.{whl,tar.gz}', {
     cwd: CHECKOUT,
