@@ -6,6 +6,8 @@ import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { mountOf, wantNewFormat } from './new-format.ts';
 import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
 import { cacheEverywhere, reload, replace } from './upgrade-steps.ts';
 import { GONE, sizeAt, writableMounts, write } from './writes.ts';
@@ -20,7 +22,9 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
     RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
   };
-  await using stage = await Stage.open({ program: released, env, mountsAt: writableMounts });
+  await using store = await tempFolder('renames');
+  const mountsAt = (endpoint: string): string[] => [...writableMounts(endpoint), mountOf(store.path)];
+  await using stage = await Stage.open({ program: released, env, mountsAt });
   const { peers } = stage.cluster;
   const cached = stage.addFiles({ count: 12 });
   await (await stage.load(cached, { replicas: 2 })).succeeds();
@@ -53,16 +57,10 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
-  const useNewFormat = () =>
-    first.api.json('POST', '/v1/mounts', {
-      path: 's3://origin/new-format',
-      endpoint: stage.origin.endpoint,
-      credentials: { kind: 'anonymous' },
-      writes: 'live',
-    });
+  const useNewFormat = (): Promise<void> => wantNewFormat(first, store.path);
 
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
-  await t.throwsAsync(useNewFormat, { message: /answered 409/ }, 'the release lacks the option');
+  await useNewFormat();
   await writeEverywhere();
 
   const guest = await stage.cluster.addGuest('--label', 'pool=a');
@@ -80,6 +78,8 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   ] as const) {
     if (peer === guest) await replace(t, guest, program);
     else await upgradeUnderLoad(peer, program);
+    // Only the guest still runs the release, and that has to keep the way back open too.
+    if (peer === third) await useNewFormat();
     await stage.cluster.waitFor(
       () => guest.api.json('GET', `/readyz?path=${model.path}`),
       'the files of the guest',
