@@ -12,6 +12,7 @@ import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
+import { mountOf, wantNewFormat } from '../new-format.ts';
 import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
 import { replace } from '../upgrade-steps.ts';
 import { Ledger, type TeamFiles, versioned } from './ledger.ts';
@@ -40,7 +41,9 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     RINGLOAD_LIVENESS_DOWN_AFTER_MS: 300_000,
     RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
   };
-  await using world = await SnapshotStage.open({ program: released, token: 'admin', env });
+  await using renames = await tempFolder('renames');
+  const mountsAt = (): string[] => [mountOf(renames.path)];
+  await using world = await SnapshotStage.open({ program: released, token: 'admin', env, mountsAt });
   const { stage, peers } = world;
   const { cluster } = stage;
   const guest = await cluster.addGuest('--label', ON_GUEST.on);
@@ -144,14 +147,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     await untilRunFails();
     await ledger.untilWhole(KEPT_COUNT, 'after the upgrade');
 
-    // A tag raises the cluster format.
-    for (const words of [
-      ['tag', table.path, 'best', older],
-      ['untag', table.path, 'best'],
-    ]) {
-      const { exitCode, stderr } = await ledger.run('vision', 'snapshot', ...words);
-      t.is(exitCode, 0, stderr);
-    }
+    await wantNewFormat(peers[0], renames.path);
     await untilRunFails();
     await ledger.untilWhole(KEPT_COUNT, 'in the new format');
     await expectAll('in the new format', []);

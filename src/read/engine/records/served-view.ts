@@ -78,7 +78,7 @@ export class ServedView {
     else for (const root of roots.sort(ownPathsFirst)) served.changedBelow(root);
     for (const root of seen ? ruled : []) onFreshness(root);
     [this.#ofAll, this.#ofRules] = [ofAll, ofRules];
-    // Peers of the previous release list all roots, and have to come to the same text.
+    // Peers of 0.8.0 list all roots in these formats, and have to come to the same text.
     const ofRoots =
       format < DATA_SETS_FORMAT ? snapshots.values().map(shownBy) : [this.#digest.toString()];
     const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
