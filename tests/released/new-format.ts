@@ -16,6 +16,6 @@ export async function wantNewFormat({ api }: Peer, folder: string): Promise<void
   await writeFile(join(folder, id, 'file'), 'x');
   const source = `file://${folder}/${id}`;
   const target = `/v1/writes/rename?id=${id}&source=${source}&path=${source}-renamed`;
-  for (let isDone = false; !isDone; )
+  for (let isDone = false; !isDone;)
     ({ isDone } = await api.json<{ isDone: boolean }>('POST', target));
 }

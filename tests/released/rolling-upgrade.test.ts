@@ -23,7 +23,10 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
   };
   await using store = await tempFolder('renames');
-  const mountsAt = (endpoint: string): string[] => [...writableMounts(endpoint), mountOf(store.path)];
+  const mountsAt = (endpoint: string): string[] => [
+    ...writableMounts(endpoint),
+    mountOf(store.path),
+  ];
   await using stage = await Stage.open({ program: released, env, mountsAt });
   const { peers } = stage.cluster;
   const cached = stage.addFiles({ count: 12 });

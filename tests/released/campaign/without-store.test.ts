@@ -43,7 +43,12 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   };
   await using renames = await tempFolder('renames');
   const mountsAt = (): string[] => [mountOf(renames.path)];
-  await using world = await SnapshotStage.open({ program: released, token: 'admin', env, mountsAt });
+  await using world = await SnapshotStage.open({
+    program: released,
+    token: 'admin',
+    env,
+    mountsAt,
+  });
   const { stage, peers } = world;
   const { cluster } = stage;
   const guest = await cluster.addGuest('--label', ON_GUEST.on);
