@@ -25,9 +25,13 @@ export const scheduleCalls = (caller: PeerCaller) => ({
 });
 
 export const snapshotCalls = (caller: PeerCaller) => ({
-  list: async (path?: string, check = false) => {
-    const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, check: `${check}` });
-    return send(caller, request, check ? LONG : {});
+  list: async (path?: string, check = false, frees = false) => {
+    const input = { path, check: `${check}`, ...(frees && { frees: 'true' }) };
+    return send(
+      caller,
+      call('GET /v1/snapshots', snapshots.snapshotList, input),
+      check ? LONG : {},
+    );
   },
   /** The snapshot that an id, a number or a tag means. It works without a leader. Undefined: there is none. */
   named: async (path: string, id: string) => {
@@ -35,6 +39,7 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     return (await send(caller, request)).snapshots.at(0);
   },
   rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
+  handOver: sender(caller, 'POST /v1/snapshots/hand-over', snapshots.snapshot),
   /** Resolves with the ids. @param onEndedTags gets the tags that have ended with these snapshots, if any have */
   remove: async (
     body: Routes['POST /v1/snapshots/remove']['body'],

@@ -1,7 +1,7 @@
 /** What to do when snapshots and pins fill the caches. Pure. */
-import { cited, shell } from '../base/text/shell.ts';
+import { shell } from '../base/text/shell.ts';
 import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../base/model/cache-room.ts';
-import type { LargestSnapshots } from '../base/model/cache-room.ts';
+import type { LargestSnapshots, SpareSnapshot } from '../base/model/cache-room.ts';
 import { formatSize } from '../base/units.ts';
 import type { Usage } from '../contract/schemas/usage.ts';
 import type { CheckResult } from '../contract/values.ts';
@@ -12,7 +12,12 @@ type Room = Pick<Usage, 'room' | 'unread'>;
 
 export const UNREAD_TITLE = `the largest snapshots that nobody has read yet, or for ${String(UNREAD_DAYS)} days`;
 
-export function removalOf({ path }: UnreadSnapshots): string {
+/** For a table of unread snapshots. */
+export function removalAdviceOf(unread: UnreadSnapshots): string {
+  return unread.isOfOthers ? 'ask their owner or an admin' : removalOf(unread);
+}
+
+function removalOf({ path }: UnreadSnapshots): string {
   return shell`ringload snapshot remove ${path} --all`;
 }
 
@@ -21,6 +26,8 @@ function snapshotRemedyOf({ room, unread = [] }: Room): string | undefined {
   const [first] = unread;
   if (first) {
     const taken = `the snapshots of ${first.path} take ${formatSize(first.bytes)} with all copies`;
+    if (first.isOfOthers)
+      return `${taken}, and nobody has read them lately; ask their owner or an admin to remove them`;
     return first.lastReadAtMs
       ? `${taken}, and nobody has read them for ${String(UNREAD_DAYS)} days; to remove them, run: ${removalOf(first)}`
       : `${taken}, and may be waiting for their first job; ask whoever has loaded them before you run: ${removalOf(first)}`;
@@ -43,7 +50,10 @@ const HELPFUL_SHARE = 0.1;
 /** Never advises to remove all snapshots of the load's own directory. Undefined unless snapshots take room. */
 export function loadRemedyOf(
   usage: Room,
-  largest: LargestSnapshots | undefined,
+  {
+    largest,
+    spare,
+  }: { readonly largest: LargestSnapshots | undefined; readonly spare: SpareSnapshot | undefined },
   load: LackingLoad,
 ): string | undefined {
   const isOwn = ({ path }: { readonly path: string }): boolean => isAtOrBelow(path, load.path);
@@ -51,10 +61,9 @@ export function loadRemedyOf(
   const unreadBytes = unread.reduce((sum, { bytes }) => sum + bytes, 0);
   if (!largest || unreadBytes > HELPFUL_SHARE * load.bytes)
     return snapshotRemedyOf({ ...usage, unread });
-  const list = cited(shell`ringload snapshot list ${largest.path}`);
-  const removal = cited(shell`ringload snapshot remove ${largest.path} ID`);
+  if (spare && spare.bytes > HELPFUL_SHARE * load.bytes)
+    return `an earlier snapshot of ${spare.path} alone keeps ${formatSize(spare.bytes)}; to remove it, run: ${shell`ringload snapshot remove ${spare.path} ${spare.id}`}`;
   const text = `the snapshots of ${largest.path} take the most room (${formatSize(largest.bytes)})`;
-  if (largest.count > 1) return `${text}: ${list} shows them, and ${removal} removes one`;
   const remedy = isOwn(largest) ? MORE_ROOM : snapshotRemedyOf({ ...usage, unread: [] });
   return `${text}: ${remedy ?? MORE_ROOM}`;
 }

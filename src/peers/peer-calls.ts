@@ -30,6 +30,7 @@ import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
 import type { BytesByRule } from '../retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
+import type { SnapshotPart } from '../base/model/read-tally.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import type { ChangeGroup } from '../cluster/state/records/changes.ts';
 import type { JobRef } from '../cluster/state/records/job-record.ts';
@@ -165,6 +166,11 @@ export const PEER_CALLS = {
   // Usage
   /** The peer reads the index files of its cache. */
   usage: call<null, PeerUsage>('usage.view', 120_000),
+  /** Of the snapshots with these spaces, or of all. */
+  snapshotParts: call<readonly string[] | null, readonly SnapshotPart[]>(
+    'usage.snapshotParts',
+    5000,
+  ),
   bytesByRule: call<null, BytesByRule>('usage.spaceByRule', 2000),
 
   // Changes of files

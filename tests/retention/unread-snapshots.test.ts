@@ -2,6 +2,7 @@
 import test from 'ava';
 import type { NoteFile } from '../../src/base/model/note-file.ts';
 import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
+import type { SnapshotSet } from '../../src/cluster/state/records/snapshot-set.ts';
 import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
 import { loadRemedyOf } from '../../src/findings/room-checks.ts';
 import { NamedPaths } from '../../src/retention/usage/named-paths.ts';
@@ -9,6 +10,7 @@ import { NO_READS, ReadBook } from '../../src/retention/usage/read-book.ts';
 import { ReadDates, type StoredReadDates } from '../../src/retention/usage/read-dates.ts';
 import {
   largestSnapshotsOf,
+  spareSnapshotOf,
   unreadSnapshotsOf,
 } from '../../src/retention/usage/unread-snapshots.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
@@ -48,32 +50,53 @@ test('unread snapshots: the largest come first, without those that are read, hel
     ),
   ];
   const isShown = (root: string): boolean => root !== 's3://b/secret';
-  const choice = { wallMs, isShown, isPinned: (path: string) => path.endsWith('/kept') };
+  const choice = {
+    wallMs,
+    isShown,
+    isPinned: (path: string) => path.endsWith('/kept'),
+    mayRemove: ({ root }: SnapshotSet) => root !== 's3://b/small',
+  };
   t.deepEqual(unreadSnapshotsOf({ ...EMPTY_STATE, snapshots }, peers, choice), [
     { path: 's3://b/large', bytes: 4, loadedAtMs: 0, lastReadAtMs: wallMs - 8 * DAY_MS },
-    { path: 's3://b/small', bytes: 3, loadedAtMs: 0 },
+    { path: 's3://b/small', bytes: 3, loadedAtMs: 0, isOfOthers: true },
     { path: 's3://b/new', bytes: 9, loadedAtMs: wallMs - DAY_MS },
   ]);
 });
 
 test('room: a load is advised what would help, and never to remove all of its own directory', (t) => {
   const sizes = { 's3://b/tiny': 4, 's3://b/train': 1000 };
-  const snapshots = SnapshotSets.of(Object.keys(sizes).map((root, at) => setOf(root, at)));
+  const snapshots = SnapshotSets.of(
+    Object.keys(sizes).map((root, at) => {
+      const set = setOf(root, at);
+      return {
+        ...set,
+        snapshots: [{ ...set.snapshots[0]!, id: 'old', space: root }, ...set.snapshots],
+      };
+    }),
+  );
   const cached = Object.entries(sizes).map(([path, bytes]) => ({
     path,
     bytes,
     snapshotBytes: bytes,
   }));
-  const choice = { wallMs: 100 * DAY_MS, isShown: () => true, isPinned: () => false };
+  const choice = {
+    wallMs: 100 * DAY_MS,
+    isShown: () => true,
+    isPinned: () => false,
+    mayRemove: () => true,
+  };
   const [state, peers] = [{ ...EMPTY_STATE, snapshots }, [{ cached, reads: [] }]];
   const usage = { unread: unreadSnapshotsOf(state, peers, choice) };
   const largest = largestSnapshotsOf(state, peers, choice)!;
-  const remedy = (path: string, bytes: number, count = 1): string =>
-    loadRemedyOf(usage, { ...largest, count }, { path, bytes }) ?? '';
+  const remedy = (path: string, bytes: number, ownBytes = 0): string => {
+    const ownBytesOf = (space: string): number => (space === 's3://b/tiny' ? 0 : ownBytes);
+    const spare = spareSnapshotOf(state, { ownBytesOf }, choice);
+    return loadRemedyOf(usage, { largest, spare }, { path, bytes }) ?? '';
+  };
   t.regex(remedy('s3://b/other', 900), /run: ringload snapshot remove s3:\/\/b\/train --all$/);
   t.regex(remedy('s3://b/train', 20), /run: ringload snapshot remove s3:\/\/b\/tiny --all$/);
   t.regex(remedy('s3://b/train', 900), /^the snapshots of s3:\/\/b\/train take (?!.*remove)/);
-  t.regex(remedy('s3://b/train', 900, 2), /snapshot remove s3:\/\/b\/train ID' removes one$/);
+  t.regex(remedy('s3://b/train', 900, 100), /alone keeps 100 B; .* remove s3:\/\/b\/train old$/);
 });
 
 test('read dates: each of 10,000 directories keeps the time of its last read, through a crash and a stop', async (t) => {

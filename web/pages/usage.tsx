@@ -1,14 +1,20 @@
 /** Who uses the caches, by owner and by path. */
 import type { ComponentChildren, JSX } from 'preact';
 import { formatSize } from '../../src/cli/text/format.ts';
-import { figuresOf, limitsOf, pinnedText, summaryOf } from '../../src/cli/text/usage-text.ts';
+import {
+  figuresOf,
+  limitsOf,
+  nothingCachedText,
+  pinnedText,
+  summaryOf,
+} from '../../src/cli/text/usage-text.ts';
 import type { OwnerUsage, PathUsage } from '../../src/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
 import { useCell } from '../state/cell.ts';
 import { usage, USAGE_MAX_COUNT } from '../state/polled.ts';
 import { to } from '../state/route.ts';
 import { ago } from '../words/time.ts';
-import { removalOf, UNREAD_TITLE } from '../../src/findings/room-checks.ts';
+import { removalAdviceOf, UNREAD_TITLE } from '../../src/findings/room-checks.ts';
 
 const READS = ['last read', 'hits', 'from the store'];
 
@@ -20,7 +26,7 @@ export function UsagePage(): JSX.Element {
       <h1>Usage</h1>
       {error && <Problem error={error} />}
       {!value && !error && <p class="soft">The peers count what they hold.</p>}
-      {value && paths.length === 0 && <p class="soft">Nothing is cached.</p>}
+      {value && paths.length === 0 && <p class="soft">{nothingCachedText(value)}</p>}
       {unanswered.length > 0 && (
         <p class="is-bad">The figures of {unanswered.join(', ')} are missing.</p>
       )}
@@ -33,7 +39,11 @@ export function UsagePage(): JSX.Element {
           formatSize(row.bytes),
           ago(row.loadedAtMs),
           row.lastReadAtMs === undefined ? '-' : ago(row.lastReadAtMs),
-          <code key={row.path}>{removalOf(row)}</code>,
+          row.isOfOthers ? (
+            removalAdviceOf(row)
+          ) : (
+            <code key={row.path}>{removalAdviceOf(row)}</code>
+          ),
         ])}
       />
       <Table

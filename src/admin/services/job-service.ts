@@ -165,7 +165,7 @@ export class JobService {
     { jobId, ifMissing }: { readonly jobId: JobId; readonly ifMissing: Start['ifMissing'] },
   ): CommandOf<'job.submit'> {
     const { clock, activeMaxCount } = this.#options;
-    const { keepMs, joinsOnly, omitsKeptCount } = spec;
+    const { keepMs, joinsOnly, omitsKeptCount, asOwner } = spec;
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
     return {
       kind: 'job.submit',
@@ -173,6 +173,7 @@ export class JobService {
       spec: recordedOf(spec),
       activeMaxCount,
       ...(joinsOnly && { joinsOnly }),
+      ...(asOwner && { asOwner }),
       ...(ifMissing && { ifMissing }),
       ...(omitsKeptCount && { omitsKeptCount }),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
@@ -222,20 +223,22 @@ export class JobService {
   /**
    * Loads the failed files again.
    * @param mayLoad as for {@link submit}
+   * @param asOwner the caller is no admin
    * @throws not_found; conflict if the job runs or no file failed
    */
   retry(
     ref: JobRef,
     mayLoad?: (path: string) => void,
     attempt = NO_CLIENT,
+    asOwner = false,
   ): Promise<{ readonly jobId: JobId }> {
-    return attempt.once(() => this.#retry(ref, mayLoad, attempt));
+    return attempt.once(() => this.#retry(ref, { mayLoad, attempt }, asOwner));
   }
 
   async #retry(
     ref: JobRef,
-    mayLoad: ((path: string) => void) | undefined,
-    attempt: Attempt,
+    { mayLoad, attempt }: Start,
+    asOwner: boolean,
   ): Promise<{ readonly jobId: JobId }> {
     const jobId = await this.#jobIdOf(ref);
     if (jobId === undefined)
@@ -245,7 +248,12 @@ export class JobService {
     const { proposer, clock, state, untilNumbered } = this.#options;
     const spec = state().jobs.get(jobId)?.spec;
     if (spec) await untilNumbered(spec);
-    const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
+    const command = {
+      kind: 'job.retry',
+      jobId,
+      ...(asOwner && { asOwner }),
+      atMs: clock.wallMs(),
+    } as const;
     return (await attempt.commit(proposer, command)) as { jobId: JobId };
   }
 
@@ -408,7 +416,14 @@ interface ViewOptions {
 
 /** Without the fields that concern only the request. */
 function recordedOf(spec: JobSpec): JobSpec {
-  const { keepMs: _keep, joinsOnly: _joins, omitsKeptCount: _omits, ifMissing: _, ...rest } = spec;
+  const {
+    keepMs: _keep,
+    joinsOnly: _joins,
+    asOwner: _owner,
+    omitsKeptCount: _omits,
+    ifMissing: _,
+    ...rest
+  } = spec;
   return rest;
 }
 

@@ -22,6 +22,7 @@ import { checkSnapshotLimits } from '../../cluster/state/snapshot-limits.ts';
 import { jobId } from '../../base/ids.ts';
 import { apply } from '../../cluster/state/apply/apply.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
+import { whyNotOwner } from '../../cluster/state/directory-owners.ts';
 import { claimOf } from '../../load/job/leader/coordinator.ts';
 import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
 import type { PermittedNames } from '../../read/engine/permitted-files.ts';
@@ -76,9 +77,10 @@ export class PlanService {
     signal: AbortSignal,
     { files, mayLoad }: PlanCaller = {},
   ): Promise<LoadPlan> {
-    const { keepMs, ...spec } = await this.#preflight.check(asked);
+    const { keepMs, asOwner, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
     const { clock, state } = this.#options;
+    const foreign = asOwner && whyNotOwner(state(), spec);
     checkSnapshotLimits(state(), spec, this.#options.limitsOf);
     const untilMs = clock.nowMs() + withinMs;
     const inherited = inheriting(state(), spec);
@@ -88,8 +90,9 @@ export class PlanService {
       const shown = set &&
         files && { snapshot: set.current, pages: shownFiles(files, set, isLive) };
       const plan = await this.#planOf(load, ms, signal, shown);
-      const refusal = this.#refusalOfLimit(load, keepMs, plan.counters.listedBytes);
-      return refusal ? { ...plan, fits: false, warnings: [refusal, ...plan.warnings] } : plan;
+      const refusal = this.#refusalOfLimit(load, keepMs, plan.counters);
+      const warnings = [foreign ?? [], refusal ?? [], plan.warnings].flat();
+      return { ...plan, fits: plan.fits && !refusal, warnings };
     };
     let plan = await planOf(inherited.spec, withinMs);
     for (;;) {
@@ -138,7 +141,7 @@ export class PlanService {
   #refusalOfLimit(
     spec: JobSpec,
     keepMs: number | undefined,
-    listedBytes: number,
+    { listedBytes, ufsBytes }: LoadPlan['counters'],
   ): string | undefined {
     const { state, limitsOf, clock, newId } = this.#options;
     const { owner = '' } = spec;
@@ -159,7 +162,7 @@ export class PlanService {
       const joined = result.value as SubmitResult;
       const job = submitted.state.jobs.get(joined.followUpJobId ?? joined.jobId);
       const claim = job && claimOf(submitted.state, { jobId: job.id, run: job.run }, limitsOf);
-      if (claim) ({ result } = apply(submitted.state, { ...claim(listedBytes), limits }));
+      if (claim) ({ result } = apply(submitted.state, { ...claim(listedBytes, ufsBytes), limits }));
     }
     return !result.ok && result.error.code === 'limit_exceeded' ? result.error.message : undefined;
   }

@@ -64,11 +64,13 @@ export class ScheduleService {
    * @throws as a submit; conflict if a member is too old
    */
   async set(
-    settings: ScheduleRequest,
+    request: ScheduleRequest,
     attempt = NO_CLIENT,
   ): Promise<Answer & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
-    let { spec } = settings;
+    const { asOwner, ...stored } = request.spec;
+    const settings = { ...request, spec: stored };
+    let spec: JobSpec = stored;
     let lowered: readonly string[] = [];
     const { schedule, job } = (await attempt.once(async () => {
       spec = await this.#prepare(settings);
@@ -79,6 +81,7 @@ export class ScheduleService {
         kind: 'schedule.set',
         id: newJobId(),
         settings,
+        ...(asOwner && { asOwner }),
         start: { spec, jobId: newJobId(), activeMaxCount },
         atMs: clock.wallMs(),
       });

@@ -1,15 +1,17 @@
 /** Snapshots, offered by every peer. While this peer leads, it ends the holds and steps that were left. */
 import { repeat, type Timer } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
+import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { copiesOf } from '../../base/model/copies.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   namedTagsOf,
-  ownerOf,
   type SnapshotRecord,
   type SnapshotSet,
 } from '../../cluster/state/records/snapshot-record.ts';
+import { ownerOf } from '../../cluster/state/directory-owners.ts';
+import { asLoader, mayUse, type Principal } from '../../read/rights/principal.ts';
+import { quoted } from '../../load/job/spec/canonical-path.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import { absentHostsOf, type JobHoldResult } from '../../cluster/state/apply/apply-job-hold.ts';
 import type { Command, CommandOf, StepCommand } from '../../cluster/state/commands.ts';
@@ -37,6 +39,7 @@ export interface SnapshotServiceOptions
   readonly rules: KnowsLive;
   readonly coordinator: Coordinator;
   readonly newId: () => string;
+  readonly principals: () => readonly Principal[];
   readonly steps: Pick<StepParts, 'take'>;
 }
 
@@ -88,7 +91,7 @@ export class SnapshotService {
   known(path?: string): SnapshotStatus[] {
     const { snapshots } = this.#options.state.current;
     const sets = path === undefined ? snapshots.values() : snapshots.around(path);
-    return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+    return sets.flatMap((set) => set.snapshots.map((each) => this.#statusOf(set, each)));
   }
 
   /** The snapshot that an id, a number, a tag or `current` means, as this peer knows it, and the id that was named. */
@@ -98,7 +101,7 @@ export class SnapshotService {
   ): { readonly id: string; readonly snapshot: SnapshotStatus } | undefined {
     const set = this.#options.state.current.snapshots.get(root);
     const found = resolveSnapshot(set, name);
-    return set && found && { id: found.id, snapshot: statusOf(set, found.snapshot) };
+    return set && found && { id: found.id, snapshot: this.#statusOf(set, found.snapshot) };
   }
 
   /** The marker and the filters of its load, which the next one does not inherit. Undefined: none are known. */
@@ -131,7 +134,7 @@ export class SnapshotService {
   #page({ limit = Infinity, after, isShown }: PageRequest): Omit<SnapshotList, 'stale'> {
     const sets: SnapshotSet[] = [];
     const page = (): SnapshotStatus[] =>
-      sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
+      sets.flatMap((set) => set.snapshots.map((each) => this.#statusOf(set, each)));
     for (const set of this.#options.state.current.snapshots.named('', after && `${after}/`)) {
       if (set.root === after || !isShown(set.root)) continue;
       const last = sets[limit - 1];
@@ -157,6 +160,17 @@ export class SnapshotService {
       id,
       atMs: this.#options.clock.wallMs(),
     });
+  }
+
+  /** @throws invalid_argument unless this peer's access file lets that principal load the directory */
+  async handOver(root: string, to: string, attempt = NO_CLIENT): Promise<void> {
+    const { principals, proposer, clock } = this.#options;
+    const principal = principals().find(({ name }) => name === to);
+    if (!principal)
+      throw invalidArgument(`the access file of this peer has no principal ${quoted(to)}`);
+    if (!mayUse(asLoader(principal), root))
+      throw invalidArgument(`${to} lacks the role load on ${root}: 'ringload access set' gives it`);
+    await attempt.commit(proposer, { kind: 'snapshot.handOver', root, to, atMs: clock.wallMs() });
   }
 
   /** What readers get on top of the snapshot. Undefined: nothing, or the snapshot is gone. */
@@ -239,6 +253,10 @@ export class SnapshotService {
     this.#timer?.cancel();
   }
 
+  #statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
+    return statusOf(set, snapshot, ownerOf(this.#options.state.current, set));
+  }
+
   #step(attempt: Attempt, command: StepCommand): Promise<unknown> {
     const { proposer, steps, newId } = this.#options;
     const commit = (each: Command): Promise<unknown> =>
@@ -282,7 +300,7 @@ function endsOf(state: ClusterState): { readonly command: Command; readonly afte
   return [...steps, ...holds];
 }
 
-function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
+function statusOf(set: SnapshotSet, snapshot: SnapshotRecord, owner: string): SnapshotStatus {
   const { root, current } = set;
   const { id, jobId, createdAtMs, fileCount, bytes, madeBy, predecessor, holders } = snapshot;
   const path = snapshotPathOf(root, id);
@@ -297,7 +315,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
     createdAtMs,
     ...counts,
     madeBy,
-    owner: ownerOf(set),
+    owner,
     ...(predecessor !== undefined && { predecessor }),
     ...(snapshot.imported !== undefined && { imported: true }),
     holders: holders.map(({ job: _, ...holder }) => holder),

@@ -14,7 +14,11 @@ import { keptItems, sumOfBytes } from '../../cluster/state/kept-bytes.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
 import { activeJobsOf, schedulesOf } from '../../cluster/state/apply/owner-limits.ts';
 import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
-import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  type SnapshotRecord,
+  type SnapshotSet,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
@@ -23,13 +27,21 @@ import { type CacheRoomFigures, exceedsCapacity } from '../../base/model/cache-r
 import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { ReadDates } from '../../retention/usage/read-dates.ts';
-import { largestSnapshotsOf, unreadSnapshotsOf } from '../../retention/usage/unread-snapshots.ts';
+import { SnapshotParts } from '../../retention/usage/snapshot-parts.ts';
+import { ownerOf } from '../../cluster/state/directory-owners.ts';
+import { isPrincipal } from '../../cluster/state/shares.ts';
+import type { SnapshotStatus } from '../../contract/values.ts';
+import {
+  largestSnapshotsOf,
+  spareSnapshotOf,
+  unreadSnapshotsOf,
+} from '../../retention/usage/unread-snapshots.ts';
 import type { WireError } from '../../base/errors.ts';
 import { MORE_CAPACITY } from '../../findings/check.ts';
 import { loadRemedyOf, type LackingLoad } from '../../findings/room-checks.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
-  readonly reads: Pick<ReadBook, 'lookups' | 'paths'>;
+  readonly reads: Pick<ReadBook, 'lookups' | 'paths' | 'collect'>;
   readonly dates: Pick<ReadDates, 'withBook'>;
   readonly room: () => CacheRoomFigures;
   readonly clock: Clock;
@@ -45,17 +57,17 @@ const ROOM_KEPT_MS = 5000;
 export class UsageService {
   readonly #options: UsageServiceOptions;
   readonly #gathered: SharedResults<PeerUsage[]>;
+  readonly #parts: SharedResults<SnapshotParts>;
 
   constructor(options: UsageServiceOptions) {
     this.#options = options;
     const { calls, cached, reads, dates, room, clock } = options;
     this.#gathered = new SharedResults(clock, 1);
-    calls.usage.handle(async () => ({
-      cached: await cached(),
-      reads: dates.withBook(),
-      room: room(),
-      lookups: reads.lookups(),
-    }));
+    this.#parts = new SharedResults(clock, 1);
+    calls.usage.handle(async () => {
+      const [bytes] = await Promise.all([cached(), reads.collect()]);
+      return { cached: bytes, reads: dates.withBook(), room: room(), lookups: reads.lookups() };
+    });
   }
 
   /** The room of the caches, and the unread snapshots that the viewer may see. Some seconds old at most. */
@@ -70,13 +82,44 @@ export class UsageService {
     failure: WireError,
   ): Promise<string | undefined> {
     if (exceedsCapacity(failure)) return MORE_CAPACITY;
-    const results = await this.#recentUsage();
-    const largest = largestSnapshotsOf(this.#options.state.current, results, this.#choice(viewer));
-    return loadRemedyOf(this.#room(results, viewer), largest, load);
+    const { state } = this.#options;
+    const [results, parts] = await Promise.all([
+      this.#recentUsage(),
+      this.#parts.get(String(state.current.lastSnapshot), ROOM_KEPT_MS, () =>
+        SnapshotParts.ask(this.#options, null),
+      ),
+    ]);
+    const choice = this.#choice(viewer);
+    const largest = largestSnapshotsOf(state.current, results, choice);
+    const spare = spareSnapshotOf(state.current, parts, choice);
+    return loadRemedyOf(this.#room(results, viewer), { largest, spare }, load);
+  }
+
+  /** Adds what the removal of each snapshot would free, if all members that are not down respond. */
+  async withFrees(listed: readonly SnapshotStatus[]): Promise<readonly SnapshotStatus[]> {
+    const { snapshots } = this.#options.state.current;
+    const recordsOf = (root: string): readonly SnapshotRecord[] =>
+      snapshots.get(root)?.snapshots ?? [];
+    const spacesOf = (root: string): string[] => recordsOf(root).map(({ space }) => space);
+    const roots = [...new Set(listed.map(({ root }) => root))];
+    if (roots.length === 0) return listed;
+    const parts = await SnapshotParts.ask(
+      this.#options,
+      roots.length > 1 ? null : roots.flatMap(spacesOf),
+    );
+    const rules = this.#options.rules();
+    return listed.map((each) => {
+      const { root, id, current } = each;
+      const { space } = recordsOf(root).find((record) => record.id === id) ?? {};
+      if (space === undefined || !parts.isWhole) return each;
+      const bytes = current ? parts.unitedBytesOf(spacesOf(root)) : parts.ownBytesOf(space);
+      return { ...each, frees: { bytes, ...(rules.pinsAnyOf(root) && { isAtMost: true }) } };
+    });
   }
 
   /**
-   * An admin sees all principals, any other principal itself.
+   * An admin sees all principals, any other principal itself. The last read of a path is that of any principal,
+   * because people remove data by it.
    * @param limit of the rows of paths
    */
   async view(viewer: Principal, limit = Infinity): Promise<Usage> {
@@ -86,16 +129,16 @@ export class UsageService {
     const isShown = (name: string): boolean => viewer.role === 'admin' || name === viewer.name;
     const results = [...responses.values()];
     const cached = results.flatMap((response) => response.cached);
-    const reads = results.flatMap((each) => each.reads).filter((r) => isShown(r.principal));
+    const allReads = results.flatMap((each) => each.reads);
+    const reads = allReads.filter(({ principal }) => isShown(principal));
     const lookups = results.flatMap((response) => response.lookups);
+    const readTimes = readTimesOf(allReads);
     const paths = this.#paths({ cached, reads, lookups }, isShown)
       .filter(({ path }) => mayUse(viewer, path))
-      .filter(
-        ({ owner, pins, lastReadAtMs }) =>
-          viewer.role === 'admin' ||
-          viewer.paths !== undefined ||
-          (owner ?? pins[0] ?? lastReadAtMs) !== undefined,
-      );
+      .map((row) => {
+        const lastReadAtMs = readTimes.get(row.path);
+        return { ...row, ...(lastReadAtMs && { lastReadAtMs }) };
+      });
     const byReader = groupBy(reads, ({ principal }) => [principal]);
     const named = [...principals().map(({ name }) => name), ...paths.flatMap((p) => p.owner ?? [])];
     const owners = [...new Set([...named, ...byReader.keys()])].filter(isShown).map((name) => ({
@@ -105,6 +148,8 @@ export class UsageService {
     paths.sort((a, b) => b.cachedBytes - a.cachedBytes || a.path.localeCompare(b.path));
     return {
       ...this.#room(results, viewer),
+      ...(viewer.role !== 'admin' && { readsOf: viewer.name }),
+      ...(viewer.paths && { isPartial: true }),
       sparedBytes: reads.reduce((sum, { hitBytes }) => sum + hitBytes, 0),
       paths: paths.slice(0, limit),
       owners: owners.sort((a, b) => b.cachedBytes - a.cachedBytes || a.name.localeCompare(b.name)),
@@ -132,6 +177,13 @@ export class UsageService {
       wallMs: this.#options.clock.wallMs(),
       isShown: (root: string): boolean => mayUse(viewer, root),
       isPinned: (path: string): boolean => rules.effective(path).pinned === true,
+      mayRemove: (set: SnapshotSet, one?: SnapshotRecord): boolean => {
+        if (!mayUse(asLoader(viewer), set.root)) return false;
+        if (viewer.role === 'admin') return true;
+        const owners = one ? [] : [ownerOf(this.#options.state.current, set)].filter(isPrincipal);
+        const makers = (one ? [one] : set.snapshots).map(({ madeBy }) => madeBy);
+        return [...owners, ...makers].every((name) => name === viewer.name);
+      },
     };
   }
 
@@ -203,6 +255,15 @@ export class UsageService {
       ...limits,
     };
   }
+}
+
+/** By path: the last read at or below it. */
+function readTimesOf(reads: PeerUsage['reads']): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const { path, lastReadAtMs = 0 } of reads)
+    for (const each of [path, ...pathsUpwards(path)])
+      times.set(each, Math.max(times.get(each) ?? 0, lastReadAtMs));
+  return times;
 }
 
 /** Undefined unless all have told of theirs. */

@@ -32,14 +32,21 @@ export interface UnreadSnapshots {
   readonly loadedAtMs: number;
   /** Absent: no read is known. */
   readonly lastReadAtMs?: number;
+  /** The caller may not remove them. */
+  readonly isOfOthers?: boolean;
 }
 
 /** The directory whose snapshots take the most room. */
 export interface LargestSnapshots {
   readonly path: string;
   readonly bytes: number;
-  /** Of its snapshots. */
-  readonly count: number;
+}
+
+/** One snapshot that the caller may remove, and what that would free. */
+export interface SpareSnapshot {
+  readonly path: string;
+  readonly id: string;
+  readonly bytes: number;
 }
 
 interface TakenRoom {

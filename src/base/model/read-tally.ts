@@ -29,6 +29,9 @@ export interface UsagePathChange extends NamedChange {
   readonly mounts: readonly string[];
 }
 
+/** The bytes in one cache that exactly these snapshots keep. */
+export type SnapshotPart = readonly [spaces: readonly string[], bytes: number];
+
 export interface CachedBytes {
   /** As {@link UsagePaths.of} gives it. */
   readonly path: string;

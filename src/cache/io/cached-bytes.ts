@@ -3,7 +3,12 @@
  * label, so a count adds the sums of cohorts, and reads nothing.
  */
 import type { JobId } from '../../base/ids.ts';
-import { UsagePaths, type CachedBytes, type UsagePathChange } from '../../base/model/read-tally.ts';
+import {
+  UsagePaths,
+  type CachedBytes,
+  type SnapshotPart,
+  type UsagePathChange,
+} from '../../base/model/read-tally.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { HELD_PATH } from '../segment-cache.ts';
 import type { CacheParts } from './cache-parts.ts';
@@ -49,6 +54,18 @@ export class CachedBytesCount {
       if ([...table.leasesOf(first)].some(isOfSnapshot)) row.snapshotBytes += bytes;
     }
     return [...rows.values()];
+  }
+
+  /** @param wanted only the parts that one of these keeps. Undefined: all. */
+  parts(isOfSnapshot: (lease: JobId) => boolean, wanted?: ReadonlySet<string>): SnapshotPart[] {
+    const table = this.#table;
+    const parts = new Map<string, [string[], number]>();
+    for (const { first, bytes } of table.cohorts.where(() => true)) {
+      const spaces = [...table.leasesOf(first)].filter(isOfSnapshot).sort();
+      if (spaces.some((space) => wanted?.has(space) ?? true))
+        parts.getOrInsert(spaces.join(), [spaces, 0])[1] += bytes;
+    }
+    return [...parts.values()];
   }
 
   #settle(cache: CacheParts): Promise<void> {

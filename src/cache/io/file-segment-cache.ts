@@ -49,7 +49,7 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
 import { DistantReads } from '../regions/distant-reads.ts';
-import type { CachedBytes, UsagePathChange } from '../../base/model/read-tally.ts';
+import type { CachedBytes, SnapshotPart, UsagePathChange } from '../../base/model/read-tally.ts';
 import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
@@ -445,6 +445,14 @@ export class FileSegmentCache implements SegmentCache {
   /** By the paths of {@link changeUsagePaths}. @throws cache_io */
   cachedBytes(isOfSnapshot: (lease: JobId) => boolean): Promise<CachedBytes[]> {
     return this.#wiring.labels.count(this.#parts, isOfSnapshot);
+  }
+
+  /** From sums in memory. @param spaces only the parts that one of these keeps. Default: all. */
+  snapshotParts(
+    isOfSnapshot: (lease: JobId) => boolean,
+    spaces?: readonly string[],
+  ): SnapshotPart[] {
+    return this.#wiring.labels.parts(isOfSnapshot, spaces && new Set(spaces));
   }
 
   /** The leases of running loads end by themselves, and do not count as protection. */

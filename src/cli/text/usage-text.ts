@@ -3,7 +3,7 @@ import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.
 import { formatCount, formatPercent, formatSize } from './format.ts';
 
 /** Whole sentences about the room that is left, and about what the caches have saved. */
-export function summaryOf({ room, sparedBytes }: Usage): string[] {
+export function summaryOf({ room, sparedBytes, readsOf }: Usage): string[] {
   const taken = room?.protectedBytes
     ? ` Snapshots and pins take ${formatSize(room.protectedBytes)}, and fill ${String(room.fullestPercent)}% of the fullest peer.`
     : '';
@@ -12,8 +12,15 @@ export function summaryOf({ room, sparedBytes }: Usage): string[] {
     `${formatSize(room.freeBytes)} of ${formatSize(room.capacityBytes)} is free for new data.${taken}`;
   const ofSaving =
     sparedBytes !== undefined &&
-    `The peers that run have spared the store ${formatSize(sparedBytes)} of reads since they started.`;
-  return [ofRoom, ofSaving].filter((line) => typeof line === 'string');
+    `The peers that run have spared the store ${formatSize(sparedBytes)} of ${readsOf === undefined ? '' : 'your '}reads since they started.`;
+  const ofReads =
+    readsOf !== undefined &&
+    "Hits and bytes from the store count only your own reads. A path's last read is anybody's.";
+  return [ofRoom, ofSaving, ofReads].filter((line) => typeof line === 'string');
+}
+
+export function nothingCachedText({ isPartial }: Usage): string {
+  return isPartial ? 'Nothing is cached in your paths.' : 'Nothing is cached.';
 }
 
 /** Hits, and bytes from the store. */

@@ -7,7 +7,7 @@ const ID = { name: '[id]', description: 'id of a snapshot, its number, or a tag'
 export const snapshot: CommandSpec = {
   name: 'snapshot',
   summary:
-    'versions of a whole directory, made by load --snapshot: list, tag, diff, rollback, remove',
+    'versions of a whole directory, made by load --snapshot: list, tag, diff, rollback, hand-over, remove',
   examples: [
     { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its versioned path' },
     { line: 'snapshot rollback s3://bucket/data', does: 'switch back to the previous snapshot' },
@@ -16,7 +16,7 @@ export const snapshot: CommandSpec = {
     {
       name: 'list',
       summary:
-        'list snapshots, oldest first: id, time, files, bytes, principal, holders, tags and versioned path',
+        'list snapshots, oldest first: id, time, files, bytes, what a removal would free, principal, holders, tags and versioned path',
       examples: [
         { line: 'snapshot list', does: 'of all paths' },
         { line: 'snapshot list s3://bucket/data --check', does: 'exit 1 if files are lost' },
@@ -92,6 +92,22 @@ export const snapshot: CommandSpec = {
       arguments: [PATH, ID],
       run: async (context, input) =>
         (await import('../commands/data/snapshot.ts')).runSnapshotRollback(context, input),
+    },
+    {
+      name: 'hand-over',
+      summary: 'give a directory another owner, who then publishes it (needs the role admin)',
+      examples: [
+        {
+          line: 'snapshot hand-over s3://bucket/data vision',
+          does: 'with its schedule and its snapshots',
+        },
+      ],
+      arguments: [
+        PATH,
+        { name: '<principal>', description: 'a principal with the role load on that path' },
+      ],
+      run: async (context, input) =>
+        (await import('../commands/data/snapshot.ts')).runSnapshotHandOver(context, input),
     },
     {
       name: 'export',

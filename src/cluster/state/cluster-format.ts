@@ -45,6 +45,9 @@ export const DATA_SETS_FORMAT = 10;
 /** The first format with tags of snapshots, and in which a pin of a versioned path keeps its snapshot. */
 export const TAGS_FORMAT = 11;
 
+/** The first format in which only its owner publishes a directory, and bytes that snapshots share count once. */
+export const TEAMS_FORMAT = 12;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -66,7 +69,10 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 }
 
 /** The kinds of commands that the previous release does not know. */
-const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {};
+const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
+  'snapshot.handOver': TEAMS_FORMAT,
+  'snapshot.measure': TEAMS_FORMAT,
+};
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
@@ -79,7 +85,15 @@ export function formatNeededBy(command: Command): number {
  */
 export function formatsWantedBy(command: Command): readonly number[] {
   if (command.kind === 'rename.begin' && command.listed) return [LISTED_FORMAT];
-  return [];
+  return keepsSnapshot(command) ? [TEAMS_FORMAT] : [];
+}
+
+function keepsSnapshot(command: Command): boolean {
+  if (command.kind === 'job.submit') return command.spec.snapshot === true;
+  if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
+  if (command.kind === 'schedule.run')
+    return 'start' in command.outcome && command.outcome.start.spec.snapshot === true;
+  return command.kind === 'snapshot.tag';
 }
 
 /** The error of a peer that meets a format which it does not read. */

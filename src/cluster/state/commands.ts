@@ -16,6 +16,7 @@ import type { MountChanges, MountRecord } from './records/mount-record.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
+import type { SharedBytes } from './records/snapshot-set.ts';
 import type { HostStart, JobHold } from './records/snapshot-set.ts';
 import type { RequestKey } from './records/requests.ts';
 
@@ -84,6 +85,8 @@ type Change =
       readonly activeMaxCount: number;
       /** Pins the paths until then, on the account of the job's owner. */
       readonly keepUntilMs?: number;
+      /** It is refused if it would publish the directory of another principal. Admins leave it out. */
+      readonly asOwner?: true;
       /** It gets no follow-up. */
       readonly joinsOnly?: true;
       /** It is refused unless its paths are missing: see `presence.ts`. From format 10 on. */
@@ -98,6 +101,8 @@ type Change =
       readonly jobId: JobId;
       readonly run: number;
       readonly bytes: number;
+      readonly newBytes?: number;
+      readonly shared?: SharedBytes;
     }
   | {
       readonly kind: 'job.stop';
@@ -108,7 +113,13 @@ type Change =
       /** Milliseconds that this run has taken, by the proposer's monotonic clock. */
       readonly elapsedMs?: number;
     }
-  | { readonly kind: 'job.retry'; readonly jobId: JobId; readonly atMs: number }
+  | {
+      readonly kind: 'job.retry';
+      readonly jobId: JobId;
+      /** As in `job.submit`. */
+      readonly asOwner?: true;
+      readonly atMs: number;
+    }
   /** The run ends with its leases. The next one waits for the job `to`, which needs their room. */
   | {
       readonly kind: 'job.yield';
@@ -186,6 +197,8 @@ type Change =
       readonly settings: ScheduleSettings;
       /** Starts a run at once. If its job is refused, so is the command. */
       readonly start?: RunStart;
+      /** As in `job.submit`. */
+      readonly asOwner?: true;
       readonly atMs: number;
     }
   /** A run needs a job, has failed before it got one, or has found no change in so much time. */
@@ -248,6 +261,18 @@ type Change =
       readonly id: string;
       readonly name: string;
       readonly by: string;
+    }
+  | {
+      readonly kind: 'snapshot.handOver';
+      readonly root: string;
+      readonly to: string;
+      readonly atMs: number;
+    }
+  /** What snapshots of the root, named by their spaces, share with others: see `shared-bytes.ts`. */
+  | {
+      readonly kind: 'snapshot.measure';
+      readonly root: string;
+      readonly shares: readonly (readonly [space: string, shared: SharedBytes])[];
     }
   /** `by` is the maker of the tag, so that the command spares a later tag that another has made. */
   | {

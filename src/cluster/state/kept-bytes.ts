@@ -4,15 +4,16 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts';
 import { isOnRing } from './records/member.ts';
-import type { PinRecord } from './records/pin-record.ts';
-import { knowsDataSets, skipsRepeats } from './cluster-format.ts';
+import type { ClaimRecord, PinRecord } from './records/pin-record.ts';
+import { knowsDataSets, skipsRepeats, TEAMS_FORMAT } from './cluster-format.ts';
 import {
   countsFor,
   importsPushedOut,
   inOrderOfKeeping,
   type SnapshotRecord,
 } from './records/snapshot-record.ts';
-import { SnapshotSets } from './records/snapshot-sets.ts';
+import type { SnapshotSet } from './records/snapshot-set.ts';
+import { addedBytesOf, type Sized } from './shared-bytes.ts';
 
 export interface KeptItem {
   /** `load`: what a load has listed, and the other items do not contain yet. */
@@ -27,10 +28,10 @@ export function keptItems(state: ClusterState, owner: string): KeptItem[] {
   const pins = state.pins
     .filter((pin) => pin.owner === owner)
     .map(({ path, bytes }): KeptItem => ({ kind: 'pin', path, bytes }));
-  const loads = state.claims.flatMap(({ jobId, bytes: claimed, ...claim }): KeptItem[] => {
-    const job = claim.owner === owner && state.jobs.get(jobId);
+  const loads = state.claims.flatMap((claim): KeptItem[] => {
+    const job = claim.owner === owner && state.jobs.get(claim.jobId);
     if (!job) return [];
-    const bytes = beyondPins(state, job, claimed) + beyondSnapshots(state, job, claimed);
+    const bytes = beyondPins(state, job, claim.bytes) + beyondSnapshots(state, job, claim);
     return bytes > 0 ? [{ kind: 'load', path: job.spec.path, bytes }] : [];
   });
   return [...pins, ...snapshotItems(state, owner), ...loads];
@@ -40,26 +41,56 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
   return items.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/**
- * Each snapshot counts in full, but snapshots of the same files count once. A hold costs nothing while the current
- * snapshot or a tagged one has its files, because somebody else keeps them. A tag always counts.
- */
 export function snapshotItems(state: ClusterState, owner: string): KeptItem[] {
-  return state.snapshots.usedBy(owner).flatMap(({ root, current, snapshots }) => {
-    const byContent = new Map<string, KeptItem>();
-    const shown = knowsDataSets(state) && snapshots.find(({ id }) => id === current);
-    const kept = new Set(snapshots.filter((it) => it === shown || it.tags).map((it) => it.digest));
-    for (const each of snapshots) {
-      const isOwn = each.madeBy === owner && !each.isSurplus;
-      const tag = tagOf(each, owner);
-      if (!isOwn && !tag && (!isHeldBy(each, owner) || kept.has(each.digest))) continue;
-      const bytes = each.bytes * copyCountOf(state, each);
-      if (bytes < (byContent.get(each.digest)?.bytes ?? 0)) continue;
-      const kind = isOwn ? 'snapshot' : 'held snapshot';
-      byContent.set(each.digest, { kind, path: root, bytes, ...(tag && { tag }) });
-    }
-    return [...byContent.values()];
+  return state.snapshots
+    .usedBy(owner)
+    .flatMap((set) => itemsOf(state, set.root, countedOf(state, set, owner)));
+}
+
+type Counted = Sized & Pick<KeptItem, 'kind' | 'tag'>;
+
+/**
+ * The snapshots on the principal's account. A hold costs nothing while the current snapshot or a tagged one has its
+ * files, because somebody else keeps them. A tag always counts.
+ */
+function countedOf(
+  state: ClusterState,
+  { current, snapshots }: Pick<SnapshotSet, 'current' | 'snapshots'>,
+  owner: string,
+): Counted[] {
+  const shown = knowsDataSets(state) && snapshots.find(({ id }) => id === current);
+  const kept = new Set(snapshots.filter((it) => it === shown || it.tags).map((it) => it.digest));
+  return snapshots.flatMap((each) => {
+    const isOwn = each.madeBy === owner && !each.isSurplus;
+    const tag = tagOf(each, owner);
+    if (!isOwn && !tag && (!isHeldBy(each, owner) || kept.has(each.digest))) return [];
+    const { id, digest, shared } = each;
+    const bytes = each.bytes * copyCountOf(state, each);
+    const kind = isOwn ? 'snapshot' : 'held snapshot';
+    return { id, digest, bytes, kind, ...(shared && { shared }), ...(tag && { tag }) };
   });
+}
+
+/** The newest counts in full. Before `TEAMS_FORMAT` so do the others, unless they have the same files. */
+function itemsOf(state: ClusterState, path: string, counted: readonly Counted[]): KeptItem[] {
+  const itemOf = ({ kind, tag }: Counted, bytes: number): KeptItem => ({
+    kind,
+    path,
+    bytes,
+    ...(tag && { tag }),
+  });
+  if (state.format >= TEAMS_FORMAT) {
+    const added = addedBytesOf(counted.toReversed());
+    return counted.flatMap((each) => {
+      const bytes = added.get(each) ?? 0;
+      return bytes > 0 || each === counted.at(-1) ? itemOf(each, bytes) : [];
+    });
+  }
+  const byContent = new Map<string, KeptItem>();
+  for (const each of counted)
+    if (each.bytes >= (byContent.get(each.digest)?.bytes ?? 0))
+      byContent.set(each.digest, itemOf(each, each.bytes));
+  return [...byContent.values()];
 }
 
 /** With selected peers, the most that a segment can have. */
@@ -91,8 +122,11 @@ function beyondPins(state: ClusterState, job: JobRecord, claimedBytes: number): 
   return Math.max(0, claimedBytes - sumOfBytes(state.pins.filter(overlaps)));
 }
 
-/** The new snapshot takes the place of those that it will push out, and of those that have its files. */
-function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: number): number {
+/**
+ * The new snapshot takes the place of those that it will push out, and of those that have its files. Until its
+ * shares are measured, it counts with the least that it can add.
+ */
+function beyondSnapshots(state: ClusterState, job: JobRecord, claim: ClaimRecord): number {
   const { snapshot, path, owner = '', keepSnapshots = 1 } = job.spec;
   if (!snapshot || !isActiveState(job.state)) return 0;
   const before = state.snapshots.get(path) ?? { current: '', snapshots: [] };
@@ -105,11 +139,18 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claimedBytes: numb
     if (each.tags) return [{ ...each, isSurplus: true }];
     return isHeldBy(each, owner) ? [each] : [];
   });
-  const bytesOf = (kept: readonly SnapshotRecord[]): number => {
-    const set = { root: path, current: '', snapshots: kept };
-    return sumOfBytes(snapshotItems({ ...state, snapshots: SnapshotSets.of([set]) }, owner));
-  };
-  return Math.max(0, claimedBytes - bytesOf(all) + bytesOf(snapshots));
+  const counted = (kept: readonly SnapshotRecord[]): Counted[] =>
+    countedOf(state, { current: '', snapshots: kept }, owner);
+  const bytesOf = (kept: readonly Counted[]): number => sumOfBytes(itemsOf(state, path, kept));
+  const { bytes, newBytes = 0, shared } = claim;
+  const staying = counted(snapshots);
+  const afterBytes =
+    state.format < TEAMS_FORMAT
+      ? bytes + bytesOf(staying)
+      : shared
+        ? bytesOf([...staying, { id: '', digest: '', kind: 'load', bytes, shared }])
+        : Math.max(bytes, newBytes + bytesOf(staying));
+  return Math.max(0, afterBytes - bytesOf(counted(all)));
 }
 
 function isHeldBy({ holders }: SnapshotRecord, owner: string): boolean {

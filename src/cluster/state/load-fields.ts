@@ -225,6 +225,7 @@ const ROWS = {
   indexWithin: NO_OPTION,
   owner: NO_OPTION,
   joinsOnly: NO_OPTION,
+  asOwner: NO_OPTION,
   // Such a request changes no job, and gets no follow-up: see `presence.ts`.
   ifMissing: NO_OPTION,
   // A job that serves another request has to load the store's versions.

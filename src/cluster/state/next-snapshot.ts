@@ -4,6 +4,7 @@
  */
 import { REPEAT_ADVICE, type NextSnapshot } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from './cluster-state.ts';
+import { scheduleOfRoot } from './directory-owners.ts';
 import { loadCommandOf } from './load-command.ts';
 import { lineOf } from './records/job-record.ts';
 import { currentOf, type SnapshotSet } from './records/snapshot-record.ts';
@@ -38,9 +39,7 @@ export function nextSnapshotText(state: State, set: SnapshotSet): string {
 function obstacleOf(state: State, set: SnapshotSet): string | undefined {
   if (lineOf(state.jobs, { path: set.root }).some(({ spec }) => spec.snapshot))
     return 'the load of the next snapshot has not ended';
-  const schedule = [...state.schedules.values()].find(
-    ({ spec }) => spec.snapshot && spec.path === set.root,
-  );
+  const schedule = scheduleOfRoot(state, set.root);
   if (schedule && !schedule.isPaused) return 'its schedule has not published the next snapshot yet';
   const current = currentOf(set);
   if (current.imported !== undefined)

@@ -24,8 +24,11 @@ export const snapshot = named('Snapshot', {
   jobId,
   ...counts('createdAtMs', 'fileCount', 'bytes', 'replicaCount'),
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
-  madeBy: described(text, 'the principal that has loaded it'),
-  owner: optional(text, 'the principal that may roll the snapshot directory back, as an admin may'),
+  madeBy: described(text, 'the principal that has loaded it, or to which it was handed over'),
+  owner: optional(
+    text,
+    'the principal that may publish the snapshot directory and roll it back, as an admin may',
+  ),
   predecessor: optional(
     text,
     'id of the snapshot that readers were on when these files were published',
@@ -49,6 +52,13 @@ export const snapshot = named('Snapshot', {
       modifiedBefore: optional(count),
     }),
     'only with `id`, if its load had a marker or filters: these, as fields of a JobRequest',
+  ),
+  frees: optional(
+    object({
+      bytes: count,
+      isAtMost: optional(flag, 'true if a pin may go on protecting some of them'),
+    }),
+    'only with `frees`, if all running members respond: what no other snapshot keeps, with all copies. For the current snapshot: what the removal of all frees',
   ),
   missing: optional(
     object({ count, examples: listOf(path) }),

@@ -21,7 +21,10 @@ const figures = {
   misses: described(count, 'reads of segments that came from the under store'),
   hitBytes: count,
   storeBytes: described(count, 'bytes that readers got from the under store'),
-  lastReadAtMs: optional(count, 'it outlasts restarts'),
+  lastReadAtMs: optional(
+    count,
+    'of a path: by any principal, also in the rows below it. It outlasts restarts',
+  ),
 };
 
 const pathUsage = named('PathUsage', {
@@ -79,10 +82,16 @@ const unread = named('UnreadSnapshots', {
   bytes: described(count, 'all copies of all its snapshots, without the parts that are pinned'),
   loadedAtMs: described(count, 'when its current snapshot was made'),
   lastReadAtMs: optional(count, 'by any principal; absent if no read is known'),
+  isOfOthers: optional(flag, 'true if the caller may not remove them'),
 });
 
 export const usage = named('Usage', {
   room: optional(room, 'of the members that have responded'),
+  readsOf: optional(
+    text,
+    'present unless the caller is an admin: hits, misses and their bytes are only those of this principal',
+  ),
+  isPartial: optional(flag, 'true if the caller has paths of its own, and `paths` has only these'),
   sparedBytes: optional(
     count,
     'the sum of `hitBytes`: what readers got from the caches in place of the under store',

@@ -2,6 +2,7 @@
 import { jobCommits } from '../../peers/job-commits.ts';
 import { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { spareCached } from '../../load/job/leader/cached-versions.ts';
+import { sharesOfPass } from '../../retention/usage/snapshot-parts.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { DeletedWaits } from '../../load/job/owner/deleted-waits.ts';
 import type { Executor } from '../../load/job/owner/executor.ts';
@@ -117,6 +118,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     failuresOf: (job) => platform.disks.openFailures(job, logger),
     limits: { ...limits.run, ownDelayMs: () => local.stalls.expectedDelayMs() },
     limitsOf: proposer.limitsOf,
+    sharesOf: (jobId, pass, bytes) => sharesOfPass({ state, calls }, jobId, pass, bytes),
     checkedOf: ungated.later.schedules.listingOf,
     guests: (spec) => cluster.guests.roll.waitFor(spec),
     runningMaxCount: config.load.maxRunningJobs,

@@ -2,22 +2,27 @@
 import {
   UNREAD_DAYS,
   type LargestSnapshots,
+  type SpareSnapshot,
   type UnreadSnapshots,
 } from '../../base/model/cache-room.ts';
 import {
   currentOf,
   isHeldOrTagged,
   snapshotJobs,
+  type SnapshotRecord,
   type SnapshotSet,
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { PeerUsage } from './read-book.ts';
+import type { SnapshotParts } from './snapshot-parts.ts';
 
 interface Choice {
   readonly wallMs: number;
   readonly isShown: (root: string) => boolean;
   /** Removing the snapshots of a pinned path makes no room, because the pin still protects their bytes. */
   readonly isPinned: (path: string) => boolean;
+  /** @param one absent: all of them */
+  readonly mayRemove: (set: SnapshotSet, one?: SnapshotRecord) => boolean;
 }
 
 const NAMED_MAX_COUNT = 5;
@@ -31,7 +36,7 @@ const DAY_MS = 86_400_000;
 export function unreadSnapshotsOf(
   state: SnapshotState,
   peers: readonly Pick<PeerUsage, 'cached' | 'reads'>[],
-  { wallMs, isShown, isPinned }: Choice,
+  { wallMs, isShown, isPinned, mayRemove }: Choice,
 ): UnreadSnapshots[] {
   const sinceMs = wallMs - UNREAD_DAYS * DAY_MS;
   const sizes = sizesOf(state, peers, isPinned);
@@ -54,7 +59,13 @@ export function unreadSnapshotsOf(
     .map(([set, bytes]) => {
       const lastReadAtMs = readTimes.get(set);
       const loadedAtMs = currentOf(set).createdAtMs;
-      return { path: set.root, bytes, loadedAtMs, ...(lastReadAtMs && { lastReadAtMs }) };
+      return {
+        path: set.root,
+        bytes,
+        loadedAtMs,
+        ...(lastReadAtMs && { lastReadAtMs }),
+        ...(!mayRemove(set) && { isOfOthers: true }),
+      };
     });
 }
 
@@ -67,8 +78,30 @@ export function largestSnapshotsOf(
   const [largest] = [...sizesOf(state, peers, isPinned)]
     .filter(([set]) => isShown(set.root))
     .sort(([, a], [, b]) => b - a)
-    .map(([set, bytes]) => ({ path: set.root, bytes, count: set.snapshots.length }));
+    .map(([set, bytes]) => ({ path: set.root, bytes }));
   return largest;
+}
+
+/** The earlier snapshot whose removal frees the most, among those that nobody holds or has tagged. */
+export function spareSnapshotOf(
+  { snapshots }: SnapshotState,
+  parts: Pick<SnapshotParts, 'ownBytesOf'>,
+  { isPinned, mayRemove }: Choice,
+): SpareSnapshot | undefined {
+  const spare = snapshots
+    .values()
+    .flatMap((set) =>
+      set.snapshots
+        .filter(
+          (each) =>
+            each.id !== set.current &&
+            !isHeldOrTagged(each) &&
+            mayRemove(set, each) &&
+            !isPinned(set.root),
+        )
+        .map(({ id, space }) => ({ path: set.root, id, bytes: parts.ownBytesOf(space) })),
+    );
+  return spare.sort((a, b) => b.bytes - a.bytes)[0];
 }
 
 function sizesOf(

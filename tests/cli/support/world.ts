@@ -213,6 +213,7 @@ export class World {
       history: fakeHistory(PEER_A),
       usage: {
         room: () => Promise.resolve({}),
+        withFrees: (snapshots) => Promise.resolve(snapshots),
         roomRemedy: () => Promise.resolve(undefined),
         view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }),
       },

@@ -5,7 +5,9 @@ import { ENDED_JOB_MAX_COUNT } from '../../../src/cluster/state/apply/apply-subm
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
-import { ownerOf, type SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { ownerOf } from '../../../src/cluster/state/directory-owners.ts';
+import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { startsOf, TEAMS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { SHARES_FORMAT } from '../../../src/cluster/state/shares.ts';
 import { checkRoom, STATE_LIMITS } from '../../../src/cluster/state/state-limits.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
@@ -128,7 +130,7 @@ test('shares: who has made the first snapshot owns the root, whatever others pub
   const w = new Teams().publish('ann').publish('bob').publish('ann').publish('cy');
   w.state = parseState(serializeState(w.state));
   t.deepEqual(
-    [ownerOf(w.set), ...w.set.snapshots.map(({ madeBy }) => madeBy)],
+    [ownerOf(w.state, w.set), ...w.set.snapshots.map(({ madeBy }) => madeBy)],
     ['ann', 'bob', 'ann', 'cy'],
   );
   w.value({
@@ -138,6 +140,39 @@ test('shares: who has made the first snapshot owns the root, whatever others pub
     force: false,
     atMs: 0,
   });
-  t.is(ownerOf(w.publish('ann').publish('bob').set), 'bob');
+  t.is(ownerOf(w.state, w.publish('ann').publish('bob').set), 'bob');
   t.false('owner' in new Teams(SHARES_FORMAT - 1).publish('ann').set);
+});
+
+test('owners: the upgrade gives a directory to its schedule, or else to its last publisher', (t) => {
+  const upgraded = (w: Teams, scheduledBy?: string): Teams => {
+    const { jobId: id, spec } = w.load(scheduledBy ?? '', { path: ROOT, snapshot: true });
+    if (scheduledBy)
+      w.value({ kind: 'schedule.set', id, settings: { spec, everyMs: 1000 }, atMs: 0 });
+    w.value({
+      kind: 'cluster.useFormat',
+      format: TEAMS_FORMAT,
+      starts: startsOf(w.state),
+      advice: '',
+    });
+    w.state = parseState(serializeState(w.state));
+    return w;
+  };
+  const old = (last: string): Teams => new Teams(TEAMS_FORMAT - 1).publish('job').publish(last);
+  const codeOf = (w: Teams, by: string) =>
+    w.code({ ...w.load(by, { path: ROOT, snapshot: true }), asOwner: true });
+  t.is(codeOf(old('ann'), 'bob'), undefined, 'as the previous release applies it');
+  const cases = [upgraded(old('ann'), 'cy'), upgraded(old('ann')), upgraded(old('ann'), 'anyone')];
+  t.deepEqual(
+    cases.map((w) => ownerOf(w.state, w.set)),
+    ['cy', 'ann', 'ann'],
+  );
+  t.deepEqual(
+    cases.map((w) => codeOf(w, 'ann')),
+    ['forbidden', undefined, undefined],
+  );
+
+  const open = upgraded(old('anyone'));
+  t.is(ownerOf(open.state, open.publish('bob').publish('admin').set), 'bob');
+  t.deepEqual([codeOf(open, 'job'), codeOf(open, 'bob')], ['forbidden', undefined]);
 });

@@ -100,14 +100,14 @@ test('snapshots: rights of files, of links, and of changes', async (t) => {
     await world.stage.cluster.waitForState(jobId, state);
     return jobId;
   };
-  await load('other', {}, 'SUCCEEDED');
+  t.is(await post('other', '/v1/jobs', { snapshot: true }), 403);
+  await load('admin', {}, 'SUCCEEDED');
   const makers = (await world.snapshots(path)).map(({ madeBy }) => madeBy);
-  t.deepEqual(makers, ['maker', 'maker', 'other']);
-  t.is(await post('other', '/v1/snapshots/rollback', {}), 403, 'what it publishes gives no right');
+  t.deepEqual(makers, ['maker', 'maker', 'admin']);
   t.is(await post('other', '/v1/snapshots/rollback', { id: first.id }), 403);
   t.is(await post('maker', '/v1/snapshots/rollback', {}), 200);
   await load('maker', {}, 'SUCCEEDED');
-  t.like((await world.snapshots(path)).at(-2), { madeBy: 'other', owner: 'maker' });
+  t.like((await world.snapshots(path)).at(-2), { madeBy: 'admin', owner: 'maker' });
   const retry = `/v1/jobs/${await load('maker', { include: ['none'] }, 'FAILED')}/retry`;
   t.is(await statusOf(as('other').json('POST', retry)), 403);
   t.is(await statusOf(as('maker').json('POST', retry)), 200);

@@ -23,7 +23,7 @@ async function done(name: string, ...words: string[]): Promise<string> {
 }
 
 test.serial('tags: a team keeps a version by name, within its rights and its limit', async (t) => {
-  const { path, prefix } = stage.addFiles({ count: 1, sizeBytes: 3 * MIB, below: 'm/' });
+  const { path, prefix, keys } = stage.addFiles({ count: 1, sizeBytes: 3 * MIB, below: 'm/' });
   t.teardown(() => as('ops', 'snapshot', 'remove', path, '--all', '--force'));
   const publish = (name: string): Promise<string> => {
     stage.origin.objects.put(prefix + name, KIB);
@@ -39,6 +39,8 @@ test.serial('tags: a team keeps a version by name, within its rights and its lim
     await done('modest', 'snapshot', 'tag', path, 'paper', '--json'),
   ) as SnapshotStatus;
   t.deepEqual(tagged.tags, [{ name: 'paper', by: 'modest' }]);
+  // The versions share no bytes, so each counts in full.
+  stage.origin.objects.put(keys[0]!, 3 * MIB);
   for (const name of ['two', 'three']) await publish(name);
   t.regex(await refusal('modest', 'tag', path, 'paper'), /has the tag paper already/);
   t.regex(await refusal('modest', 'tag', path, 'next'), /maxKept.*for the tag paper of/);

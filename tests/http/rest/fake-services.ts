@@ -97,7 +97,7 @@ export class FakeJobs {
         return { jobId: newest.id, outcome: 'resumed' };
       }
       const id = jobIdNumber(this.jobs.length + 1);
-      const { joinsOnly: _, omitsKeptCount: _kept, ...stored } = spec;
+      const { joinsOnly: _, asOwner: _owner, omitsKeptCount: _kept, ...stored } = spec;
       this.jobs.push(jobStatus(stored, { id }));
       return { jobId: id, outcome: 'created' };
     });
@@ -346,6 +346,7 @@ export function fakeServices(): FakeServices {
     },
     history: fakeHistory(id),
     usage: {
+      withFrees: (snapshots) => Promise.resolve(snapshots),
       room: () => Promise.resolve({}),
       roomRemedy: () => Promise.resolve(undefined),
       view: () => Promise.resolve({ paths: [], owners: [], unanswered: [] }),

@@ -123,6 +123,8 @@ function requestOf(request: Request): string {
       return `[ -f lock ] || ringload snapshot export ${path} >lock; ringload snapshot remove ${path} "$(ringload load ${path} --from lock)"`;
     case 'untag':
       return `ringload snapshot untag ${path} ${request.name}`;
+    case 'handOver':
+      return `ringload snapshot hand-over ${path} ${request.to}`;
     case 'free':
       return `ringload cache free ${path}${flag('even-pinned', request.evenPinned)}`;
     case 'rule':

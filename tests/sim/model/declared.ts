@@ -31,6 +31,7 @@ export const OPERATIONS = {
   'POST /v1/snapshots/release': 'release',
   'POST /v1/snapshots/tag': 'tag',
   'POST /v1/snapshots/untag': 'untag',
+  'POST /v1/snapshots/hand-over': 'handOver',
   'POST /v1/snapshots/locks': 'import',
   'PUT /v1/writes': 'put',
   'POST /v1/writes/begin': 'put',
@@ -115,6 +116,7 @@ export const FIELDS: {
   'POST /v1/snapshots/release': { id: SENT, holder: SENT, start: ONE_HOST, hasFailed: ONE_HOST },
   'POST /v1/snapshots/tag': { id: SENT, tag: SENT },
   'POST /v1/snapshots/untag': { tag: SENT },
+  'POST /v1/snapshots/hand-over': { to: SENT },
   'PUT /v1/writes': {
     upload: SENT,
     part: SENT,

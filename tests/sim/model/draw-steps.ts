@@ -16,6 +16,7 @@ import {
   MARKER,
   NAMES,
   overlaps,
+  mayLoad,
   PEOPLE,
   rootsOf,
 } from './manual/steps.ts';
@@ -45,8 +46,8 @@ const EXCLUSIVE = [
 /** A load that repeats another one often adds one of these. */
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
-/** `draw-tags.ts` and `draw-imports.ts` add the others. */
-export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag' | 'import'>;
+/** `draw-tags.ts`, `draw-imports.ts` and `hand-over.ts` add the others. */
+export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag' | 'import' | 'handOver'>;
 
 type Draws = {
   readonly [Kind in DrawnKind]: readonly [weight: number, draw: () => Omit<StepOf<Kind>, 'kind'>];
@@ -299,7 +300,7 @@ export class StepDrawer {
   }
 
   #allowed(path: string): Person[] {
-    return LOADERS.filter((it) => PEOPLE[it].paths.some((root) => isWithin(root, path)));
+    return LOADERS.filter((it) => mayLoad(it, path));
   }
 
   /** Seldom somebody who may not change the path. */

@@ -137,7 +137,7 @@ test.serial(
     const part = (await scene.export({ by: 'speech', at: 0 }, ROOT)).trimEnd().split('\n');
     t.deepEqual(
       part.slice(1).map((line) => (JSON.parse(line) as { name?: string }).name),
-      ['a/1', 'a/2', undefined],
+      ['a/1', 'a/2', 'b/4', undefined],
     );
     t.regex(part.at(-1)!, /"partial":true/);
 

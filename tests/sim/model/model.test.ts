@@ -49,6 +49,7 @@ test.serial('model: each operation is called by its step, and a seed is one run'
     { ...admin, kind: 'load', load: { path, snapshot: true }, isDetached: false },
     { ...admin, kind: 'untag', name: 'paper' },
     { ...admin, kind: 'import' },
+    { ...admin, kind: 'handOver', to: 'vision' },
     { ...admin, kind: 'remove', which: 'oldest', force: false },
     { ...admin, kind: 'remove', which: 'all', force: false },
     { ...admin, kind: 'switch', path: BUCKET, writes: 'live', force: true },

@@ -23,6 +23,7 @@ import { beforeStart } from './manual/starts.ts';
 import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from './manual/steps.ts';
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
+import { handOver } from './hand-over.ts';
 import { importFiles } from './import-requests.ts';
 import { tag, untag } from './tag-requests.ts';
 
@@ -94,6 +95,8 @@ export class Requests {
         return importFiles(stage, this.#model, request);
       case 'untag':
         return untag(stage, this.#model, request);
+      case 'handOver':
+        return handOver(stage, this.#model, request);
       case 'free':
         return this.#free(request);
       case 'rule':
@@ -326,7 +329,7 @@ export class Requests {
     const { keptParts, rules } = this.#model;
     if (meant.length > 0 && !rules.pins.some((it) => it.path === path)) keptParts.delete(path);
     for (const it of meant)
-      if (by === 'admin' || by === it.pass.spec.owner) it.mayGo = force ? 'now' : 'unless held';
+      if (by === 'admin' || by === it.by) it.mayGo = force ? 'now' : 'unless held';
     try {
       const result = await ask();
       await this.#stage.sleep(100);

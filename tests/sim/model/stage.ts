@@ -40,10 +40,10 @@ const PASSING = new Set([
 const PATIENCE_MS = 90_000;
 
 const ACCESS = new AccessList(
-  Object.entries(PEOPLE).map(([name, { role, paths, maxKept }]) => ({
+  Object.entries(PEOPLE).map(([name, { role, paths, reads, maxKept }]) => ({
     name,
     role,
-    ...(role === 'load' && { paths }),
+    ...(role === 'load' && { paths: [...paths, ...reads], ...(reads[0] && { loadPaths: paths }) }),
     ...(maxKept && { limits: { maxKept } }),
     tokenHashes: [hashOf(name)],
     keys: new Map(),

@@ -111,6 +111,7 @@ export const NO_LOCK_FILES = {
 /** A cluster without guests, principals and snapshots. */
 export const COORDINATOR_STAND_INS = {
   checkedOf: () => undefined,
+  sharesOf: () => Promise.resolve([]),
   compare: undefined,
   lockFiles: NO_LOCK_FILES,
   cached: { areKnown: async () => false, list: unexpected },

@@ -1,4 +1,4 @@
-/** `snapshot list`, `tag`, `untag`, `rollback` and `remove`, and what other commands say of lost snapshots. */
+/** `snapshot list`, `tag`, `untag`, `rollback`, `hand-over` and `remove`, and what other commands say of lost snapshots. */
 import { cited, shell } from '../../../base/text/shell.ts';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
@@ -22,7 +22,12 @@ import type { SnapshotStatus } from '../../../contract/values.ts';
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args;
   const client = await context.connect();
-  const list = await client.snapshots.list(path, input.flag('check'));
+  const listed = (frees: boolean) => client.snapshots.list(path, input.flag('check'), frees);
+  // A peer of the previous release refuses the parameter.
+  const list = await listed(true).catch((thrown: unknown) => {
+    if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
+    return listed(false);
+  });
   const { snapshots, stale } = list;
   const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
   const hasMakers = snapshots.some(({ madeBy }) => isNamed(madeBy));
@@ -31,6 +36,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
     formatCount(each.fileCount),
     formatSize(each.bytes),
+    freesText(each),
     ...(hasMakers ? [printable(each.madeBy)] : []),
     printable(each.holders.map(({ name }) => name).join(', ')) || '-',
     ...(hasTags ? [tagsText(each)] : []),
@@ -45,6 +51,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
             'TIME',
             '>FILES',
             '>BYTES',
+            '>REMOVAL FREES',
             ...(hasMakers ? ['PRINCIPAL'] : []),
             'IN USE BY',
             ...(hasTags ? ['TAGS'] : []),
@@ -53,11 +60,25 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
           rows,
         )
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
+    ...ownerLines(snapshots),
     ...lostLines(lost),
   ]);
   if (lost.length > 0) return 1;
   requireCurrent(stale);
   return 0;
+}
+
+/** The current snapshot goes only with all others. */
+function freesText({ frees, current }: SnapshotStatus): string {
+  if (!frees) return '?';
+  return `${frees.isAtMost && frees.bytes > 0 ? 'up to ' : ''}${formatSize(frees.bytes)}${current ? ' (--all)' : ''}`;
+}
+
+/** Mostly the owner has made the current snapshot, which the table shows. */
+function ownerLines(snapshots: readonly SnapshotStatus[]): string[] {
+  return snapshots.flatMap(({ current, root, madeBy, owner = madeBy }) =>
+    current && owner !== madeBy && isNamed(owner) ? printable(`${owner} owns ${root}`) : [],
+  );
 }
 
 function tagsText({ tags = [], pinned }: SnapshotStatus): string {
@@ -119,6 +140,19 @@ export async function runSnapshotRollback(
     ),
   ]);
   if (snapshot.warning) context.terminal.error(`ringload: warning: ${printable(snapshot.warning)}`);
+  return 0;
+}
+
+export async function runSnapshotHandOver(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const [path, to] = [input.argument(0), input.argument(1)];
+  const client = await context.connect();
+  const snapshot = await client.snapshots.handOver({ path, to });
+  await context.print(snapshot, () => [
+    printable(`${to} owns ${snapshot.root}, with its schedule and the former owner's publications`),
+  ]);
   return 0;
 }
 

@@ -4,8 +4,14 @@ import type { Usage } from '../../../contract/schemas/usage.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { formatSize, formatTime, isNamed, printable, tableLines } from '../../text/format.ts';
-import { figuresOf, limitsOf, pinnedText, summaryOf } from '../../text/usage-text.ts';
-import { removalOf, UNREAD_TITLE } from '../../../findings/room-checks.ts';
+import {
+  figuresOf,
+  limitsOf,
+  nothingCachedText,
+  pinnedText,
+  summaryOf,
+} from '../../text/usage-text.ts';
+import { removalAdviceOf, UNREAD_TITLE } from '../../../findings/room-checks.ts';
 
 export async function runUsage(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -25,7 +31,7 @@ function unreadLines({ unread = [] }: Usage): string[] {
     formatSize(it.bytes),
     dateOf(it.loadedAtMs),
     dateOf(it.lastReadAtMs),
-    printable(removalOf(it)),
+    printable(removalAdviceOf(it)),
   ]);
   return [
     '',
@@ -75,7 +81,7 @@ function usageLines(usage: Usage): string[] {
   ];
   const costs = paths.flatMap((row) => lookupCostOf(row) ?? []).map(printable);
   return [
-    ...(isEmpty ? ['Nothing is cached.'] : []),
+    ...(isEmpty ? [nothingCachedText(usage)] : []),
     ...summary,
     ...(byPath.length > 0 ? ['', title, ...tableLines(pathColumns, byPath)] : []),
     ...(hasOwners ? ['', ...tableLines(ownerColumns, byOwner)] : []),

@@ -10,13 +10,13 @@ import { shell } from '../../../base/text/shell.ts';
 import { copiesOf } from '../../../base/model/copies.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
+import { ownerOf } from '../directory-owners.ts';
 import { settingsOf } from '../load-fields.ts';
 import { whyPlain } from '../presence.ts';
 import { lockNameOf, type JobRecord, type RecordedSpec } from '../records/job-record.ts';
 import {
   countsFor,
   importsPushedOut,
-  ownerOf,
   startsDigestOf,
   type SnapshotRecord,
   type SnapshotSet,
@@ -80,7 +80,7 @@ export function withImport(
     set: {
       root,
       current: known?.current ?? made.id,
-      owner: known ? ownerOf(known) : madeBy,
+      owner: known ? ownerOf(state, known) : madeBy,
       snapshots: [...snapshots, made],
       series: next.series,
     },

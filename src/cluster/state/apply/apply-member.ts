@@ -7,12 +7,14 @@ import type { CommandOf } from '../commands.ts';
 import {
   announcedFormat,
   CLUSTER_FORMAT,
+  TEAMS_FORMAT,
   COPIES_FORMAT,
   FIRST_FORMAT,
   newerFormat,
   readsFormat,
   startsOf,
 } from '../cluster-format.ts';
+import { withPublishersAsOwners } from '../directory-owners.ts';
 import {
   hasSameLabels,
   isOnRing,
@@ -61,7 +63,8 @@ export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFo
   }
   // Why the peer stops here: it would ignore new fields, and its state would differ from the others.
   if (format > CLUSTER_FORMAT) throw newerFormat(format);
-  return done({ ...state, format }, null);
+  const isDue = state.format < TEAMS_FORMAT && format >= TEAMS_FORMAT;
+  return done({ ...(isDue ? withPublishersAsOwners(state) : state), format }, null);
 }
 
 export function admitJoiner(state: ClusterState, command: CommandOf<'member.admit'>): Applied {

@@ -3,6 +3,7 @@ import type { JobId } from '../../../base/ids.ts';
 import { submit } from './apply-submit.ts';
 import { keepPath, setRule, withKeptRule } from './apply-rule.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
+import { TEAMS_FORMAT } from '../cluster-format.ts';
 import type { CommandOf, SubmitResult } from '../commands.ts';
 import { isActiveState, rootsOf } from '../records/job-record.ts';
 import { snapshotItems, sumOfBytes } from '../kept-bytes.ts';
@@ -77,9 +78,11 @@ export function claim(state: ClusterState, command: CommandOf<'job.claim'>): App
     return refuse(state, 'stale_term', `job ${jobId}: run ${String(run)} is over`);
   }
   const known = state.claims.find((each) => each.jobId === jobId);
-  const bytes = Math.max(command.bytes, known?.bytes ?? 0);
+  const { newBytes, shared } = state.format >= TEAMS_FORMAT ? command : {};
+  const bytes = shared ? command.bytes : Math.max(command.bytes, known?.bytes ?? 0);
+  const sharing = { ...(newBytes && { newBytes }), ...(shared && { shared }) };
   const others = state.claims.filter((each) => each !== known);
-  const claims = [...others, { jobId, owner: job.spec.owner ?? '', bytes }];
+  const claims = [...others, { jobId, owner: job.spec.owner ?? '', bytes, ...sharing }];
   return done({ ...state, claims }, null);
 }
 

@@ -14,7 +14,6 @@ import {
   inLineOf,
   inOrderOfKeeping,
   isHeldOrTagged,
-  ownerOf,
   setsAround,
   snapshotJobs,
   spaceOfPass,
@@ -27,6 +26,7 @@ import { sizeLimitText, snapshotLimitText } from '../snapshot-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
 import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts';
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
+import { ownerAfter, ownerOf, scheduleOfRoot } from '../directory-owners.ts';
 import { settingsOf } from '../load-fields.ts';
 import { importObstacle, nestedImportText, withImport } from './apply-import.ts';
 
@@ -116,8 +116,10 @@ export function publish(
   const space = spaceOfPass(job, checkpoint.pass);
   if (job.state !== 'SUCCEEDED' || !listed || !space || number === undefined) return state;
   const { path: root, keepSnapshots: keepCount = 1, owner: madeBy = '' } = spec;
+  const { shared } = state.claims.find((claim) => claim.jobId === jobId) ?? {};
+  const files = { ...listed, ...(shared && { shared }) };
   if (spec.from) {
-    const made = withImport(state, job, space, { ...verdict, listed });
+    const made = withImport(state, job, space, { ...verdict, listed: files });
     const next = withSet(state, made.set);
     return made.set.current === made.id ? withStep(next, root) : next;
   }
@@ -126,7 +128,7 @@ export function publish(
     number,
     jobId,
     space,
-    ...listed,
+    ...files,
     ...(knowsDataSets(state) && afterChange !== undefined && { afterChange }),
     ...copiesOf(spec),
     starts: startsDigestOf(state),
@@ -169,7 +171,7 @@ export function publish(
   const snapshots = all.map((each) =>
     own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
   );
-  const owner = state.format >= SHARES_FORMAT && { owner: set ? ownerOf(set) : madeBy };
+  const owner = state.format >= SHARES_FORMAT && { owner: ownerAfter(state, set, madeBy) };
   const series = next?.series ?? set?.series ?? [];
   return withStep(withSet(state, { root, current: id, ...owner, snapshots, series }), root);
 }
@@ -201,6 +203,32 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
     each === wanted ? withRollback(shown, false) : withRollback(each, true),
   );
   return done(withStep(withSet(stopped, { ...set, current: wanted.id, snapshots }), root), null);
+}
+
+/**
+ * The new owner gets the schedule, and the publications of the former one, so that its loads push them out. What
+ * others are still publishing stops.
+ */
+export function handOver(state: ClusterState, command: CommandOf<'snapshot.handOver'>): Applied {
+  const { root, to, atMs } = command;
+  const set = state.snapshots.get(root);
+  if (!set) return refuse(state, 'not_found', `${root} has no snapshots`);
+  const former = ownerOf(state, set);
+  const snapshots = set.snapshots.map((each) =>
+    each.madeBy === former && (each.imported === undefined || each.id === set.current)
+      ? { ...each, madeBy: to }
+      : each,
+  );
+  const schedules = new Map(state.schedules);
+  const schedule = scheduleOfRoot(state, root);
+  if (schedule && schedule.spec.owner !== to) {
+    const spec = { ...schedule.spec, owner: to };
+    schedules.set(schedule.id, { ...schedule, spec, revision: schedule.revision + 1 });
+  }
+  const isOfOthers = ({ path, from, owner }: RecordedSpec): boolean =>
+    path === root && !from && owner !== to;
+  const stopped = withoutLoads({ ...state, schedules }, isOfOthers, atMs);
+  return done(withSet(stopped, { ...set, owner: to, snapshots }), null);
 }
 
 /** Tells the training jobs that hold the snapshot whether a rollback has left it. */
@@ -297,6 +325,21 @@ function withoutLoads(
     if (isMeant(job.spec)) jobs.set(job.id, { ...job, state: 'STOPPED', endedAtMs });
   }
   return { ...state, jobs };
+}
+
+/** A snapshot that was renewed or removed meanwhile is left out. */
+export function measureShares(
+  state: ClusterState,
+  command: CommandOf<'snapshot.measure'>,
+): Applied {
+  const set = state.snapshots.get(command.root);
+  if (!set) return done(state, null);
+  const shares = new Map(command.shares);
+  const snapshots = set.snapshots.map((each) => {
+    const shared = shares.get(each.space);
+    return shared ? { ...each, shared } : each;
+  });
+  return done(withSet(state, { ...set, snapshots }), null);
 }
 
 /** Takes or renews a hold. */

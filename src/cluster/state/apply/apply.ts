@@ -34,7 +34,7 @@ import {
 } from './apply-pin.ts';
 import { checked, withoutGoneInMarks } from './apply-load-mark.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
-import type { ClusterState, Applied } from '../cluster-state.ts';
+import { refuse, type ClusterState, type Applied } from '../cluster-state.ts';
 import type { Command, CommandOf } from '../commands.ts';
 import { applyOnce } from './apply-request.ts';
 import { renamesAfter } from '../records/renames.ts';
@@ -42,7 +42,9 @@ import {
   announceStep,
   asStep,
   withdrawStep,
+  handOver,
   hold,
+  measureShares,
   release,
   removeSnapshot,
   rollBack,
@@ -52,6 +54,7 @@ import { tag, untag, withPinTags } from './apply-tag.ts';
 import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
+import { whyNotOwner } from '../directory-owners.ts';
 import { withLaterJobs } from '../narrow-pins.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
@@ -59,6 +62,8 @@ export function apply(state: ClusterState, command: Command): Applied {
 }
 
 function applyNew(state: ClusterState, command: Command): Applied {
+  const refusal = whyForbidden(state, command);
+  if (refusal !== undefined) return refuse(state, 'forbidden', refusal);
   const unlimited = followedBy((next) => withPinTags(state, next), applyKind(state, command));
   const applied = followedBy(
     (next) => withLaterJobs(state, withLoadedPaths(state, next)),
@@ -66,6 +71,15 @@ function applyNew(state: ClusterState, command: Command): Applied {
   );
   if (!state.guests) return applied;
   return followedBy((next) => withoutFreedSelections(state, withSelections(state, next)), applied);
+}
+
+/** The log decides, so that of two first publishers only one gets the directory. */
+function whyForbidden(state: ClusterState, command: Command): string | undefined {
+  if (!('asOwner' in command)) return undefined;
+  if (command.kind === 'job.submit') return whyNotOwner(state, command.spec);
+  if (command.kind === 'schedule.set') return whyNotOwner(state, command.settings.spec);
+  const job = state.jobs.get(command.jobId);
+  return job && whyNotOwner(state, job.spec);
 }
 
 function applyKind(state: ClusterState, command: Command): Applied {
@@ -127,6 +141,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return withdrawStep(state, command);
     case 'snapshot.rollback':
       return followedBy(withEndedRuns, asStep(state, command, rollBack));
+    case 'snapshot.handOver':
+      return followedBy(withEndedRuns, handOver(state, command));
+    case 'snapshot.measure':
+      return measureShares(state, command);
     case 'snapshot.remove':
       return asStep(state, command, removeSnapshot);
     case 'snapshot.hold':

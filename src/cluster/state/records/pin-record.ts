@@ -7,6 +7,7 @@
  * *measures* what the caches hold, which also finds what readers and other loads have added.
  */
 import type { JobId } from '../../../base/ids.ts';
+import type { SharedBytes } from './snapshot-set.ts';
 
 /** The first one in which pins are narrowed, are set without a load, and are restored. */
 export const KEPT_PATHS_FORMAT = 9;
@@ -40,6 +41,10 @@ export interface ClaimRecord {
   readonly owner: string;
   /** All copies of what the job has listed. */
   readonly bytes: number;
+  /** Those of them that it had to fetch, so that no snapshot has them. From format 12 on. */
+  readonly newBytes?: number;
+  /** Of the snapshot that it is about to publish. From format 12 on. */
+  readonly shared?: SharedBytes;
 }
 
 /** The part of the cluster state that this module describes. */

@@ -89,14 +89,6 @@ export function shownBy(set: SnapshotSet | undefined): string[] {
   return set ? [set.current, ...set.snapshots.map(({ space }) => space)] : [];
 }
 
-/**
- * The principal that may roll the root back: who has made its first snapshot, for as long as it has one
- * there. The loads of others push none of them out. After that, the maker of the oldest one.
- */
-export function ownerOf({ owner, snapshots }: SnapshotSet): string {
-  return (snapshots.find(({ madeBy }) => madeBy === owner) ?? snapshots[0])?.madeBy ?? '';
-}
-
 /** Active jobs that make snapshots. */
 export function snapshotJobs({ jobs }: Pick<SnapshotState, 'jobs'>): JobRecord[] {
   return activeJobsIn(jobs).filter((job) => job.snapshotNumber !== undefined);

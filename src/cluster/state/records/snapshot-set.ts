@@ -47,6 +47,9 @@ export interface SnapshotTag {
   readonly isPin?: true;
 }
 
+/** The bytes that a snapshot has in common with others of its directory, with all copies: see `../shared-bytes.ts`. */
+export type SharedBytes = readonly (readonly [id: string, bytes: number])[];
+
 export interface SnapshotRecord extends Copies {
   readonly id: string;
   /** Writes that ended before this number was taken are in the snapshot. */
@@ -64,7 +67,7 @@ export interface SnapshotRecord extends Copies {
   readonly links?: string;
   /** `startsDigestOf` the cluster that has certified it. */
   readonly starts: number;
-  /** The principal. */
+  /** The principal that has loaded it, or to which it was handed over. */
   readonly madeBy: string;
   readonly holders: readonly SnapshotHolder[];
   /** From format 11 on. Never empty. */
@@ -75,6 +78,8 @@ export interface SnapshotRecord extends Copies {
   readonly settings?: SnapshotSettings;
   /** Present in an import: `lockNameOf` its load. From format 11 on. */
   readonly imported?: string;
+  /** From format 12 on, where a principal with `maxKept` keeps snapshots. */
+  readonly shared?: SharedBytes;
   /** Newer ones of its maker have pushed it out: it goes with its last holder or tag. Never the current one. */
   readonly isSurplus?: true;
 }
@@ -100,7 +105,7 @@ export interface SnapshotSet {
   readonly root: string;
   /** Id of the snapshot that the root shows. */
   readonly current: string;
-  /** See `ownerOf`. From format 7 on. */
+  /** See `../directory-owners.ts`. From format 7 on. */
   readonly owner?: string;
   /** Oldest first; never empty. */
   readonly snapshots: readonly SnapshotRecord[];

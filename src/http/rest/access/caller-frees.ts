@@ -1,5 +1,6 @@
 /** The rights for a free, which several protocols offer. */
 import { adminPinsOf } from '../../../cluster/state/rule-book.ts';
+import { isPrincipal } from '../../../cluster/state/shares.ts';
 import { requireLoad } from '../../../read/rights/principal.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
@@ -25,6 +26,7 @@ export function freeAs<Result>(
   if (evenPinned) {
     const below = snapshots.known(path).filter(({ root }) => isAtOrBelow(path, root));
     requireMaker(use, below, 'free');
+    requireOwner(use, below, 'free');
     if (adminPinsOf(cache.rules()).pinsAnyOf(path))
       requireAdmin(use, `free what an admin has pinned of ${path}`);
   }
@@ -39,4 +41,10 @@ export function requireMaker(use: Use, snapshots: readonly SnapshotStatus[], ver
   const foreign = snapshots.find(({ madeBy }) => madeBy !== use.caller.name);
   if (foreign)
     requireAdmin(use, `${verb} snapshot ${foreign.id}, which ${foreign.madeBy} has made`);
+}
+
+/** @throws forbidden unless the caller is an admin, or no other principal owns the directories of these snapshots */
+export function requireOwner(use: Use, snapshots: readonly SnapshotStatus[], verb: string): void {
+  const foreign = snapshots.find(({ owner }) => isPrincipal(owner) && owner !== use.caller.name);
+  if (foreign) requireAdmin(use, `${verb} ${foreign.root}, whose snapshots ${foreign.owner} owns`);
 }

@@ -89,7 +89,13 @@ export class CallerJobs {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     await this.#requireMaker(own);
-    const response = await this.#jobs.retry(own, mayLoad(this.#use), this.#use.attempt);
+    const { caller, attempt } = this.#use;
+    const response = await this.#jobs.retry(
+      own,
+      mayLoad(this.#use),
+      attempt,
+      caller.role !== 'admin',
+    );
     this.#use.note({ action: 'retry', subject: refText(ref), details: response.jobId });
     return response;
   }
@@ -259,6 +265,7 @@ export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
     ...limit,
     ...(await importOf(use, spec)),
     ...(isOwned && { owner: use.caller.name }),
+    ...(spec.snapshot && use.caller.role !== 'admin' && { asOwner: true }),
   };
 }
 

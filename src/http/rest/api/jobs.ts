@@ -16,7 +16,7 @@ import { clientGone } from '../reply.ts';
 import { boolean, json, lines, route, type Route, type Call } from '../route.ts';
 import * as schemas from '../../../contract/schemas/jobs.ts';
 import type { JsonObject } from '../../../contract/strict-json.ts';
-import { ANYONE, asLoader, mayUse, textFor } from '../../../read/rights/principal.ts';
+import { mayUse, textFor } from '../../../read/rights/principal.ts';
 import { requireRole } from '../access/guard.ts';
 import type { Use } from '../access/use.ts';
 import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
@@ -218,9 +218,6 @@ async function planFor(
     throw invalidArgument('a plan does not take from: the last line of a lock file has its size');
   if (spec.ifMissing)
     throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
-  const owner = (spec.snapshot ?? caller !== ANYONE) && { owner: caller.name };
-  if (!asLoader(caller).paths)
-    return services.plans.plan({ ...spec, ...owner }, ms, gone, { files });
   const plan = await services.plans.plan(await specFor(call, spec), ms, gone, {
     files,
     mayLoad: mayLoad(call),

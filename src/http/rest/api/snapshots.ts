@@ -2,7 +2,7 @@
  * Routes for snapshots of directories: `/v1/snapshots`. A load with `snapshot` makes them.
  *
  * A caller sees and holds the snapshots of which it may read a part. It removes those that it has made, and
- * rolls back the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
+ * rolls back and removes the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
  */
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
@@ -14,7 +14,7 @@ import { fields, flag, omissible, pathText, present } from '../../../load/job/sp
 import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
-import { requireMaker } from '../access/caller-frees.ts';
+import { requireMaker, requireOwner } from '../access/caller-frees.ts';
 import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
 import type { ValueOf } from '../../../base/model/json-schema.ts';
 import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
@@ -78,6 +78,9 @@ export const SNAPSHOT_ROUTES = [
           'only the snapshot that this id, number or tag means, also if it is not listed under that id',
         ),
       check: boolean(false).describe('true looks for every file of each snapshot on the peers'),
+      frees: boolean(false).describe(
+        'true asks the peers what the removal of each snapshot would free',
+      ),
       limit: whole('must be 1 or more', 1)
         .optional()
         .describe(
@@ -86,7 +89,11 @@ export const SNAPSHOT_ROUTES = [
       after: path.optional().describe('`next` of the page before'),
     },
     output: { 200: json(schemas.snapshotList, 'snapshots, oldest first') },
-    run: ({ path, check, ...choice }, call) => list(call, path, check, choice),
+    run: async ({ path, check, frees, ...choice }, call): Promise<SnapshotList> => {
+      const listed = await list(call, path, check, choice);
+      if (!frees) return listed;
+      return { ...listed, snapshots: await call.services.usage.withFrees(listed.snapshots) };
+    },
   }),
 
   route('POST /v1/snapshots/rollback', {
@@ -129,6 +136,28 @@ export const SNAPSHOT_ROUTES = [
     run: async ({ body: { path, id, force } }, call): Promise<Removed> => {
       const removed = await call.attempt.once(() => remove(call, path, id, force === true));
       return Array.isArray(removed) ? { removed } : removed;
+    },
+  }),
+
+  route('POST /v1/snapshots/hand-over', {
+    right: { role: 'admin', paths: 'named' },
+    change: 'keyed',
+    summary:
+      "Give a snapshot directory another owner, with its schedule and the former owner's publications. Stops the loads of others that would publish it",
+    body: fields('SnapshotHandOver', {
+      path,
+      to: z
+        .string('must be the name of a principal')
+        .describe('a principal with the role load on the path'),
+    }),
+    output: { 200: json(schemas.snapshot, 'the current snapshot') },
+    run: async ({ body: { path, to } }, call): Promise<SnapshotStatus> => {
+      await call.attempt.once(async () => {
+        await ofRoot(call, path);
+        await call.services.snapshots.handOver(path, to, call.attempt);
+      });
+      call.note({ action: 'snapshot', subject: path, details: `handed over to ${to}` });
+      return named(call, await ofRoot(call, path), path, 'current').snapshot;
     },
   }),
 
@@ -324,6 +353,7 @@ async function remove(
   const all = await ofRoot(call, root);
   const one = id === undefined ? undefined : named(call, all, root, id);
   requireMaker(call, one ? [one.snapshot] : all, 'remove');
+  if (!one) requireOwner(call, all, 'remove');
   const removed = (one ? [one] : all).map((each) => each.id);
   const endedTags = all
     .filter((each) => removed.includes(each.id))

@@ -7,7 +7,6 @@ import { toRingloadError, RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { term as asTerm, type JobId, type PeerId, type Term } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import type { Command } from '../../../cluster/state/commands.ts';
 import {
   isActiveState,
   isSameLoad,
@@ -32,6 +31,8 @@ import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 import type { CheckedListing } from './checked-listing.ts';
 import { EarlyPages, type ExpectedJob } from './early-pages.ts';
 import { pageLimitOf } from './pass/pass-listing.ts';
+import type { Command } from '../../../cluster/state/commands.ts';
+import type { Claim } from './effects/effect-context.ts';
 import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
@@ -380,18 +381,21 @@ function isFirstLoad(state: ClusterState, spec: JobSpec): boolean {
 /**
  * A load that keeps its data claims each page of its listing from its owner's limit
  * (`cluster/state/records/pin-record.ts`).
- * @returns undefined if the job need not claim anything; else it is given the bytes of one copy
+ * @returns undefined if the job need not claim anything
  */
 export function claimOf(
   state: ClusterState,
   { jobId, run }: { readonly jobId: JobId; readonly run: number },
   limitsOf: LimitsOf,
-): ((listedBytes: number) => Command) | undefined {
+): Claim | undefined {
   const job = state.jobs.get(jobId);
   if (job?.spec.owner === undefined || limitsOf(job.spec.owner)?.maxKept === undefined) {
     return undefined;
   }
   if ((job.spec as JobSpec).metadataOnly || !keepsData(state, job)) return undefined;
   const copyCount = copyCountOf(state, job.spec);
-  return (listedBytes) => ({ kind: 'job.claim', jobId, run, bytes: listedBytes * copyCount });
+  return (listedBytes, fetchedBytes) => {
+    const newBytes = Math.min(listedBytes, fetchedBytes) * copyCount;
+    return { kind: 'job.claim', jobId, run, bytes: listedBytes * copyCount, newBytes };
+  };
 }

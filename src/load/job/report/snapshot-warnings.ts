@@ -80,7 +80,7 @@ export function keptCountWarnings({ spec, failure, checkpoint }: JobRecord): str
   const lacksRoom = causes.some(({ code }) => code === 'cache_full' || code === 'limit_exceeded');
   if (!lacksRoom || keepSnapshots <= JOB_DEFAULTS.keepSnapshots) return [];
   return [
-    `loads of ${path} keep ${keepSnapshots} snapshots: ${cited(shell`ringload snapshot remove ${path} ID`)} makes room, and a lower --keep-snapshots keeps fewer`,
+    `loads of ${path} keep ${keepSnapshots} snapshots: ${cited(shell`ringload snapshot list ${path}`)} shows what the removal of each would free, and a lower --keep-snapshots keeps fewer`,
   ];
 }
 

@@ -85,6 +85,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly hasOneCopy?: true;
   /** See `leader/cached-versions.ts`. Clients neither send nor see it. */
   readonly sparesCached?: boolean;
+  /** See `cluster/state/directory-owners.ts`. A job or a schedule does not have it. */
+  readonly asOwner?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
   /** See `cluster/state/presence.ts`. A job that was submitted does not have it. */

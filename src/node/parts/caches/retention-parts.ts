@@ -3,6 +3,7 @@ import { hashSegmentKey } from '../../../cache/index/key-hash.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { EvictionLog } from '../../../retention/eviction-log.ts';
 import { RetentionKeeper } from '../../../retention/retention-keeper.ts';
+import { isSpace } from '../../../base/model/snapshot-path.ts';
 import { bytesByRuleOf } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
@@ -29,6 +30,7 @@ export function openRetention({ local, cluster, closer, logger }: Wiring): Rules
   calls.evictions.handle((keys) =>
     keys.map((key) => cache.evictions.of(hashSegmentKey(key)) ?? null),
   );
+  calls.snapshotParts.handle((spaces) => cache.snapshotParts(isSpace, spaces ?? undefined));
   calls.bytesByRule.handle(() => bytesByRuleOf(state.current, cache));
   return rules;
 }

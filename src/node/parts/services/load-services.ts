@@ -185,6 +185,7 @@ export function openLoadServices(context: Context): LoadServices {
     state,
     risks: repair.risks,
     rules,
+    principals: () => wiring.access.list?.principals ?? [],
   });
   closer.own('holds of snapshots', snapshots);
   return { jobs: jobService, waits, plans, schedules, snapshots, repositories, revisions };

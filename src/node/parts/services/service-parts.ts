@@ -13,6 +13,7 @@ import type { Revisions } from '../../../read/engine/records/revisions.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import type { PathReadiness } from '../../../read/readiness/path-readiness.ts';
 import { linkResolver } from '../../../read/rights/link-rights.ts';
+import { ShareMeter } from '../../../retention/usage/share-meter.ts';
 import { PinMeter } from '../../../retention/usage/pin-meter.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
 import { openUsage } from '../caches/usage-parts.ts';
@@ -62,6 +63,7 @@ export function openServices(context: Context): ServiceParts {
   const readState = () => state.current;
   const segmentMaxBytes = cache.regionSizeBytes;
   closer.own('pin meter', new PinMeter({ state, proposer, calls, coordinator, clock, logger }));
+  closer.own('share meter', new ShareMeter({ state, proposer, calls, coordinator, clock, logger }));
   const { mountPoints } = platform.stores;
   calls.mountType.handle((location) => mountPoints.typeAt(location));
   const changes = openChangeFeed(context);

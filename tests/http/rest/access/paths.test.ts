@@ -148,6 +148,7 @@ test('paths: every documented request that names a path refuses one of others', 
         }),
         ...('holder' in fields && { holder: 'host' }),
         ...('tag' in fields && { tag: 'paper' }),
+        ...('to' in fields && { to: 'loader' }),
       };
       const append = { logId: 'id', version: '2', sizeBytes: 2, earlier: [] };
       const beside = 'etags' in fields ? { etags: [] } : 'logId' in fields ? append : undefined;

@@ -88,6 +88,23 @@ export class Asked {
     );
   }
 
+  /** Who has set a schedule that publishes the directory. It may have ended. */
+  publishersOf(root: string): Person[] {
+    return this.#publishing(root).map(({ by }) => by);
+  }
+
+  /** The next runs of the directory's schedule are those of its new owner. */
+  handOver(root: string, to: Person): void {
+    this.#schedules = [
+      ...this.#schedules,
+      ...this.#publishing(root).map((it) => ({ ...it, by: to })),
+    ];
+  }
+
+  #publishing(root: string): Wish[] {
+    return this.#schedules.filter(({ load }) => load['snapshot'] && load.path === root);
+  }
+
   /** Of a job that is new or has changed: how it differs from the nearest request. Empty if it has its options. */
   strayOptionsOf({ id, spec, scheduleId }: Job): string[] {
     const known = [this.#underWay ?? [], this.#served.get(id) ?? []].flat();

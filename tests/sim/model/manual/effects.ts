@@ -1,7 +1,17 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
 import { only, passes, type Model, type Pass, type Snapshot } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
-import { ABSENT, filesIn, INDEXES, isWithin, LABEL, msOf, PEOPLE, rootsOf } from './steps.ts';
+import {
+  ABSENT,
+  filesIn,
+  INDEXES,
+  isWithin,
+  LABEL,
+  mayLoad,
+  mayRead,
+  msOf,
+  rootsOf,
+} from './steps.ts';
 import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
@@ -18,13 +28,19 @@ export function copiesOn({ cached }: Disks, path: string, content: Content): num
 export function isForbidden(request: Request): boolean {
   const isStart = request.kind === 'load' && !!request.load['ifMissing'];
   const onlyReads = isStart || ['read', 'hold', 'release'].includes(request.kind);
-  return isOutside(request) || (PEOPLE[request.by].role === 'read' && !onlyReads);
+  if (request.kind === 'handOver' && request.by !== 'admin') return true;
+  const moved = request.kind === 'move' || request.kind === 'rename' ? [request.source] : [];
+  const changed = onlyReads ? [] : [...moved, ...namedBy(request)];
+  return isOutside(request) || changed.some((path) => !mayLoad(request.by, path));
 }
 
 export function isOutside(request: Request): boolean {
-  const named = request.kind === 'load' ? rootsOf(request.load) : [request.path];
-  const paths = 'source' in request ? [request.source, ...named] : named;
-  return paths.some((path) => !PEOPLE[request.by].paths.some((root) => isWithin(root, path)));
+  const paths = 'source' in request ? [request.source, ...namedBy(request)] : namedBy(request);
+  return paths.some((path) => !mayRead(request.by, path));
+}
+
+function namedBy(request: Request): readonly string[] {
+  return request.kind === 'load' ? rootsOf(request.load) : [request.path];
 }
 
 /**

@@ -61,6 +61,8 @@ export interface Snapshot {
   readonly id: string;
   readonly root: string;
   readonly pass: Pass;
+  /** Its maker, or the principal to which it was handed over. */
+  by: string | undefined;
   readonly files: ReadonlyMap<string, Held>;
   readonly holders: Set<string>;
   /** The makers of its tags, by their names. */
@@ -178,7 +180,7 @@ export class Model {
   readonly #lastPasses = new Map<string, Pass>();
   #listed: readonly ListedSnapshot[] = [];
   readonly #publishedMs = new Map<string, number>();
-  /** By root, the maker of its first snapshot. */
+  /** By root, its first publisher, or the principal to which it was handed over. */
   readonly #owners = new Map<string, string | undefined>();
 
   constructor(nowMs: () => number, isVersioned: boolean, loadOptions: Model['loadOptions']) {
@@ -217,12 +219,22 @@ export class Model {
   publishersOf(root: string): { readonly spec: Spec; readonly current: boolean }[] {
     return this.#listed
       .filter((it) => it.root === root)
-      .map(({ jobId, current }) => ({ spec: this.#lastPasses.get(jobId)!.spec, current }));
+      .map(({ id, jobId, current }) => {
+        const { spec } = this.#lastPasses.get(jobId)!;
+        const { by: owner } = this.snapshots.get(id) ?? {};
+        return { spec: { ...spec, ...(owner && { owner }) }, current };
+      });
   }
 
-  /** Who may roll the directory back. */
+  /** Who may publish the directory and roll it back, besides an admin. */
   ownerOf(root: string): string | undefined {
     return this.#owners.get(root);
+  }
+
+  /** The new owner also gets the snapshots of the former one. */
+  handOver(root: string, to: string): void {
+    for (const it of this.snapshotsOf(root)) if (it.by === this.#owners.get(root)) it.by = to;
+    this.#owners.set(root, to);
   }
 
   passesOver(path: string): Pass[] {
@@ -365,7 +377,7 @@ export class Model {
   }
 
   #ownSnapshots({ path, owner }: Spec): Snapshot[] {
-    return this.snapshotsOf(path).filter((it) => it.pass.spec.owner === owner);
+    return this.snapshotsOf(path).filter((it) => it.by === owner);
   }
 
   #allHeld(): (readonly [path: string, held: Held, isOfSnapshot?: true])[] {
@@ -524,7 +536,7 @@ export class Model {
         continue;
       }
       const remover = this.removingAll.get(root);
-      const isMeant = remover === 'admin' || (!!remover && remover === snapshot.pass.spec.owner);
+      const isMeant = remover === 'admin' || (!!remover && remover === snapshot.by);
       const isAllowed = mayGo === 'now' || ((!!mayGo || isMeant) && !isKept(snapshot));
       this.require(isAllowed, '5 a snapshot stays', root, `${id} is gone`, id);
       this.snapshots.delete(id);
@@ -533,12 +545,8 @@ export class Model {
         for (const file of this.filesIn(root))
           Object.assign(file, { risk: 'name', isCompared: true, plainMs: this.nowMs() });
     }
-    for (const root of new Set([...this.#owners.keys(), ...listed.map((it) => it.root)])) {
-      const makers = this.snapshotsOf(root).flatMap((it) =>
-        it.root === root ? [it.pass.spec.owner] : [],
-      );
-      if (!makers.includes(this.#owners.get(root))) this.#owners.set(root, makers[0]);
-    }
+    for (const root of this.#owners.keys())
+      if (!listed.some((it) => it.root === root)) this.#owners.delete(root);
     for (const [{ root, pass }, countBefore] of made) {
       const own = this.#ownSnapshots(pass.spec);
       const wanted = pass.spec.keepSnapshots ?? 2;
@@ -558,6 +566,15 @@ export class Model {
   #publish({ id, root, jobId }: ListedSnapshot): [Snapshot, ownCount: number] {
     const job = this.#lastPasses.get(jobId)!;
     const { spec } = job;
+    const owner = this.#owners.get(root) ?? spec.owner;
+    this.#owners.set(root, owner);
+    const mayPublish = [owner, 'admin', undefined].includes(spec.owner);
+    this.require(
+      mayPublish,
+      '3 only its owner or an admin publishes a directory',
+      root,
+      `${spec.owner}: ${id}`,
+    );
     const markers =
       spec.when === undefined ? [] : this.bucket.since(`${root}/${spec.when}`, job.sinceMs);
     const marker = markers.find(({ content }) => content !== ABSENT);
@@ -575,6 +592,7 @@ export class Model {
       id,
       root,
       pass,
+      by: spec.owner,
       files,
       ids,
       holders: new Set<string>(),

@@ -6,7 +6,7 @@ import { isSamePaths, rootsOfSpec } from './asked.ts';
 import { isForbidden } from './effects.ts';
 import { isKept, type Model, type Snapshot } from './model.ts';
 import type { Job } from './reports.ts';
-import { ABSENT, filesIn, isWithin, LABEL, overlaps, PEOPLE, rootsOf } from './steps.ts';
+import { ABSENT, filesIn, isWithin, LABEL, mayLoad, overlaps, PEOPLE, rootsOf } from './steps.ts';
 import { SEGMENT_BYTES } from './steps.ts';
 import type { Load, Person, Request, StepOf, Which } from './steps.ts';
 
@@ -73,7 +73,11 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     if (!load['ifMissing']) return causes;
     const hasSnapshot = rootsOf(load).some((it) => model.snapshotsOf(it).length > 0);
     const ofStart = { pending: true, snapshot_lost: hasSnapshot, not_found: hasSnapshot };
-    return { ...causes, ...ofStart, forbidden: PEOPLE[by].role === 'read' };
+    return {
+      ...causes,
+      ...ofStart,
+      forbidden: causes['forbidden'] || rootsOf(load).some((it) => !mayLoad(by, it)),
+    };
   },
   apply: (model, { load, by }, sinceMs) => ofLoad(model, load, by, sinceMs),
   stop: (model, { path }) => ({ not_found: !lastJobOf(model, path) }),
@@ -90,7 +94,7 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     );
     return {
       ...causes,
-      forbidden: spec.snapshot && !isOwnerOrAdmin(by, spec.owner),
+      forbidden: causes['forbidden'] || (spec.snapshot && !isOwnerOrAdmin(by, spec.owner)),
       conflict: state === 'SUCCEEDED' || causes['conflict'] || causes['invalid_argument'],
     };
   },
@@ -113,7 +117,9 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     const meant = all.filter((it) => which === 'all' || it === snapshotNamed(model, path, which));
     return {
       not_found: all.length === 0,
-      forbidden: meant.some((it) => !isOwnerOrAdmin(by, it.pass.spec.owner)),
+      forbidden:
+        meant.some((it) => !isOwnerOrAdmin(by, it.by)) ||
+        (which === 'all' && isOfOthers(model, path, by)),
       conflict: meant.some((it) => (isKept(it) && !force) || (it.current && which !== 'all')),
     };
   },
@@ -138,10 +144,14 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     const maker = taggedAs(model, path, name)?.tags.get(name);
     return { not_found: !maker, forbidden: maker && !isOwnerOrAdmin(by, maker) };
   },
+  handOver: (model, { path, to }) => ({
+    not_found: ownSnapshots(model, path).length === 0,
+    invalid_argument: !mayLoad(to, path),
+  }),
   free: (model, { path, by, evenPinned }, sinceMs) => {
     const below = [...model.snapshots.values()].filter(({ root }) => isWithin(path, root));
     const isOthers =
-      below.some((it) => it.pass.spec.owner !== by) ||
+      below.some((it) => it.by !== by || isOfOthers(model, it.root, by)) ||
       model.rules.pins.some((it) => overlaps(it.path, path) && it.by !== by);
     return {
       forbidden: evenPinned && by !== 'admin' && isOthers,
@@ -195,6 +205,7 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
   return {
+    forbidden: isSnapshot && isOfOthers(model, roots[0]!, by),
     conflict:
       meetsOtherKind ||
       meetsOtherLayout ||
@@ -216,6 +227,16 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
 /** Only the bulk takes a team to its limit. */
 function mayExceedLimit(model: Model, by: Person, sinceMs: number): boolean {
   return PEOPLE[by].maxKept !== undefined && model.crowdedUntilMs >= sinceMs;
+}
+
+/** A directory without an owner belongs to whoever is about to publish it. */
+function isOfOthers(model: Model, root: string, by: Person): boolean {
+  const owner = model.ownerOf(root);
+  const loading = model
+    .passesOver(root)
+    .flatMap(({ spec }) => (spec.snapshot && spec.path === root ? [spec.owner] : []));
+  const owners = owner === undefined ? [...loading, ...model.asked.publishersOf(root)] : [owner];
+  return owners.some((it) => !isOwnerOrAdmin(by, it));
 }
 
 function isOwnerOrAdmin(by: Person, owner: string | undefined): boolean {

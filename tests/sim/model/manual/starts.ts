@@ -1,7 +1,7 @@
 /** Promise 3 for `--if-missing`, of `docs/reference/semantics/if-missing.md`: a start changes nothing for others. */
 import { only, takesAll, type Held, type Model, type Snapshot } from './model.ts';
 import type { Schedule, Spec } from './reports.ts';
-import { ABSENT, isWithin, overlaps, PEOPLE, rootsOf, type StepOf } from './steps.ts';
+import { ABSENT, isWithin, mayLoad, mayRead, overlaps, rootsOf, type StepOf } from './steps.ts';
 
 /** A response, or the code of a refusal. */
 export type StartResult =
@@ -50,7 +50,7 @@ export function beforeStart(
           isBusy || planned.some(({ spec }) => spec.when) || model.jobs.some(isUnfinished);
         if (result === 'pending')
           require(mayLack || (!before && isAwaited), 'waits only for a reason', result);
-        else if (result === 'forbidden' && PEOPLE[by].role === 'read')
+        else if (result === 'forbidden' && !mayLoad(by, path) && mayRead(by, path))
           require(!before && !wasWhole, 'needs only the role read', result);
         else if (result === 'snapshot_lost') require(mayLack, 'fails only for a reason', result);
         else if (result === 'not_found' && before && before === now) {
@@ -64,7 +64,7 @@ export function beforeStart(
       const { outcome, snapshot, warnings = [], started } = result;
       const isLoaded = !!started && (started.paths ?? [started.path]).includes(path);
       require(!isLoaded || (!before && !wasWhole), 'loads only what is missing', result);
-      require(!started || PEOPLE[by].role !== 'read', 'of the role read loads nothing', result);
+      require(!isLoaded || mayLoad(by, path), 'of the role read loads nothing', result);
       require(!started?.snapshot || !hasOthers, 'publishes only where nobody else loads', result);
       const hasSnapshot = snapshot ?? started?.snapshot ?? outcome === 'already-running';
       require(!load['snapshot'] ||

@@ -21,16 +21,22 @@ export const BULK_FILE_BYTES = 20 * 1024;
 export const PARTS = [`${BULK}/team/0`, `${BULK}/team/1`];
 export const PART_FILE_COUNT = 14;
 
-/** The paths of the teams overlap. */
+/** The paths of the teams overlap. Each has its role on `paths`, and the role `read` on `reads`. */
 export const PEOPLE = {
-  admin: { role: 'admin', paths: [BUCKET], maxKept: undefined },
-  vision: { role: 'load', paths: [`${BUCKET}/d`, `${BUCKET}/lists`], maxKept: undefined },
+  admin: { role: 'admin', paths: [BUCKET], reads: [], maxKept: undefined },
+  vision: {
+    role: 'load',
+    paths: [`${BUCKET}/d`, `${BUCKET}/lists`],
+    reads: [],
+    maxKept: undefined,
+  },
   speech: {
     role: 'load',
     paths: [`${BUCKET}/d/a`, `${BUCKET}/d2`, `${BUCKET}/lists/inner`, `${BULK}/team`],
+    reads: [`${BUCKET}/d/b`],
     maxKept: 512 * 1024,
   },
-  reader: { role: 'read', paths: [BUCKET], maxKept: undefined },
+  reader: { role: 'read', paths: [], reads: [BUCKET], maxKept: undefined },
 } as const;
 export type Person = keyof typeof PEOPLE;
 
@@ -43,6 +49,12 @@ export const SEGMENT_BYTES = 1024;
 export const sizeOf = (content: Content): number => [384, 1024, 1536, 2560][content % 4]!;
 
 export const isWithin = (root: string, path: string): boolean => `${path}/`.startsWith(`${root}/`);
+
+export const mayLoad = (by: Person, path: string): boolean =>
+  PEOPLE[by].paths.some((root) => isWithin(root, path));
+
+export const mayRead = (by: Person, path: string): boolean =>
+  mayLoad(by, path) || PEOPLE[by].reads.some((root) => isWithin(root, path));
 
 export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
 
@@ -111,6 +123,7 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'hold' | 'release'; readonly which: Which }
   | { readonly kind: 'tag'; readonly name: string; readonly which: Which }
   | { readonly kind: 'untag'; readonly name: string }
+  | { readonly kind: 'handOver'; readonly to: Person }
   | { readonly kind: 'free'; readonly evenPinned: boolean }
   | { readonly kind: 'rule'; readonly change: RuleChange }
   /** A setup file with a rule and a schedule for the path. */

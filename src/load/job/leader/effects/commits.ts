@@ -1,5 +1,5 @@
 /** Commits the checkpoints and the verdict of a run to the log. */
-import { toRingloadError, type RingloadError } from '../../../../base/errors.ts';
+import { toRingloadError, toWireError, type RingloadError } from '../../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../../base/failpoint.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
@@ -48,15 +48,18 @@ export async function commitVerdict(
     ...(caveats.length > 0 && { caveats }),
     ...(commits.size > 0 && { commits: Object.fromEntries(commits) }),
   };
-  const { kind: _, ...verdict } = { ...effect, checkpoint };
+  const { kind: _, ...reached } = effect;
+  let verdict: Verdict = { ...reached, checkpoint };
   for (let attempt = 1; !context.signals.isAborted; attempt += 1) {
     try {
-      const reached = pausePoint('job.verdict.reached');
-      if (reached) await reached;
+      const pause = pausePoint('job.verdict.reached');
+      if (pause) await pause;
+      const claiming = claimSnapshot(context, verdict);
+      if (claiming) verdict = await claiming;
       const atMs = context.options.clock.wallMs();
       await context.options.commit({ kind: 'job.finish', jobId, run, term, atMs, ...verdict });
       failpoint('job.verdict.committed');
-      logFailure(context, effect);
+      logFailure(context, verdict);
       return true;
     } catch (thrown) {
       const error = toRingloadError(thrown);
@@ -69,7 +72,32 @@ export async function commitVerdict(
   return false;
 }
 
-function logFailure(context: EffectContext, { failure, checkpoint }: EffectOf<'finish'>): void {
+type Verdict = Omit<EffectOf<'finish'>, 'kind'>;
+
+/**
+ * Only now do the caches know what a snapshot shares with the others, so this claim decides about the limit.
+ * Undefined: the verdict publishes nothing, or its principal has no `maxKept`.
+ */
+function claimSnapshot({ options }: EffectContext, verdict: Verdict): Promise<Verdict> | undefined {
+  const { listed, checkpoint, afterFree } = verdict;
+  const claim = listed && options.claim()?.(listed.bytes, 0);
+  return (
+    claim &&
+    options
+      .sharesOf(claim.jobId, checkpoint.pass, claim.bytes)
+      .then((shared) => options.commit({ ...claim, shared }))
+      .then(
+        () => verdict,
+        (thrown: unknown): Verdict => {
+          const error = toRingloadError(thrown);
+          if (error.code !== 'limit_exceeded') throw thrown;
+          return { state: 'FAILED', failure: toWireError(error), checkpoint, afterFree };
+        },
+      )
+  );
+}
+
+function logFailure(context: EffectContext, { failure, checkpoint }: Verdict): void {
   if (!failure) return;
   const file = checkpoint.failures.at(-1);
   context.options.logger.warn('job failed', {

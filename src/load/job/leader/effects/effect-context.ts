@@ -4,7 +4,9 @@ import { RingloadError, toWireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import type { Random } from '../../../../base/random.ts';
-import type { Command } from '../../../../cluster/state/commands.ts';
+import type { JobId } from '../../../../base/ids.ts';
+import type { Command, CommandOf } from '../../../../cluster/state/commands.ts';
+import type { SharedBytes } from '../../../../cluster/state/records/snapshot-set.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { Placement } from '../../../../base/model/placement.ts';
 import type {
@@ -80,7 +82,9 @@ export interface DriverOptions {
   readonly numberWrites: (spec: RunStart['spec']) => Promise<number>;
   readonly rooms: Rooms;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
-  readonly claim: () => ((listedBytes: number) => Command) | undefined;
+  readonly claim: () => Claim | undefined;
+  /** Measures what the snapshot of a pass shares with the others of its directory. @param bytes with all copies */
+  readonly sharesOf: (jobId: JobId, pass: number, bytes: number) => Promise<SharedBytes>;
   /** Takes note of the selected guests. Undefined: the cluster has never had a guest. */
   readonly guests: (spec: RunStart['spec']) => AwaitGuests | undefined;
   readonly contend?: (rivals: RoomRivals) => Promise<void>;
@@ -89,6 +93,9 @@ export interface DriverOptions {
   /** Called when the driver stops without a verdict: it was deposed, or its own state is broken. */
   readonly onGiveUp: (error: RingloadError) => void;
 }
+
+/** It is given the bytes of one copy. */
+export type Claim = (listedBytes: number, fetchedBytes: number) => CommandOf<'job.claim'>;
 
 export interface EffectContext {
   readonly options: DriverOptions;

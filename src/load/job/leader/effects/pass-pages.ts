@@ -1,6 +1,5 @@
 /** The pages of a run's listings. A page reaches the run when the caches and the job's limit have room for it. */
 import { fromWireError, toRingloadError } from '../../../../base/errors.ts';
-import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
 import { ListedNames } from '../../listing/listed-names.ts';
 import { directoriesOf } from '../../listing/roots.ts';
@@ -9,7 +8,7 @@ import { lackingPage } from '../catch-up/lacking-page.ts';
 import { listAgain, untilMarker, type GrowingPass } from '../settled-listing.ts';
 import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
-import { listFailed, type EffectContext, type EffectOf } from './effect-context.ts';
+import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
 import { ComparedPages } from '../unchanged/compared-pages.ts';
 import { withoutSkipped } from '../unchanged/skipped-files.ts';
@@ -113,17 +112,19 @@ export class PassPages {
   }
 
   /** @throws limit_exceeded */
-  async #claim(claim: (bytes: number) => Command, objects: readonly UfsObject[]): Promise<void> {
+  async #claim(claim: Claim, objects: readonly UfsObject[]): Promise<void> {
     const { start, commit } = this.#context.options;
     const sizeOf = (object: UfsObject): number =>
       partOf(object, start.spec.segmentSizeBytes, this.#context.run.fit?.part)?.bytes ??
       object.sizeBytes;
     const sizes = objects.map((object) => (start.accepts(object) ? sizeOf(object) : 0));
     const listedBytes = sizes.reduce((sum, bytes) => sum + bytes, this.#context.run.listedBytes);
-    await commit(claim(listedBytes)).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code === 'limit_exceeded') throw thrown;
-      this.#context.giveUp(thrown);
-    });
+    await commit(claim(listedBytes, this.#context.run.counters.ufsBytes)).catch(
+      (thrown: unknown) => {
+        if (toRingloadError(thrown).code === 'limit_exceeded') throw thrown;
+        this.#context.giveUp(thrown);
+      },
+    );
   }
 
   async again({ whole }: EffectOf<'list-again'>): Promise<void> {
