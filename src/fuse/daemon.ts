@@ -1,4 +1,5 @@
 /** The process that serves a mount. A successor misses only the files that are being written: see `keeper.ts`. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { usableCpuCount } from '../base/limits/process-limits.ts';
 import { MountWaits } from './reading/mount-waits.ts';
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
@@ -26,7 +27,15 @@ import { OpenVersions } from './reading/open-versions.ts';
 import { Reader } from './reading/reader.ts';
 import { copyThreadMaxCountOf, Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
 import { Ledger } from './writing/ledger.ts';
-import { DEVICE_FD, LEDGER_FD, LOCKS_FD, SPARE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
+import {
+  DEVICE_FD,
+  LEAVE_MAX_MS,
+  LEDGER_FD,
+  LOCKS_FD,
+  SPARE_FD,
+  STOP_MAX_MS,
+  TABLE_FD,
+} from './settings.ts';
 import { SpoolThreads } from './writing/spool-threads.ts';
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
@@ -80,8 +89,14 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   // Without resending, the requests of a dead daemon would wait for ever. With a clone they fail.
   const fd = kernel.resends ? DEVICE_FD : (cloneDevice(DEVICE_FD) ?? DEVICE_FD);
   let writing: Writing | undefined;
+  /** People remove data by the times of its last reads, so the peers get those of a short job too. */
+  const reportLast = (): Promise<unknown> => {
+    lending.collect();
+    pool?.collect();
+    return Promise.all([waits.close(), Promise.race([local.report(), delay(LEAVE_MAX_MS)])]);
+  };
   const onEnd = (): void =>
-    void Promise.all([writing?.settle(), waits.close()])
+    void Promise.all([writing?.settle(), reportLast()])
       .then(() => carrier.close())
       .then(() => Promise.all([threads.stop(), pool?.close()]))
       .then(async (haveEnded) => {
@@ -253,7 +268,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     pool?.stop();
     channel.stopReading();
     setTimeout(die, STOP_MAX_MS);
-    void Promise.allSettled([writing?.stop(), waits.close()]).finally(die);
+    void Promise.allSettled([writing?.stop(), reportLast()]).finally(die);
   };
   process.on('SIGTERM', stop).on('message', stop);
   if (restarts > 0) void renewal?.renew();

@@ -1,5 +1,6 @@
 /** `ringload run --cluster`, against a real peer with TLS and tokens. The hosts of a job are processes. */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import type { Usage } from '../../src/contract/schemas/usage.ts';
 import type { SnapshotList } from '../../src/contract/values.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { principalOf } from '../fault/doors.ts';
@@ -110,6 +111,19 @@ test('run --cluster: hosts share a snapshot until a rollback, and a killed job l
   await world.publish('newest');
   t.like(await world.run('a', hostOfList('a')), { code: 0, saw: back });
   t.deepEqual([await site.leftovers(), await world.holders()], [[], []]);
+});
+
+further('run --cluster: the last reads of a short job count as reads', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  await world.publish('one');
+  t.like(await world.run('a', [], SEE, { RINGLOAD_TOKEN: 'writer' }), { code: 0 });
+  const env = { ...world.access, RINGLOAD_TOKEN: 'reader' };
+  const { paths, unread } = JSON.parse(
+    (await runInside(['cache', 'usage', '--json'], { env })).stdout,
+  ) as Usage;
+  t.truthy(paths.find(({ path }) => path === world.path)?.lastReadAtMs);
+  t.deepEqual(unread, []);
 });
 
 further('run --cluster: hosts with a lock file get its files, or fail', async (t) => {

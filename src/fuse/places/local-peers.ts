@@ -102,6 +102,12 @@ export class LocalPeers {
     if (owner) this.#countAt(owner.source, path, entry, byteCount);
   }
 
+  /** Tells the peers of the reads that they have not counted yet. */
+  async report(): Promise<void> {
+    this.copies.collect();
+    await Promise.all(Array.from(this.#neighbours.sources.values(), (source) => source.report()));
+  }
+
   setMembers(members: readonly RingPeer[], guest?: string, patienceMs?: number): void {
     const { choice } = this.#options.peers;
     this.#members = members;

@@ -59,7 +59,7 @@ export class PlaceSource {
   readonly #read: [...ReadPlace][] = [];
   #report: NodeJS.Timeout | undefined;
   #isReportDue = false;
-  #isAsking = false;
+  #asking: Promise<void> | undefined;
 
   private constructor(link: PlaceLink, options: PlaceSourceOptions) {
     this.peer = options.peer;
@@ -116,17 +116,20 @@ export class PlaceSource {
     const last = this.#read.at(-1);
     if (last?.[1] === entry && last[0] === path) last[2] += byteCount;
     else this.#read.push([path, entry, byteCount]);
-    this.#report ??= setTimeout(() => {
-      this.#report = undefined;
-      this.#isReportDue = true;
-      this.#askSoon();
-    }, REPORT_MS).unref();
+    this.#report ??= setTimeout(() => void this.report(), REPORT_MS).unref();
+  }
+
+  /** Resolves when the peer has been told of the reads so far, or the link has closed. */
+  async report(): Promise<void> {
+    clearTimeout(this.#report);
+    this.#report = undefined;
+    this.#isReportDue = this.#read.length > 0;
+    this.#askSoon();
+    await this.#asking;
   }
 
   #askSoon(): void {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    queueMicrotask(() => void this.#askAll());
+    this.#asking ??= Promise.resolve().then(() => this.#askAll());
   }
 
   async #askAll(): Promise<void> {
@@ -136,7 +139,7 @@ export class PlaceSource {
     ) {
       await this.#ask();
     }
-    this.#isAsking = false;
+    this.#asking = undefined;
   }
 
   async #ask(): Promise<void> {
