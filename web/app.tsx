@@ -11,6 +11,7 @@ import { TimePage } from './pages/time.tsx';
 import { UsagePage } from './pages/usage.tsx';
 import { Icon, type IconName } from './parts/icon.tsx';
 import { LostLink } from './parts/lost-link.tsx';
+import { SignedIn } from './parts/signed-in.tsx';
 import { TokenDoor } from './parts/token-door.tsx';
 import { entry, hasToken, useToken } from './state/api.ts';
 import { link } from './state/book.ts';
@@ -66,6 +67,7 @@ export function App(): JSX.Element {
         </nav>
         <div class="here">
           <span title="The peer that this page asks">{location.host}</span>
+          {isOpen && <SignedIn />}
           {hasToken() && (
             <button
               type="button"

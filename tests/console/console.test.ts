@@ -27,7 +27,13 @@ sharedByTests(
     folder = await tempFolder('console');
     const file = join(folder.path, 'access.yaml');
     const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
-    await writeFile(file, principal, { mode: 0o600 });
+    const others = Object.entries({
+      ann: 'read: s3://origin, load: s3://origin/ann',
+      bob: 'role: load',
+    }).map(
+      ([name, rights]) => `- {name: ${name}, ${rights}, tokens: ["sha256:${hashOf(name)}"]}\n`,
+    );
+    await writeFile(file, principal + others.join(''), { mode: 0o600 });
     await mkdir(join(folder.path, 'checkpoints'));
     stage = await Stage.open({
       token: TOKEN,
@@ -49,15 +55,15 @@ sharedByTests(
 );
 
 /** Enters with the token, as a person does. */
-async function enter(url: string): Promise<Page> {
+async function enter(url: string, token = TOKEN): Promise<Page> {
   const page = await browser.page(url);
-  await giveToken(page);
+  await giveToken(page, token);
   await page.getByRole('heading', { level: 1 }).waitFor();
   return page;
 }
 
-async function giveToken(page: Page): Promise<void> {
-  await page.getByLabel('Token').fill(TOKEN);
+async function giveToken(page: Page, token = TOKEN): Promise<void> {
+  await page.getByLabel('Token').fill(token);
   await page.getByRole('button', { name: 'Enter' }).click();
 }
 
@@ -226,6 +232,46 @@ declare('console: the first page lists a single file only while it exists', asyn
     env: { RINGLOAD_PEER: api.url, RINGLOAD_TOKEN: TOKEN },
   });
 });
+
+declare(
+  'console: it says who is signed in, and offers only what that principal may do',
+  async (t) => {
+    const { api } = stage.cluster.peers[0]!;
+    const [{ path }, own] = [
+      stage.addFiles({ count: 2 }),
+      stage.addFiles({ count: 1, below: 'ann/' }),
+    ];
+    const publish = () => stage.cluster.submit({ path, snapshot: true });
+    await stage.cluster.waitForState(await publish(), 'SUCCEEDED');
+    const job = await publish();
+    await stage.cluster.waitForState(job, 'SUCCEEDED');
+    const OFFERS =
+      /Load it|Pin it|Free it|Roll back to it|Change the rule|Load again|Verify the copies/g;
+    const offersAt = async (page: Page, place: string, sign: string): Promise<string[]> => {
+      await page.goto(`${api.url}/#/${place}`);
+      await page.getByText(sign).first().waitFor();
+      return (await page.locator('main').innerText()).match(OFFERS) ?? [];
+    };
+    const data = (of: string): string => `data?path=${encodeURIComponent(of)}`;
+    const owned = 'Only person or an admin publishes them';
+
+    const ann = await enter(api.url, 'ann');
+    await ann.getByRole('button', { name: 'ann · read, load' }).click();
+    await ann.getByText('Role: read on s3://origin; load on s3://origin/ann').waitFor();
+    t.deepEqual(await offersAt(ann, data(own.path), 'Load it'), ['Load it', 'Free it']);
+    t.deepEqual(await offersAt(ann, data(path), owned), []);
+    t.deepEqual(await offersAt(ann, `loads/${job}`, 'See the data'), []);
+
+    const bob = await enter(api.url, 'bob');
+    await bob.getByRole('button', { name: 'bob · load' }).waitFor();
+    t.deepEqual(await offersAt(bob, data(path), owned), ['Free it']);
+    await offersAt(bob, `loads/new?path=${encodeURIComponent(path)}`, 'Only person or an admin');
+    t.true(await bob.getByRole('button', { name: 'Start the load' }).isDisabled());
+    await api.json('POST', '/v1/snapshots/hand-over', { path, to: 'bob' });
+    await offersAt(bob, data(path), 'Roll back to it');
+    await api.json('POST', '/v1/snapshots/remove', { path, all: true });
+  },
+);
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {
   const data = stage.addFiles({ count: 12 });

@@ -15,6 +15,8 @@ import { Verification } from '../parts/verification.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { submitted, Warning } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
+import { usePublished } from '../state/published.ts';
+import { useRights } from '../state/rights.ts';
 import { onEvent } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { Polled } from '../state/polled.ts';
@@ -127,12 +129,18 @@ function Buttons({
       onDone();
     });
   };
-  const canRetry = state === 'STOPPED' || state === 'FAILED';
+  const rights = useRights();
+  const { isKnown, snapshot } = usePublished(spec.path);
+  const maySteer = rights.maySteer(spec);
+  const mayPublish = isKnown && rights.mayPublish(spec.path, snapshot);
+  const mayRepeat =
+    !spec.snapshot || (rights.actsFor(spec.owner, spec.path) && (!!spec.from || mayPublish));
+  const canRetry = (state === 'STOPPED' || state === 'FAILED') && maySteer && mayRepeat;
   const hasFailedFiles = state === 'FAILED' && counters.failedFiles > 0;
   return (
     <>
       <div class="buttons">
-        {isActive(state) && (
+        {isActive(state) && maySteer && (
           <button
             type="button"
             disabled={isBusy}
@@ -155,7 +163,7 @@ function Buttons({
             <Icon name="again" /> {hasFailedFiles ? 'Load the failed files again' : 'Go on with it'}
           </button>
         )}
-        {!isActive(state) && (
+        {!isActive(state) && mayPublish && (
           <a class="button" href={to('loads/new', { path: spec.path })}>
             <Icon name="load" /> Load again
           </a>
@@ -163,7 +171,7 @@ function Buttons({
         <a class="button" href={to('data', { path: spec.path })}>
           <Icon name="folder" /> See the data
         </a>
-        {certificate && <Verification id={id} />}
+        {certificate && maySteer && <Verification id={id} />}
       </div>
       {error && <Problem error={error} />}
     </>

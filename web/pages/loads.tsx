@@ -9,6 +9,7 @@ import { Schedules } from '../parts/schedules.tsx';
 import { StateMark } from '../parts/state-mark.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { book, type BookJob } from '../state/book.ts';
+import { useRights } from '../state/rights.ts';
 import { useCell } from '../state/cell.ts';
 import { active } from '../state/polled.ts';
 import { to } from '../state/route.ts';
@@ -19,6 +20,7 @@ const ENDED: readonly JobState[] = ['SUCCEEDED', 'FAILED', 'STOPPED'];
 
 export function LoadsPage(): JSX.Element {
   const { jobs, isRead } = useCell(book);
+  const { loadsAny } = useRights();
   const queue = (useCell(active).value?.jobs ?? [])
     .filter(({ state }) => state === 'WAITING')
     .sort((a, b) => (a.queuePlace ?? 0) - (b.queuePlace ?? 0));
@@ -28,10 +30,12 @@ export function LoadsPage(): JSX.Element {
     <>
       <div class="section-head">
         <h1>Loads</h1>
-        <a class="button main" href={to('loads/new')}>
-          <Icon name="plus" />
-          New load
-        </a>
+        {loadsAny && (
+          <a class="button main" href={to('loads/new')}>
+            <Icon name="plus" />
+            New load
+          </a>
+        )}
       </div>
       <RunningLoads />
       {isRead && running.length === 0 && queue.length === 0 && (

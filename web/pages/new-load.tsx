@@ -2,12 +2,14 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { SubmitAnswer } from '../../src/client/responses.ts';
+import type { SnapshotStatus } from '../../src/contract/values.ts';
 import { Icon } from '../parts/icon.tsx';
 import { PathField } from '../parts/path-field.tsx';
 import { PlanView } from '../parts/plan-view.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { submitted } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
+import { useRights, type Rights } from '../state/rights.ts';
 import { useCell } from '../state/cell.ts';
 import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
@@ -55,7 +57,9 @@ export function NewLoadPage(): JSX.Element {
     ...(repeats && replaced?.madeWith),
     ...requestOf({ ...wish, change, path: replaced?.root ?? wish.path }),
   };
-  const plan = usePlan(isPath && isKnown ? body : undefined);
+  const rights = useRights();
+  const obstacle = isPath && isKnown ? obstacleOf(rights, wish.path.trim(), replaced) : undefined;
+  const plan = usePlan(isPath && isKnown && rights.loadsAny && !obstacle ? body : undefined);
   const set = (name: keyof Wish) => (event: { readonly currentTarget: { value: string } }) => {
     setWish({ ...wish, [name]: event.currentTarget.value });
   };
@@ -68,6 +72,13 @@ export function NewLoadPage(): JSX.Element {
       go(to(`loads/${jobId}`));
     });
   };
+  if (rights.caller && !rights.loadsAny)
+    return (
+      <>
+        <h1>New load</h1>
+        <p class="soft">You have the role read, and a load needs the role load.</p>
+      </>
+    );
   return (
     <>
       <p class="crumbs">
@@ -150,15 +161,29 @@ export function NewLoadPage(): JSX.Element {
               </label>
             </div>
           </details>
-          <button type="submit" class="main" disabled={isBusy || !isKnown}>
+          {obstacle && <p role="status">{obstacle}</p>}
+          <button type="submit" class="main" disabled={isBusy || !isKnown || !!obstacle}>
             <Icon name="load" /> Start the load
           </button>
           {error && <Problem error={error} />}
         </form>
-        <PlanView plan={plan} isAsked={isPath} />
+        <PlanView plan={plan} isAsked={isPath && !obstacle} />
       </div>
     </>
   );
+}
+
+/** Why the caller may not start the load. @param replaced the snapshot whose successor it would publish */
+function obstacleOf(
+  rights: Rights,
+  path: string,
+  replaced: SnapshotStatus | undefined,
+): string | undefined {
+  const { root = path, owner } = replaced ?? {};
+  if (!rights.caller || rights.mayPublish(path, replaced)) return undefined;
+  return rights.mayLoad(root)
+    ? `Only ${owner} or an admin publishes ${root}.`
+    : `You do not have the role load on ${root}.`;
 }
 
 /** As many copies as there are peers to keep them. */

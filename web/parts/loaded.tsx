@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
 import { ask, query } from '../state/api.ts';
+import { useRights } from '../state/rights.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { to } from '../state/route.ts';
@@ -20,6 +21,7 @@ const FILE_MAX_COUNT = 4;
 
 export function Loaded(): JSX.Element | null {
   const plain = useCell(loads).value;
+  const { loadsAny } = useRights();
   const snapshots = useCell(cluster).value?.keptPaths?.filter(({ snapshot }) => snapshot) ?? [];
   const all: LoadedPath[] = [
     ...snapshots,
@@ -33,17 +35,20 @@ export function Loaded(): JSX.Element | null {
     <section class="loaded" aria-labelledby="loaded-title">
       <div class="section-head">
         <h2 id="loaded-title">Your data</h2>
-        <a class="button" href={to('loads/new')}>
-          <Icon name="plus" />
-          Load a path
-        </a>
+        {loadsAny && (
+          <a class="button" href={to('loads/new')}>
+            <Icon name="plus" />
+            Load a path
+          </a>
+        )}
       </div>
       {loaded.length === 0 ? (
         <div class="card empty">
           <Icon name="load" />
           <p>
-            Nothing was loaded yet. Choose a path of the store, and the peers fetch it into their
-            caches before your job needs it.
+            Nothing was loaded yet.
+            {loadsAny &&
+              ' Choose a path of the store, and the peers fetch it into their caches before your job needs it.'}
           </p>
         </div>
       ) : (

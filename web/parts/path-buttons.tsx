@@ -5,6 +5,8 @@ import { formatSize } from '../../src/cli/text/format.ts';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import type { FreeEvent, FreeReport } from '../../src/retention/cache-report.ts';
 import { ask, askLines, query } from '../state/api.ts';
+import { usePublished } from '../state/published.ts';
+import { useRights } from '../state/rights.ts';
 import { to } from '../state/route.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { Icon } from './icon.tsx';
@@ -22,6 +24,8 @@ export function PathButtons({
   const rules = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(
     `v1/cache/rules${query({ path })}`,
   );
+  const rights = useRights();
+  const { isKnown, snapshot } = usePublished(path);
   const { run, isBusy, error } = useDeed();
   const [warning, setWarning] = useState<string | undefined>(undefined);
   const [isAsking, setAsking] = useState(false);
@@ -50,15 +54,19 @@ export function PathButtons({
   return (
     <>
       <div class="buttons">
-        <a class="button" href={to('loads/new', { path })}>
-          <Icon name="load" /> Load it
-        </a>
-        {pinnedBy === undefined || pinnedBy === path ? (
+        {isKnown && rights.mayPublish(path, snapshot) && (
+          <a class="button" href={to('loads/new', { path })}>
+            <Icon name="load" /> Load it
+          </a>
+        )}
+        {rights.isAdminOf(path) && (pinnedBy === undefined || pinnedBy === path) ? (
           <button type="button" disabled={isBusy} onClick={pin} aria-pressed={pinnedBy === path}>
             <Icon name="pin" /> {pinnedBy === path ? 'Pinned' : 'Pin it'}
           </button>
         ) : (
-          <span class="soft">pinned with {pinnedBy}</span>
+          pinnedBy !== undefined && (
+            <span class="soft">{pinnedBy === path ? 'pinned' : `pinned with ${pinnedBy}`}</span>
+          )
         )}
         {isAsking ? (
           <Confirmation
@@ -68,15 +76,17 @@ export function PathButtons({
             }}
           />
         ) : (
-          <button
-            type="button"
-            disabled={isBusy}
-            onClick={() => {
-              setAsking(true);
-            }}
-          >
-            <Icon name="trash" /> {isBusy ? 'Working …' : 'Free it'}
-          </button>
+          rights.mayLoad(path) && (
+            <button
+              type="button"
+              disabled={isBusy}
+              onClick={() => {
+                setAsking(true);
+              }}
+            >
+              <Icon name="trash" /> {isBusy ? 'Working …' : 'Free it'}
+            </button>
+          )
         )}
       </div>
       {error && <Problem error={error} />}

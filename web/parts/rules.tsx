@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import { ask, query } from '../state/api.ts';
+import { useRights } from '../state/rights.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { lasting } from '../words/time.ts';
 import { Problem } from './problem.tsx';
@@ -21,6 +22,7 @@ export function Rules({
 }): JSX.Element | null {
   const address = `v1/cache/rules${query({ path })}`;
   const { value } = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(address, turn);
+  const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const [warning, setWarning] = useState<string | undefined>(undefined);
   if (!value) return null;
@@ -41,48 +43,54 @@ export function Rules({
           ))}
         </ul>
       )}
-      <details class="card">
-        <summary>Change the rule of this path</summary>
-        <form
-          class="rule-form"
-          onSubmit={(event) => {
-            event.preventDefault();
-            const changes = changesOf(new FormData(event.currentTarget), fields);
-            run(async () => {
-              const request = { method: 'POST', body: { path, ...changes } } as const;
-              setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
-              onChange();
-            });
-          }}
-        >
-          <label>
-            Priority
-            <select name="priority" value={fields.priority}>
-              <option value="">as above it</option>
-              <option value="high">high: evicted last</option>
-              <option value="medium">medium</option>
-              <option value="low">low: evicted first</option>
-            </select>
-          </label>
-          <label>
-            Kept for
-            <input name="ttl" placeholder="7d" value={fields.ttl} />
-          </label>
-          <label>
-            May use, with all copies
-            <input name="quota" placeholder="500GiB" value={fields.quota} />
-          </label>
-          <label>
-            Compared with the store
-            <input name="freshness" placeholder="immutable, always, 30s" value={fields.freshness} />
-          </label>
-          <button type="submit" disabled={isBusy}>
-            Set the rule
-          </button>
-        </form>
-        {error && <Problem error={error} />}
-        <Warning text={warning} />
-      </details>
+      {rights.isAdminOf(path) && (
+        <details class="card">
+          <summary>Change the rule of this path</summary>
+          <form
+            class="rule-form"
+            onSubmit={(event) => {
+              event.preventDefault();
+              const changes = changesOf(new FormData(event.currentTarget), fields);
+              run(async () => {
+                const request = { method: 'POST', body: { path, ...changes } } as const;
+                setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
+                onChange();
+              });
+            }}
+          >
+            <label>
+              Priority
+              <select name="priority" value={fields.priority}>
+                <option value="">as above it</option>
+                <option value="high">high: evicted last</option>
+                <option value="medium">medium</option>
+                <option value="low">low: evicted first</option>
+              </select>
+            </label>
+            <label>
+              Kept for
+              <input name="ttl" placeholder="7d" value={fields.ttl} />
+            </label>
+            <label>
+              May use, with all copies
+              <input name="quota" placeholder="500GiB" value={fields.quota} />
+            </label>
+            <label>
+              Compared with the store
+              <input
+                name="freshness"
+                placeholder="immutable, always, 30s"
+                value={fields.freshness}
+              />
+            </label>
+            <button type="submit" disabled={isBusy}>
+              Set the rule
+            </button>
+          </form>
+          {error && <Problem error={error} />}
+          <Warning text={warning} />
+        </details>
+      )}
     </section>
   );
 }

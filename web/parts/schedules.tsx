@@ -4,6 +4,7 @@ import { resumeAdviceOf } from '../../src/findings/schedule-checks.ts';
 import { isPrincipal } from '../../src/cluster/state/shares.ts';
 import { plural } from '../../src/cli/text/format.ts';
 import { ask } from '../state/api.ts';
+import { useRights } from '../state/rights.ts';
 import { useCell } from '../state/cell.ts';
 import { schedules } from '../state/polled.ts';
 import { to } from '../state/route.ts';
@@ -29,6 +30,7 @@ export function Schedules(): JSX.Element | null {
 
 function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
   const { id, spec, everyMs, jobId, behind, paused, frozen, failure, lastSuccessAtMs } = schedule;
+  const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const more = spec.paths ? ` and ${plural(spec.paths.length - 1, 'more path')}` : '';
   const end = (): void => {
@@ -61,9 +63,11 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         {behind && 'behind: '}
         {lastSuccessAtMs === undefined ? 'no success yet' : `last success ${ago(lastSuccessAtMs)}`}
       </span>
-      <button type="button" disabled={isBusy} onClick={end}>
-        End schedule
-      </button>
+      {rights.maySteer(spec) && (
+        <button type="button" disabled={isBusy} onClick={end}>
+          End schedule
+        </button>
+      )}
       {failure && <span class="schedule-failure is-bad">{failure.message}</span>}
       {error && <Problem error={error} />}
     </li>

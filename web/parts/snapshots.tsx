@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
 import { ask, query } from '../state/api.ts';
+import { useRights } from '../state/rights.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { ago } from '../words/time.ts';
 import { Icon } from './icon.tsx';
@@ -26,11 +27,12 @@ export function Snapshots({
 }): JSX.Element | null {
   const address = `v1/snapshots${query({ path })}`;
   const { value } = useAnswer<{ readonly snapshots: readonly SnapshotStatus[] }>(address, turn);
+  const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const [shown, setShown] = useState<SnapshotStatus | undefined>(undefined);
   const all = value?.snapshots ?? [];
   if (!all[0]) return null;
-  const { root } = all[0];
+  const { root, owner } = all[0];
   const rollBack = (id: string): void => {
     const effect = 'A running load of it stops, and its schedule pauses.';
     if (!confirm(`Show snapshot ${id} to all readers of ${root}? ${effect}`)) return;
@@ -43,6 +45,9 @@ export function Snapshots({
   return (
     <section aria-labelledby="snapshots-title">
       <h2 id="snapshots-title">Snapshots{root !== path && ` of ${root}`}</h2>
+      {isPrincipal(owner) && (
+        <p class="soft">Only {owner} or an admin publishes them, and rolls them back.</p>
+      )}
       <ul class="card rows">
         {all
           .toReversed()
@@ -77,6 +82,8 @@ export function Snapshots({
                 </span>
                 {current ? (
                   <span class="is-good snapshot-current">current</span>
+                ) : !rights.actsFor(owner, root) ? (
+                  <span class="snapshot-current" />
                 ) : (
                   <button
                     type="button"
