@@ -34,6 +34,7 @@ test.serial(
   'teams: a principal reads and copies from a path with the role read, and changes nothing there',
   inScene(async (t, scene) => {
     scene.store({ 'b/data': 3 });
+    await scene.switchTo('live');
     const [source, own, speech] = [`${BUCKET}/d/b/data`, `${path}/copy`, as('speech')];
     await scene.ask(speech, 'POST /v1/writes/copy', { source, path: own });
     const start = () =>
