@@ -25,6 +25,7 @@ export const REFUSALS = {
     'the cluster needs a shared secret, and the caller did not prove one',
   ),
   wrong_secret: r(403, true, 'the shared secrets differ'),
+  other_user: r(403, true, 'the peers run as different users, which needs a shared secret'),
   tls_required: r(400, true, 'the called peer takes connections with TLS only'),
   certificate_required: r(
     403,

@@ -223,7 +223,14 @@ export function checkReports(view: ClusterView): readonly CheckResult[] {
         at(disk.id, note('disk', shortageText(disk.path, disk), 'make room, or shrink the cache')),
       ),
     ...openRest.map((id) =>
-      at(id, note('access', 'REST is open to everybody who reaches it', 'set access.file')),
+      at(
+        id,
+        note(
+          'access',
+          'REST is open to everybody who reaches it',
+          'set access.file, and no access.anonymousRole',
+        ),
+      ),
     ),
   ];
 }

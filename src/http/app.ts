@@ -12,7 +12,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import { attemptOf } from './rest/attempts.ts';
 import { SignedGrants } from './rest/access/grants.ts';
-import { admission, findCaller, guard, requireRole, type Callers } from './rest/access/guard.ts';
+import { admission, findCaller, guard, requireCaller, type Callers } from './rest/access/guard.ts';
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
 import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
@@ -89,7 +89,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   app.use(checkRequest(deps, port));
   app.use(router.routes());
   app.use((ctx, next) => {
-    requireRole(ctx, 'read');
+    requireCaller(ctx, callers, 'read');
     return next();
   });
   if (options.repositories) app.use(explainUnrouted);

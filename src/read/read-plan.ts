@@ -3,6 +3,7 @@
  * head, and where its bytes are. The server reads, checks and sends them, and asks the engine for another
  * plan where one fails.
  */
+import type { UserMark } from '../base/net/own-user.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { Metered, Wait } from '../base/waits/wait-meter.ts';
 import type { Field } from '../base/http/header-map.ts';
@@ -164,7 +165,7 @@ export type Planned = (FileRead | ListingPlan) & {
 };
 
 /** The head of a request, from either parser. Plain values. */
-export interface RequestHead {
+export interface RequestHead extends UserMark {
   readonly method: string;
   readonly target: string;
   /** Names and values in turn, as received. */
@@ -172,7 +173,7 @@ export interface RequestHead {
 }
 
 /** A connection that the main thread has accepted at one of its ports. Plain values. */
-export interface MainPortClient {
+export interface MainPortClient extends UserMark {
   /** The name of that port. */
   readonly port: string;
   readonly remoteAddress: string;

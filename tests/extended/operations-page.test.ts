@@ -56,6 +56,16 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
     const lines = commands.replace(LEFT_OUT, '');
     await hosts.run(name, lines, name === 'workstation' ? { cwd: CHECKOUT } : {});
   };
+  let closedCount = 0;
+  const expectClosed = async (): Promise<void> => {
+    const urls = ['19999/v1/mounts', '29998/datasets/train/7.bin', '19998/segment?'];
+    const curl = `curl --silent --output /dev/null --write-out '%{http_code} '`;
+    const line = urls.map((url) => `${curl} 'http://node1:${url}'`).join('; ');
+    // Both ask as root, without a token.
+    for (const name of ['node2', 'node1'])
+      t.is((await hosts.run(name, line)).trim(), '401 403 401');
+    closedCount++;
+  };
   for (const block of blocks) {
     const { heading, place, commands } = block;
     const startMs = performance.now();
@@ -74,8 +84,10 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
     } else if (!place.startsWith('with ')) {
       t.fail(`${heading}: nothing runs commands ${place}`);
     }
+    if (commands.includes('ringload mount add s3://datasets\n')) await expectClosed();
     t.log(`${((performance.now() - startMs) / 1000).toFixed(1)} s: ${heading}, ${place}`);
   }
+  t.true(closedCount > 0);
   // The upgrade has built a second tarball, whose files have the time of that build.
   const listed = 'tar -tvf ringload-*.tar.gz --utc --full-time --wildcards "*/bin/ringload"';
   const builtAt = await hosts.run(

@@ -65,7 +65,7 @@ const ranges = threadRanges(mainThreadCalls, {
   choice: new SourceChoice({ clock: systemClock, random: systemRandom() }),
 });
 const doors = new ThreadDoors(
-  { hosts: [], queryMaxBytes: 0, bodyMaxBytes: 0, pageSizeBytes: 0 },
+  { tokenless: {}, hosts: [], queryMaxBytes: 0, bodyMaxBytes: 0, pageSizeBytes: 0 },
   { nowMs, logger: silentLogger, versionOf: nothing },
 );
 const files = new ThreadFiles({

@@ -197,7 +197,8 @@ export class Cluster implements AsyncDisposable {
     const place = this.#options.places?.[index];
     const armed = failpoints && { RINGLOAD_FAILPOINTS: failpoints.setting };
     const secure = WITH_TLS ? (this.#certificates ??= this.#certify()) : undefined;
-    const access = await suiteAccess(this.#folder.path);
+    const hasOwnAccess = this.#options.env?.['RINGLOAD_ACCESS_FILE'] !== undefined;
+    const access = hasOwnAccess ? {} : await suiteAccess(this.#folder.path);
     const settings = {
       ...COMMON_SETTINGS,
       ...TIMERS[this.#options.timers ?? 'steady'],

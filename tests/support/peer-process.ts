@@ -10,7 +10,7 @@ import { waitFor } from './wait-for.ts';
 import { PATIENCE_SETTINGS } from './timers.ts';
 import { threadPoolVariables } from '../../src/base/io/thread-pool.ts';
 
-/** Where a peer runs, when not on this host's loopback. */
+/** Where a peer runs, when not on this host's loopback. On a network and without an access file, it makes every caller an admin. */
 export interface PeerPlace {
   /** Address that it is reached at. */
   readonly host: string;
@@ -167,6 +167,11 @@ export class Peer {
     this.#serves = false;
     this.#disturbanceCount++;
     const settings = { ...env, ...this.settings };
+    const isOnNetwork = place && !(place.listensOn ?? place.host).startsWith('127.');
+    const needsRole =
+      isOnNetwork &&
+      !settings['RINGLOAD_ACCESS_FILE'] &&
+      !this.program.includes('/.cache/released/');
     const usesTls = WITH_TLS || settings['RINGLOAD_TLS_REQUIRED'] === 'true';
     const authorityFile = settings['RINGLOAD_TLS_CA_FILE'] ?? '';
     const isTrusted = usesTls && authorityFile !== '';
@@ -189,6 +194,7 @@ export class Peer {
         ...PATH_SETTINGS,
         ...(sourceHost !== undefined && threadPoolVariables()),
         RINGLOAD_S3_PORT: String(this.#options.s3Port ?? 0),
+        ...(needsRole && { RINGLOAD_ACCESS_ANONYMOUS_ROLE: 'admin' }),
         ...env,
         ...(BEFORE_0_4.test(this.program) && UNKNOWN_BEFORE_0_4),
         ...this.settings,

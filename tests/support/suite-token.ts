@@ -31,13 +31,13 @@ export function sendTokenTo(port: number): void {
   restPorts.add(String(port));
 }
 
-/** Settings of peers that know the token. S3 clients need no key pair, as without an access file. */
+/** Settings of peers that know the token. The role lets S3 clients read and write without a key pair. */
 export async function suiteAccess(folder: string): Promise<Readonly<Record<string, string>>> {
   if (SUITE_TOKEN === undefined) return {};
   const file = join(folder, 'access.yaml');
   const principal = `- {name: suite, role: admin, tokens: ["sha256:${hashOf(SUITE_TOKEN)}"]}\n`;
   await writeFile(file, principal, { mode: 0o600 });
-  return { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'allow' };
+  return { RINGLOAD_ACCESS_FILE: file, RINGLOAD_ACCESS_ANONYMOUS_ROLE: 'load' };
 }
 
 function wrapFetch(token: string): void {

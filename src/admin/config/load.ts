@@ -37,7 +37,8 @@ import {
 import { presetLayer, type PresetName, presetOf } from './schema/presets.ts';
 import { checkPorts, checkRelations } from './schema/relations.ts';
 import { type ConfigSecrets, readSecrets } from './secrets.ts';
-import { advertisedHost, checkExposure, checkS3Exposure, mayOpenS3 } from './trust.ts';
+import { advertisedHost, checkExposure } from './trust.ts';
+import { kernelNamesCallers } from '../../base/net/io/socket-owner.ts';
 import { readYamlLayer } from './sources/yaml-source.ts';
 import { nearest } from './nearest.ts';
 import { sizesOfSmallCache } from './small-caches.ts';
@@ -156,7 +157,7 @@ function complete(parsed: ParsedConfig, isSet: (key: string) => boolean): Ringlo
 }
 
 function check(config: RingloadConfig, secrets: ConfigSecrets, merged: Layer): void {
-  const violations = [...checkRelations(config), ...checkPorts(config, mayOpenS3(config, secrets))];
+  const violations = [...checkRelations(config), ...checkPorts(config)];
   if (violations.length > 0) {
     const faults = violations.map(({ key, message }) => {
       const sourced = merged.get(key);
@@ -164,8 +165,7 @@ function check(config: RingloadConfig, secrets: ConfigSecrets, merged: Layer): v
     });
     throw configInvalid(listFaults(faults), { key: violations[0]?.key ?? '' });
   }
-  checkExposure(config, secrets);
-  checkS3Exposure(config, secrets);
+  checkExposure({ config, secrets }, kernelNamesCallers);
 }
 
 function describeOrigins(config: RingloadConfig, merged: Layer): OptionOrigin[] {

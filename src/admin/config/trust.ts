@@ -1,7 +1,8 @@
-/** Decides on which addresses a peer may listen, and which secrets and certificates it needs for that. */
+/** Decides on which addresses a peer may listen, what it needs for that, and whom it serves without a token. */
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import type { X509Certificate } from 'node:crypto';
+import type { Tokenless } from '../../auth/tokenless.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import { configInvalid } from './sources/layer.ts';
@@ -81,62 +82,97 @@ function isSame(name: string, other: string): boolean {
   return name.toLowerCase() === other.toLowerCase();
 }
 
-/** @throws config_invalid when other machines could reach a peer that needs no secret. */
-export function checkExposure(
-  { peer, cluster }: Pick<RingloadConfig, 'peer' | 'cluster'>,
-  { clusterSecret }: Pick<ConfigSecrets, 'clusterSecret'>,
-): void {
-  if (isLoopback(peer.host) || cluster.insecure) return;
-  if (clusterSecret !== undefined && !cluster.secretOptional) return;
-  const [lack, remedy] =
-    clusterSecret === undefined
-      ? ['there is no cluster secret', 'set cluster.secretFile or RINGLOAD_CLUSTER_SECRET']
-      : ['cluster.secretOptional accepts peers without a secret', 'remove cluster.secretOptional'];
-  throw configInvalid(
-    `peer.host ${peer.host} is not loopback and ${lack}: ${remedy}, or accept it with --insecure`,
-    { key: 'peer.host' },
-  );
-}
+type Settings = Pick<RingloadConfig, 'peer' | 'cluster' | 'access' | 's3'>;
 
-type S3Exposure = Pick<RingloadConfig, 's3' | 'peer' | 'cluster'>;
-
-/**
- * Whether the S3 endpoint may open. Clients must prove a key pair, unless the endpoint is on
- * loopback or the cluster is explicitly insecure.
- */
-export function mayOpenS3({ s3, cluster }: S3Exposure, secrets: ConfigSecrets): boolean {
-  return s3.enabled && (isLoopback(s3.host) || hasS3Clients(secrets) || cluster.insecure);
-}
-
-/** Whether the cluster knows its S3 clients. Then nobody else is served, unless that is configured. */
-function hasS3Clients({ s3AccessKeys, access }: ConfigSecrets): boolean {
-  return s3AccessKeys.size > 0 || access !== undefined;
-}
-
-/** Whether requests without a signature are accepted. */
-export function allowsAnonymousS3({ s3, cluster }: S3Exposure, secrets: ConfigSecrets): boolean {
-  if (s3.anonymous !== 'auto') return s3.anonymous === 'allow';
-  return !hasS3Clients(secrets) && (isLoopback(s3.host) || cluster.insecure);
-}
-
-/** Whether everybody on another machine who reaches the REST port may do everything. */
-export function isRestOpen(
-  { peer }: Pick<RingloadConfig, 'peer'>,
-  secrets: ConfigSecrets,
-): boolean {
-  return secrets.access === undefined && !isLoopback(peer.host);
+interface Trust {
+  readonly config: Settings;
+  readonly secrets: ConfigSecrets;
 }
 
 /**
- * @throws config_invalid when `s3.host` is set to an address on which the endpoint may not open.
+ * @param namesCallers whether the kernel tells which user of this host has made a connection
+ * @throws config_invalid when the peer could not tell its callers from strangers
  */
-export function checkS3Exposure(config: S3Exposure, secrets: ConfigSecrets): void {
-  const { s3, peer } = config;
-  if (!s3.enabled || s3.host === peer.host || mayOpenS3(config, secrets)) return;
+export function checkExposure(trust: Trust, namesCallers: () => boolean): void {
+  const { peer, cluster, s3 } = trust.config;
+  if (cluster.insecure) return;
+  const lacks = lacksOf(trust);
+  if (lacks.length > 0 && !(isLoopback(peer.host) && namesCallers())) {
+    const cause = isLoopback(peer.host)
+      ? 'this system does not tell which user has made a connection'
+      : `peer.host ${peer.host} is not loopback`;
+    const [what, remedies] = [lacks.map(([lack]) => lack), lacks.map(([, remedy]) => remedy)];
+    throw configInvalid(
+      `${cause}, and ${what.join(' and ')}. ${remedies.join(' ')} To serve everybody instead, pass --insecure`,
+      { key: 'peer.host' },
+    );
+  }
+  if (!s3.enabled || isLoopback(s3.host) || knowsClients(trust)) return;
+  if (trust.secrets.s3AccessKeys.size > 0) return;
   throw configInvalid(
     `s3.host ${s3.host} is not loopback and there are no key pairs: set s3.accessKeysFile or RINGLOAD_S3_ACCESS_KEYS, or accept it with --insecure`,
     { key: 's3.host' },
   );
+}
+
+/** What a peer needs if it cannot go by the user of a connection, and how to get it. */
+function lacksOf(trust: Trust): (readonly [lack: string, remedy: string])[] {
+  const lacks: (readonly [string, string])[] = [];
+  if (trust.secrets.clusterSecret === undefined) {
+    lacks.push([
+      'there is no cluster secret',
+      'Make a secret with `(umask 077; openssl rand -hex 32 > secret)`, and set cluster.secretFile or RINGLOAD_CLUSTER_SECRET on every peer.',
+    ]);
+  } else if (trust.config.cluster.secretOptional) {
+    lacks.push([
+      'cluster.secretOptional accepts peers without a secret',
+      'Remove cluster.secretOptional.',
+    ]);
+  }
+  if (!knowsClients(trust)) {
+    lacks.push([
+      'there is no access file',
+      'Make an access file with `ringload access token ops --role admin --file access.yaml`, and set access.file, or give callers without a token a role with access.anonymousRole.',
+    ]);
+  }
+  return lacks;
+}
+
+function knowsClients({ config, secrets }: Trust): boolean {
+  return secrets.access !== undefined || config.access.anonymousRole !== 'none';
+}
+
+/** Who is served without a token. */
+export function tokenlessOf({ config: { access, cluster }, secrets }: Trust): Tokenless {
+  const given = access.anonymousRole === 'none' ? undefined : access.anonymousRole;
+  if (secrets.access !== undefined) return { ownUser: given, others: given };
+  return { ownUser: 'admin', others: given ?? (cluster.insecure ? 'admin' : undefined) };
+}
+
+/** Who is served at the S3 port without a signature. @param list the principals in force */
+export function unsignedOf(trust: Trust, list = trust.secrets.access): Tokenless {
+  const { anonymous } = trust.config.s3;
+  if (anonymous === 'refuse') return {};
+  const hasKeys = trust.secrets.s3AccessKeys.size + (list?.keys.size ?? 0) > 0;
+  const roles = hasKeys ? {} : tokenlessOf(trust);
+  if (anonymous === 'auto') return roles;
+  return { ownUser: roles.ownUser ?? 'read', others: roles.others ?? 'read' };
+}
+
+/** Whether the links and the data port, which no secret protects, are only for the peer's own user and root. */
+export function linksOnlyOwnUser({ config: { cluster }, secrets }: Trust): boolean {
+  return !cluster.insecure && (secrets.clusterSecret === undefined || cluster.secretOptional);
+}
+
+/** Whether the ports for clients have to ask the kernel for the user of each connection. */
+export function asksForUser(trust: Trust): boolean {
+  const { ownUser, others } = tokenlessOf(trust);
+  return ownUser !== others || linksOnlyOwnUser(trust);
+}
+
+/** Whether everybody on another machine who reaches the REST port may do everything. */
+export function isRestOpen(trust: Trust): boolean {
+  return tokenlessOf(trust).others === 'admin' && !isLoopback(trust.config.peer.host);
 }
 
 /** For ports and connections to other peers; undefined: without TLS. */

@@ -9,7 +9,8 @@ import { isReplaced, type Member } from '../../cluster/state/records/member.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import { addressSpaceLimit, memoryLimit } from '../../base/limits/process-limits.ts';
 import { openFileLimit } from '../config/system-limits.ts';
-import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/trust.ts';
+import { isLoopback, linksOnlyOwnUser, tokenlessOf, unsignedOf } from '../config/trust.ts';
+import type { Tokenless } from '../../auth/tokenless.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import { REFUSALS, type RefusalReason } from '../../cluster/refusal.ts';
 import type { LinkStatus, PeerNetwork } from '../../cluster/peer-network.ts';
@@ -155,48 +156,55 @@ export function troubleAt(address: string): Promise<string | undefined> {
 const ACCESS = 'access';
 
 /** Tells which port of this peer is open to whom, from its configuration. */
-export function checkExposure({
-  config,
-  secrets,
-}: Pick<LoadedConfig, 'config' | 'secrets'>): readonly CheckResult[] {
-  const { peer, cluster, s3, worker, tls } = config;
+export function checkExposure(
+  settings: Pick<LoadedConfig, 'config' | 'secrets'>,
+): readonly CheckResult[] {
+  const { config, secrets } = settings;
+  const { peer, cluster, access, s3, worker, tls } = config;
   const isPublic = !isLoopback(peer.host);
   const results: CheckResult[] = [];
   const add = (result: CheckResult): void => void results.push(result);
+  const tokenless = tokenlessOf(settings);
+  const closing =
+    access.anonymousRole === 'none'
+      ? 'set access.file'
+      : 'give clients tokens, and remove access.anonymousRole';
+
+  const clients = openingOf(peer.host, tokenless, 'a token');
+  const rest = `REST is open to ${clients}`;
+  add(tokenless.others === 'admin' ? note(ACCESS, rest, closing) : ok(ACCESS, rest));
 
   const place = placeOf(peer.host);
-  const needs = secrets.access === undefined ? 'without a token' : 'with a token';
-  if (isRestOpen(config, secrets)) {
-    add(note(ACCESS, `REST is open to ${place}, ${needs}`, 'set access.file'));
-  } else add(ok(ACCESS, `REST is open to ${place}, ${needs}`));
-
   if (secrets.clusterSecret !== undefined && !cluster.secretOptional) {
     add(ok(ACCESS, `the ports for peers are open to ${place}, with the secret of the cluster`));
+  } else if (linksOnlyOwnUser(settings)) {
+    add(ok(ACCESS, `the ports for peers are open to ${OWN_USER}`));
   } else {
     const text = `the ports for peers are open to ${place}, without a secret`;
-    add(isPublic ? note(ACCESS, text, secretRemedy(cluster.secretOptional)) : ok(ACCESS, text));
+    add(note(ACCESS, text, secretRemedy(cluster.secretOptional)));
   }
 
-  if (mayOpenS3(config, secrets)) {
-    const isAnonymous = allowsAnonymousS3(config, secrets);
-    const text = `S3 is open to ${placeOf(s3.host)}, ${isAnonymous ? 'without' : 'with'} a key pair`;
-    const isOpen = isAnonymous && !isLoopback(s3.host);
-    const remedy =
-      s3.anonymous === 'allow'
-        ? 'remove s3.anonymous: allow, and give clients key pairs'
-        : 'set access.file or s3.accessKeysFile';
-    add(isOpen ? note(ACCESS, text, remedy) : ok(ACCESS, text));
-  } else if (s3.enabled) {
-    const text = `the S3 port is closed, because ${s3.host} is not loopback and there is no key pair`;
-    add(note(ACCESS, text, 'set access.file or s3.accessKeysFile, or s3.enabled: false'));
+  if (s3.enabled) {
+    const unsigned = unsignedOf(settings);
+    const text = `S3 is open to ${openingOf(s3.host, unsigned, 'a key pair')}`;
+    const isByAllow = unsigned.others === 'read' && s3.anonymous === 'allow';
+    const remedy = isByAllow ? 'remove s3.anonymous: allow, and give clients key pairs' : closing;
+    add(isByAllow || unsigned.others === 'admin' ? note(ACCESS, text, remedy) : ok(ACCESS, text));
   }
-  if (worker.enabled) add(ok(ACCESS, `the worker port is open to ${place}, ${needs}`));
+  if (worker.enabled) add(ok(ACCESS, `the worker port is open to ${clients}`));
 
   if (isPublic && tls.certFile === '') {
     const text = 'tokens and data travel without TLS';
     add(note(ACCESS, text, 'set tls.certFile and tls.keyFile, unless the network is trusted'));
   }
   return results;
+}
+
+const OWN_USER = "the peer's own user and root on this machine";
+
+function openingOf(host: string, { ownUser, others }: Tokenless, proof: string): string {
+  if (others) return `${placeOf(host)}, with the role ${others} without ${proof}`;
+  return ownUser ? OWN_USER : `${placeOf(host)}, with ${proof}`;
 }
 
 function placeOf(host: string): string {

@@ -4,11 +4,11 @@ import { withoutBrackets } from '../../base/text/host-port.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { LoadedConfig } from '../config/load.ts';
-import { isLoopback, isWildcard, mayOpenS3, ownHost } from '../config/trust.ts';
+import { isLoopback, isWildcard, ownHost } from '../config/trust.ts';
 
 /** Undefined unless the endpoint of the store is the S3 port of this peer. */
 export function ownEndpointError(
-  { config, secrets }: Pick<LoadedConfig, 'config' | 'secrets'>,
+  { config }: Pick<LoadedConfig, 'config'>,
   mount: MountConfig,
   env: Readonly<Record<string, string | undefined>>,
 ): RingloadError | undefined {
@@ -16,7 +16,7 @@ export function ownEndpointError(
   const endpointWith = (variables: typeof env) =>
     kindOf(mount.path)?.endpointOf?.(mount, variables);
   const url = URL.parse(endpointWith(env) ?? '');
-  if (url?.port !== String(s3.port) || !mayOpenS3(config, secrets)) return undefined;
+  if (url?.port !== String(s3.port) || !s3.enabled) return undefined;
   const plain = (name: string): string => name.toLowerCase().replace(/^localhost$/, '127.0.0.1');
   const [host, { name, addresses }] = [plain(withoutBrackets(url.hostname)), ownHost()];
   const isOwn = isWildcard(s3.host)

@@ -266,7 +266,7 @@ export const METRIC_TABLE = {
   },
   rest_open: {
     type: 'gauge',
-    help: '1 if other machines reach the REST port and need no token (`access.file`), else 0.',
+    help: '1 if other machines reach the REST port and are admins without a token (`access.anonymousRole`, `cluster.insecure`), else 0.',
   },
   peer_links_tls: { type: 'gauge', help: 'Open links to other peers that use TLS.' },
   tls_certificate_expiry_seconds: {

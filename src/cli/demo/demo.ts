@@ -9,6 +9,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText, RingloadError } from '../../base/errors.ts';
+import { kernelNamesCallers } from '../../base/net/io/socket-owner.ts';
 import { formatSize } from '../../base/units.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
@@ -34,14 +35,20 @@ interface Scene {
   readonly say: (...lines: string[]) => Promise<void>;
 }
 
+const INSECURE = 'RINGLOAD_CLUSTER_INSECURE';
 const LOAD_MAX_MS = 180_000;
 const EXIT_UNFIT_HOST = new RingloadError('config_invalid', '').exitCode;
 
 export async function runDemo(context: CliContext, input: CommandInput): Promise<number> {
   const firstPort = input.integer('port', { min: 1, max: 65_533 });
+  if (!kernelNamesCallers() && context.env[INSECURE] === undefined) {
+    const message = `this system does not tell which user has made a connection, so every user of this host could use the demo's peers: accept that with ${INSECURE}=true`;
+    throw new RingloadError('config_invalid', message);
+  }
   const folder = await mkdtemp(join(tmpdir(), 'ringload-demo-'));
   // The demo is about its own store and its own peers.
-  const isForeign = (name: string): boolean => /^(AWS_|RINGLOAD_|https?_proxy$)/i.test(name);
+  const isForeign = (name: string): boolean =>
+    name !== INSECURE && /^(AWS_|RINGLOAD_|https?_proxy$)/i.test(name);
   const env = Object.fromEntries(Object.entries(context.env).filter(([name]) => !isForeign(name)));
   const processes = new Processes(folder, env, context.interrupt());
   const say: Scene['say'] = (...lines) => context.print({ lines }, () => lines);

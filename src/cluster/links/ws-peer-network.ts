@@ -7,7 +7,7 @@ import { createPeerCounters, type PeerCounters } from './counters.ts';
 import { type PeerLimits, resolvePeerLimits } from './limits.ts';
 import { PeerLinks, type PeerLinksOptions } from './peer-links.ts';
 import { importSecrets } from './handshake/proof.ts';
-import { SocketSet, WsDialler } from './handshake/ws-dialler.ts';
+import { SocketSet, WsDialler, type WsDiallerOptions } from './handshake/ws-dialler.ts';
 import { WsAcceptor } from './handshake/ws-acceptor.ts';
 
 export interface PeerNetworkOptions
@@ -16,11 +16,12 @@ export interface PeerNetworkOptions
     Partial<Pick<PeerLinksOptions, 'joinRequestTypes' | 'logger'>> {
   /**
    * The secret of the cluster, at least 16 bytes, and during a change of secret a second valid one.
-   * Without a secret every caller is accepted, which is safe on loopback only.
+   * Without a secret every caller is accepted, unless `markOwnUser` is given.
    */
   readonly secrets?: readonly string[];
   /** Link also with peers that know no secret. Default false. */
   readonly isSecretOptional?: boolean;
+  readonly markOwnUser?: WsDiallerOptions['markOwnUser'];
   /** Absent: links without TLS. */
   readonly tls?: TlsPort | undefined;
   readonly limits?: Partial<PeerLimits>;
@@ -35,7 +36,7 @@ export function createPeerNetwork(options: PeerNetworkOptions): WsPeerNetwork {
   const { clock, clusterId, identity, isSecretOptional = false, tls } = options;
   const logger = options.logger ?? silentLogger;
   const instance = randomBytes(16).toString('base64url');
-  const access = { secrets, isSecretOptional, tls };
+  const access = { secrets, isSecretOptional, tls, markOwnUser: options.markOwnUser };
   const shared = { clock, clusterId, limits, counters, sockets, logger, ...access };
   return new WsPeerNetwork(
     {

@@ -119,7 +119,7 @@ export const cluster = named('Cluster', {
   fullDisks: optional(listOf(object({ id: peerId, path: text, ...shortage }))),
   openRest: optional(
     listOf(peerId),
-    'members whose REST port other machines reach without a token',
+    'members at whose REST port other machines are admins without a token',
   ),
   snapshotsAtRisk: optional(
     listOf(

@@ -3,7 +3,9 @@
  * Authorization header or in a presigned URL), or an anonymous client if those are allowed.
  */
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth/foreign-page.ts';
-import { ANYONE, type Principal } from '../../read/rights/principal.ts';
+import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../auth/tokenless.ts';
+import type { UserMark } from '../../base/net/own-user.ts';
+import { ANYONE, includesRole, type Principal } from '../../read/rights/principal.ts';
 import type { HeaderMap } from '../../base/http/header-map.ts';
 import { S3Error } from './s3-error.ts';
 import {
@@ -15,10 +17,9 @@ import {
 import type { Target } from './target.ts';
 
 export type Caller =
-  /** An anonymous client may write only if no key pairs are configured. */
-  | { readonly kind: 'anonymous'; readonly mayWrite: boolean }
+  | { readonly kind: 'anonymous'; readonly principal: Principal }
   /** Signed with a key pair of the client's, while no key pairs are configured to compare it with. */
-  | { readonly kind: 'unverified' }
+  | { readonly kind: 'unverified'; readonly principal: Principal }
   | {
       readonly kind: 'signed';
       readonly accessKeyId: string;
@@ -33,7 +34,8 @@ export interface S3Clients {
   readonly accessKeys: ReadonlyMap<string, string>;
   /** Owners by access key id. A key pair without one may read and write everywhere. */
   readonly owners?: ReadonlyMap<string, Principal>;
-  readonly allowsAnonymous: boolean;
+  /** Who is served without a signature. */
+  readonly unsigned: Tokenless;
   /** The region that signatures must contain. Absent: any region. */
   readonly region?: string;
   /** Names of this peer. Requests without a checked signature must use one. Absent: any name. */
@@ -73,19 +75,20 @@ export class Authenticator {
     this.#verifier = new SignatureVerifier({ ...clients, wallMs: this.#wallMs });
   }
 
-  /** Whether a client without a key pair may write. */
+  /** Whether any client without a key pair may write. */
   get allowsUnsignedWrites(): boolean {
-    return this.#clients.allowsAnonymous && this.#clients.accessKeys.size === 0;
+    return includesRole(this.#clients.unsigned.ownUser ?? 'read', 'load');
   }
 
   /** @throws S3Error */
-  authenticate(request: ParsedRequest): Caller {
-    const { accessKeys, owners, allowsAnonymous } = this.#clients;
-    const hasKeys = accessKeys.size > 0;
+  authenticate(request: ParsedRequest, { isOwnUser }: UserMark = {}): Caller {
+    const { accessKeys, owners, unsigned } = this.#clients;
+    const anonymous = tokenlessPrincipal(unsigned, isOwnUser);
+    if (!anonymous && unsigned.ownUser) throw new S3Error('AccessDenied', ONLY_OWN_USER);
     // Most S3 clients sign with whatever key pair they find.
-    if (!hasKeys && allowsAnonymous && isSigned(request)) {
+    if (accessKeys.size === 0 && anonymous && isSigned(request)) {
       this.#refuseForeignPage(request);
-      return { kind: 'unverified' };
+      return { kind: 'unverified', principal: anonymous };
     }
     const parts = signedPartsOf(request);
     if (parts) {
@@ -93,9 +96,9 @@ export class Authenticator {
       const principal = owners?.get(verified.accessKeyId) ?? ANYONE;
       return { kind: 'signed', ...verified, principal };
     }
-    if (!allowsAnonymous) throw new S3Error('AccessDenied');
+    if (!anonymous) throw new S3Error('AccessDenied');
     this.#refuseForeignPage(request);
-    return { kind: 'anonymous', mayWrite: !hasKeys };
+    return { kind: 'anonymous', principal: anonymous };
   }
 
   /**
@@ -116,11 +119,6 @@ export class Authenticator {
     if (name !== undefined) throw new S3Error('AccessDenied', unknownNameMessage(name));
     this.#ownHost = host;
   }
-}
-
-/** What the caller may do. {@link Caller} tells whether an anonymous one may write. */
-export function principalOf(caller: Caller): Principal {
-  return 'principal' in caller ? caller.principal : ANYONE;
 }
 
 /** Whether the request has a signature of any kind. */

@@ -2,6 +2,7 @@
  * Requests to the S3 endpoint and their responses as values. They contain no sockets, so that another
  * thread can receive the request and send the response, and tests can create both.
  */
+import type { UserMark } from '../../base/net/own-user.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { randomBytes } from 'node:crypto';
 import { textFor, type Principal } from '../../read/rights/principal.ts';
@@ -11,7 +12,7 @@ import type { Logger } from '../../base/logger.ts';
 import { toS3Error } from './s3-error.ts';
 import { errorXml } from '../../contract/s3-xml.ts';
 
-export interface S3Request {
+export interface S3Request extends UserMark {
   readonly method: string;
   /** The raw request target, one byte per character. */
   readonly target: string;

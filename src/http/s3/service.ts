@@ -15,7 +15,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { NameSource } from '../../read/engine/door.ts';
 import { PermittedNames } from '../../read/engine/permitted-files.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import { principalOf, type Authenticator, type Call } from './authenticator.ts';
+import type { Authenticator, Call } from './authenticator.ts';
 import { bucketFor, bucketsOf, type Bucket } from '../../contract/buckets.ts';
 import { refuseUnknownConditions } from './conditions.ts';
 import { listObjects, OWNER } from './listing.ts';
@@ -69,8 +69,8 @@ export class S3Service {
       const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
       const target = parseTarget(request.target, named);
       const { method, body } = request;
-      const caller = this.#options.authenticator.authenticate({ method, target, headers });
-      principal = principalOf(caller);
+      const caller = this.#options.authenticator.authenticate({ method, target, headers }, request);
+      principal = caller.principal;
       const routed = await this.#route({ method, target, headers, caller, body }, request.gone);
       const response = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
       return { ...response, headers: [...commonHeaders(requestId), ...response.headers] };
@@ -120,7 +120,7 @@ export class S3Service {
         bucket,
       );
     }
-    const seen = bucketFor(principalOf(call.caller), bucket);
+    const seen = bucketFor(call.caller.principal, bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
     return this.#bucket(call, seen);
   }
@@ -132,7 +132,7 @@ export class S3Service {
     const token = queryValue(target, 'continuation-token') ?? '';
     const maxCount = bucketLimitOf(target);
     const seen = [...this.#buckets.values()].filter(
-      (bucket) => bucketFor(principalOf(caller), bucket).mounts.length > 0,
+      (bucket) => bucketFor(caller.principal, bucket).mounts.length > 0,
     );
     const names = seen
       .map(({ name }) => name)
@@ -144,7 +144,7 @@ export class S3Service {
 
   #namesFor({ caller }: Call): PermittedNames {
     const { files, stores, clock } = this.#options;
-    return new PermittedNames(files, principalOf(caller), linkResolver(stores, clock));
+    return new PermittedNames(files, caller.principal, linkResolver(stores, clock));
   }
 
   async #bucket(call: Call, bucket: Bucket): Promise<S3Response> {

@@ -5,7 +5,7 @@
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { pathOf, type Bucket } from '../../contract/buckets.ts';
 import { taggingXml } from '../../contract/s3-xml.ts';
-import { principalOf, type Call } from './authenticator.ts';
+import type { Call } from './authenticator.ts';
 import { xmlResponse, type S3Response } from './message.ts';
 import { checkVersionId } from './objects.ts';
 import { versionIdOf } from './parameters.ts';
@@ -16,7 +16,7 @@ export async function getTagging(
   { target, caller }: Call,
   bucket: Bucket,
 ): Promise<S3Response> {
-  const principal = principalOf(caller);
+  const { principal } = caller;
   const { path, attributes } = await writes.findSource(pathOf(bucket, target.key), { principal });
   const versionId = versionIdOf(target);
   if (versionId !== undefined) checkVersionId(versionId, attributes);

@@ -1,5 +1,5 @@
 /** The ways of file data at a real peer: lanes, store threads, and the data port. */
-import { tlsOf, advertisedHost } from '../../admin/config/trust.ts';
+import { tlsOf, advertisedHost, linksOnlyOwnUser } from '../../admin/config/trust.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
 import type { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { ScanSegment } from '../../cache/segment-cache.ts';
@@ -120,6 +120,7 @@ export class HostData implements DataPaths {
       port: config.peer.dataPort,
       token,
       isTokenOptional: config.cluster.secretOptional,
+      asksForUser: linksOnlyOwnUser(this.#options.settings),
       tls: tlsOf(config),
       open: (request, signal) => openSegment(cache, loader, request, signal),
       follow: (key) => loader.follow(key),

@@ -2,11 +2,12 @@
 import { randomUUID } from 'node:crypto';
 import { hostname, release } from 'node:os';
 import { openFileLimit } from '../../admin/config/system-limits.ts';
-import { tlsOf, isLoopback, advertisedHost } from '../../admin/config/trust.ts';
+import { tlsOf, isLoopback, advertisedHost, linksOnlyOwnUser } from '../../admin/config/trust.ts';
 import { checkLimits, checkSending, troubleAt } from '../../admin/doctor/peer-checks.ts';
 import { processorTimes, watchProcess } from '../../base/io/thread-times.ts';
 import { busiestThreadMeter } from '../../base/io/thread-use.ts';
 import { usableCpuCount, memoryLimit } from '../../base/limits/process-limits.ts';
+import { markOwnUser } from '../../base/net/io/socket-owner.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import { createPeerNetwork } from '../../cluster/links/ws-peer-network.ts';
@@ -121,6 +122,7 @@ function linksAt(rest: HttpPort, { settings, version, closer }: HostOptions): Li
         identity: { id: peerId, generation, version },
         secrets: secrets.clusterSecrets,
         isSecretOptional: config.cluster.secretOptional,
+        ...(linksOnlyOwnUser(settings) && { markOwnUser }),
         tls: tlsOf(config),
         clock: systemClock,
         random: systemRandom(),

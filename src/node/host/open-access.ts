@@ -7,7 +7,7 @@ import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { systemClock } from '../system.ts';
 
-/** Watches the access file, and says so if REST is open to other machines without one. */
+/** Watches the access file, and says so if REST is open to other machines without a token. */
 export function openAccess({
   settings: { config, secrets },
   reloads,
@@ -17,13 +17,15 @@ export function openAccess({
   readonly closer: Closer;
 }): AccessWatch {
   const { host, restPort } = config.peer;
-  if (isRestOpen(config, secrets)) {
+  if (isRestOpen({ config, secrets })) {
+    const remedy =
+      config.access.anonymousRole === 'none'
+        ? 'Set access.file'
+        : 'Give clients tokens, and remove access.anonymousRole';
     const address = hostAndPort(host, restPort);
-    logger.warn('REST is open: everybody who reaches it may do everything. Set access.file', {
-      address,
-    });
+    logger.warn(`REST is open: everybody who reaches it may do everything. ${remedy}`, { address });
   }
-  if (secrets.access && secrets.clusterSecret === undefined) {
+  if (secrets.access && secrets.clusterSecret === undefined && config.cluster.insecure) {
     logger.warn(
       'the access file does not protect the data port and the links between peers: set cluster.secretFile',
     );

@@ -1,7 +1,7 @@
 /** Connects the access file and the settings with the ports: who may use each. */
 import type { AccessList } from '../../auth/access-list.ts';
 import type { LoadedConfig } from '../../admin/config/load.ts';
-import { allowsAnonymousS3, isLoopback, ownNames } from '../../admin/config/trust.ts';
+import { isLoopback, ownNames, tokenlessOf, unsignedOf } from '../../admin/config/trust.ts';
 import type { Callers } from '../../http/rest/access/guard.ts';
 import type { S3Clients } from '../../http/s3/authenticator.ts';
 import type { AccessWatch } from '../../auth/io/access-watch.ts';
@@ -9,9 +9,10 @@ import type { Wiring } from './cluster/cluster-parts.ts';
 
 /** Who may use the REST port and the worker port, by the principals in force. */
 export function restCallers(
-  { config: { access, cluster }, secrets }: Pick<LoadedConfig, 'config' | 'secrets'>,
+  { config, secrets }: Pick<LoadedConfig, 'config' | 'secrets'>,
   watch: Pick<AccessWatch, 'list'>,
 ): Callers {
+  const { access, cluster } = config;
   const { clusterSecrets } = secrets;
   const mayLack = cluster.secretOptional || clusterSecrets.length === 0;
   const accepted = mayLack ? [...clusterSecrets, ''] : clusterSecrets;
@@ -19,6 +20,7 @@ export function restCallers(
     get wantsTokens() {
       return watch.list !== undefined;
     },
+    tokenless: tokenlessOf({ config, secrets }),
     guardsMetrics: access.metrics === 'token',
     find: (token) => watch.list?.ofToken(token),
     findSigner: (id) => watch.list?.signerOf(id, accepted),
@@ -41,7 +43,7 @@ export function s3Clients(
       ...owned.map(([id, { secret }]) => [id, secret] as const),
     ]),
     owners: new Map(owned.map(([id, { principal }]) => [id, principal])),
-    allowsAnonymous: allowsAnonymousS3(config, secrets),
+    unsigned: unsignedOf({ config, secrets }, list),
     ...(region !== '' && { region }),
     ...(isLoopback(host) && {
       names: [...ownNames(config), ...(domain ? [domain.toLowerCase()] : [])],

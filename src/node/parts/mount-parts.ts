@@ -3,7 +3,7 @@
  * the endpoints of the peers are compared.
  */
 import { sharedSettings } from '../../admin/config/load.ts';
-import { allowsAnonymousS3, isWildcard } from '../../admin/config/trust.ts';
+import { isWildcard, unsignedOf } from '../../admin/config/trust.ts';
 import type { MountFacts, PeerFacts } from '../../peers/peer-calls.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { agreedStores } from '../../admin/mounts/agreed-stores.ts';
@@ -103,6 +103,6 @@ function clientEndpoints({
   return {
     restEndpoint,
     s3Endpoint: `${scheme}://${s3.host}`,
-    s3Anonymous: allowsAnonymousS3(config, secrets),
+    s3Anonymous: unsignedOf({ config, secrets }).ownUser !== undefined,
   };
 }

@@ -4,7 +4,7 @@ import { ANYONE } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { activeJobsIn } from '../../cluster/state/records/job-record.ts';
-import { mayOpenS3, tlsOf, ownNames } from '../../admin/config/trust.ts';
+import { asksForUser, tlsOf, tokenlessOf, ownNames } from '../../admin/config/trust.ts';
 import {
   HEAD_MAX_BYTES,
   startClientServer,
@@ -44,12 +44,9 @@ export interface ClientThreads {
 /** @throws address_in_use */
 export async function openClientThreads(context: Context): Promise<ClientThreads> {
   const { settings, local, closer, logger, metrics } = context.wiring;
-  const { config, secrets } = settings;
+  const { config } = settings;
   const { host } = config.s3;
-  const port = mayOpenS3(config, secrets) ? config.s3.port : undefined;
-  if (port === undefined && config.s3.enabled) {
-    logger.warn('the S3 endpoint stays closed: its host is not loopback, and no key pair is set');
-  }
+  const port = config.s3.enabled ? config.s3.port : undefined;
   const { reads } = context;
   const service = createService(context);
   const { descriptors, storeThreads, rest, hot, peerLimits } = context.host;
@@ -72,6 +69,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     ),
     notHttp: fixedResponse(new S3Error('BadRequest')),
     tls: tlsOf(config),
+    asksForUser: asksForUser(settings),
     bounds: descriptors.clientGate,
     hot: hot.s3,
     peers: {
@@ -190,6 +188,7 @@ function threadData({
     who: s3Clients(settings, access.list),
     doors: {
       clusterId: cluster.membership.clusterId,
+      tokenless: tokenlessOf(settings),
       hosts: ownNames(settings.config),
       queryMaxBytes: settings.config.http.queryMaxBytes,
       bodyMaxBytes: settings.config.http.bodyMaxBytes,

@@ -182,7 +182,8 @@ const files: ThreadFiles = new ThreadFiles({
 });
 const places = new FilePlaces({
   principalOf: (token) => {
-    const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`);
+    // The local socket serves only the peer's own user and root.
+    const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`, true);
     const { localSocket } = data;
     return principal && localSocket && mayGetDescriptors(localSocket, principal)
       ? principal
@@ -293,7 +294,11 @@ function isFilePath(path: string): boolean {
 
 /** Through a door of its own, which only the thread itself reaches. No other peer is asked. */
 async function warmUp(paths: readonly string[]): Promise<void> {
-  const anyone = new Authenticator({ accessKeys: new Map(), allowsAnonymous: true, wallMs: nowMs });
+  const anyone = new Authenticator({
+    accessKeys: new Map(),
+    unsigned: { others: 'read' },
+    wallMs: nowMs,
+  });
   const door = new ObjectDoor({ buckets: () => buckets, authenticator: anyone, logger });
   const planOf = (head: RequestHead): ReadPlan | undefined => {
     const request = door.match(head);

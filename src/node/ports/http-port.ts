@@ -8,9 +8,10 @@ import type { Socket } from 'node:net';
 import { DescriptorGate, type GateBounds } from '../../base/limits/descriptors.ts';
 import { SILENT_MAX_MS, SilentClients, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';
+import { markOwnUser } from '../../base/net/io/socket-owner.ts';
 import type { TlsPort } from '../../base/tls-files.ts';
 import type { HttpConfig } from '../../admin/config/schema/schema.ts';
-import { tlsOf } from '../../admin/config/trust.ts';
+import { asksForUser, tlsOf } from '../../admin/config/trust.ts';
 import { ConsoleFiles, isForConsole } from '../../http/console.ts';
 import type { PortRole } from '../../http/rest/context.ts';
 import {
@@ -51,6 +52,8 @@ export interface HttpPortOptions {
   readonly logger: Logger;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
+  /** Whether the kernel is asked for the user of each connection. Otherwise none is the peer's own. */
+  readonly asksForUser?: boolean;
   /** Called for each refused connection. */
   readonly onRefused: () => void;
 }
@@ -125,6 +128,7 @@ export class HttpPort {
     forms.turnAway = turnAway;
     forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
     server.on('connection', (socket) => {
+      if (options.asksForUser) markOwnUser(socket);
       silent.enter(socket);
       const verdict = gate.enter(socket);
       if (verdict !== 'use') {
@@ -206,13 +210,15 @@ export class HttpPort {
 /** Opens a port of this peer as the configuration says. The caller lets it listen. */
 export function httpPortOf(
   role: PortRole,
-  { settings: { config }, descriptors, closer, logger, metrics }: PortContext,
+  { settings, descriptors, closer, logger, metrics }: PortContext,
 ): HttpPort {
+  const { config } = settings;
   return new HttpPort({
     role,
     http: config.http,
     bounds: descriptors.clientGate,
     tls: tlsOf(config),
+    asksForUser: asksForUser(settings),
     grace: closer.newGrace(),
     logger,
     onRefused: () => {

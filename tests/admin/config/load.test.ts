@@ -117,6 +117,7 @@ function sample(key: string): string | undefined {
     'cache.sendfile': 'off',
     'cache.localSocket': 'off',
     'http.queryMaxBytes': '4KiB',
+    'access.anonymousRole': 'read',
     'access.metrics': 'token',
     's3.host': '127.0.0.3',
     'hf.repositories': 's3://models',
@@ -255,11 +256,15 @@ test('config: a flag that is given twice, or without its value, is refused', asy
   t.regex(await refused(t, { flags: { insecure: 'maybe' } }), /cluster\.insecure.*true or false/);
 });
 
-test('config: other than loopback needs a secret or an explicit insecure', async (t) => {
+test('config: other than loopback needs a secret and a rule for clients, or an explicit insecure', async (t) => {
   for (const host of ['10.0.0.1', 'example.org', '::2', '128.0.0.1', '127.evil.org']) {
     t.regex(await refused(t, { flags: { host } }), /not loopback.*cluster\.secretFile/);
     await t.notThrowsAsync(load(t, { flags: { host, insecure: true } }));
-    await t.notThrowsAsync(load(t, { flags: { host }, env: { RINGLOAD_CLUSTER_SECRET: SECRET } }));
+    const env = { RINGLOAD_CLUSTER_SECRET: SECRET };
+    const flags = { host, accessAnonymousRole: 'read' };
+    t.regex(await refused(t, { flags: { host }, env }), /ringload access token.*anonymousRole/);
+    t.regex(await refused(t, { flags }), /openssl rand/);
+    await t.notThrowsAsync(load(t, { flags, env }));
   }
   for (const host of ['127.0.0.1', '127.1.2.3', '::1', 'localhost']) {
     await t.notThrowsAsync(load(t, { flags: { host } }));
@@ -444,8 +449,6 @@ test('config: a port may repeat if it is 0, stays closed or is on another addres
     { flags: { restPort: '28080' } },
     { flags, env: { RINGLOAD_S3_ENABLED: 'false' } },
     { flags, env: { RINGLOAD_S3_HOST: '127.0.0.2' } },
-    // Without key pairs the S3 endpoint stays closed on this address.
-    { flags: { ...flags, host: '10.0.0.1' }, env: { RINGLOAD_CLUSTER_SECRET: SECRET } },
   ]) {
     await t.notThrowsAsync(load(t, given), JSON.stringify(given));
   }

@@ -46,7 +46,7 @@ sharedByTests(
     await writeAccess(ops, viewer, trainer);
     stage = await Stage.open({
       token: 'ops',
-      env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
+      env: { RINGLOAD_ACCESS_FILE: file },
       mountsAt: () => [`file://${lists}`],
     });
   },

@@ -85,7 +85,9 @@ sharedByTests(
     ];
     const keys = { ID: weed.accessKeyId, SECRET: weed.secretAccessKey };
     const env = { ...keys, ...writable.env, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
-    cluster = own(await Cluster.start({ peers: 2, mounts, env }));
+    // For the mounts of other users.
+    const args = ['--access-anonymous-role', 'read'];
+    cluster = own(await Cluster.start({ peers: 2, mounts, env, args }));
   },
   async () => {
     writers = undefined;

@@ -43,7 +43,6 @@ sharedByTests(
       mounts: [`file://${lists}`],
       zones: ['a', 'a', 'b'],
       env: {
-        RINGLOAD_S3_ANONYMOUS: 'auto',
         // Tasks that leave a slow owner make further copies and requests.
         RINGLOAD_LOAD_SLOW_AFTER_MS: '10m',
       },

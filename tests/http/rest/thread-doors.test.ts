@@ -12,7 +12,13 @@ const RECORD = {
 
 function advised() {
   const state: { nowMs: number; index: string | undefined } = { nowMs: 0, index: 'first' };
-  const settings = { hosts: [], queryMaxBytes: 1000, bodyMaxBytes: 1000, pageSizeBytes: 1 };
+  const settings = {
+    tokenless: { others: 'admin' } as const,
+    hosts: [],
+    queryMaxBytes: 1000,
+    bodyMaxBytes: 1000,
+    pageSizeBytes: 1,
+  };
   const doors = new ThreadDoors(settings, {
     nowMs: () => state.nowMs,
     versionOf: () => state.index,

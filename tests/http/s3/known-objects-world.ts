@@ -333,7 +333,7 @@ function nobodyElse(): Others {
   };
 }
 
-const WHO = { accessKeys: new Map([[KEY_ID, SECRET]]), allowsAnonymous: true };
+const WHO = { accessKeys: new Map([[KEY_ID, SECRET]]), unsigned: { others: 'read' } } as const;
 
 /** Bytes that are those of no other version, wherever one looks. */
 export function versionBytes(name: string, number: number, lengthBytes: number): Buffer {

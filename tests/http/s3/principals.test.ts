@@ -66,7 +66,7 @@ test('principals: the role read does not write', async (t) => {
 test('principals: a key pair that was withdrawn or changed is refused', async (t) => {
   await using world = await openFor(ANYONE);
   t.is((await send(world, 'GET', '/b/a')).status, 200);
-  const clients = { allowsAnonymous: false };
+  const clients = { unsigned: {} };
   world.replaceClients({ ...clients, accessKeys: new Map([[KEY_ID, `${SECRET}-new`]]) });
   t.is((await send(world, 'GET', '/b/a')).code, 'SignatureDoesNotMatch');
   world.replaceClients({ ...clients, accessKeys: new Map([['OTHER', SECRET]]) });

@@ -133,7 +133,7 @@ export class S3World implements AsyncDisposable {
     const clients = {
       accessKeys: new Map(hasKeys ? [[KEY_ID, SECRET]] : []),
       owners: new Map(owner && [[KEY_ID, owner]]),
-      allowsAnonymous: anonymous,
+      unsigned: anonymous ? ({ others: hasKeys ? 'read' : 'admin' } as const) : {},
       ...(region !== undefined && { region }),
     };
     this.#authenticator = new Authenticator({ ...clients, wallMs: () => Date.now() });

@@ -65,7 +65,7 @@ test('without keys: where unsigned requests are refused, a signature does not he
 test('without keys: a page of another site changes nothing, and none reads by a name of its own', async (t) => {
   await using world = await S3World.open({ hasKeys: false, writable: true });
   world.put('a');
-  world.replaceClients({ accessKeys: new Map(), allowsAnonymous: true, names: ['peer-1'] });
+  world.replaceClients({ accessKeys: new Map(), unsigned: { others: 'admin' }, names: ['peer-1'] });
   const wish = '<Delete><Object><Key>a</Key></Object></Delete>';
   for (const headers of [{ origin: 'https://other.test' }, { 'sec-fetch-site': 'cross-site' }]) {
     for (const target of ['/b?delete', '/b/new?uploads', '/b?delete&X-Amz-Signature=any']) {

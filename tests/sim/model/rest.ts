@@ -32,6 +32,7 @@ export function exchange(
   Object.assign(socket, {
     remoteAddress: '127.0.0.1',
     localAddress: '127.0.0.1',
+    isOwnUser: true,
     setTimeout: () => socket,
   });
   const isObject = body instanceof Uint8Array;

@@ -25,6 +25,7 @@ export const SEGMENT_SERVER_STAND_INS = {
 
 export const EVERYBODY: Callers = {
   wantsTokens: false,
+  tokenless: { ownUser: 'admin', others: 'admin' },
   guardsMetrics: false,
   find: () => undefined,
   findSigner: () => undefined,

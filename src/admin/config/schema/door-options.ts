@@ -67,10 +67,16 @@ export const http = z.strictObject({
 export const access = z.strictObject({
   file: text({
     description:
-      'The access file, which lists the principals (users and teams) of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Other users must have no access to it (mode 0600). With it, REST and S3 serve only principals. It is read again when it changes. docs/operate/security.md describes it.',
+      'The access file, which lists the principals (users and teams) of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Other users must have no access to it (mode 0600). With it, everybody needs a token or a key pair, root too. It is read again when it changes. docs/operate/security.md describes it.',
     default: '',
-    defaultText: 'none: REST serves everybody',
+    defaultText: 'none: the peer serves only its own user and root, on its own host',
     placeholder: 'path',
+  }),
+  anonymousRole: choice({
+    description:
+      'The role of callers without a token, on all paths, with or without an access file. Everybody who reaches a port of the peer gets it. none: they are refused.',
+    values: ['none', 'read', 'load', 'admin'],
+    default: 'none',
   }),
   metrics: choice({
     description:
@@ -93,7 +99,7 @@ export const s3 = z.strictObject({
   }),
   host: text({
     description:
-      'Address of the S3 endpoint. An address other than loopback needs key pairs, an access file or `cluster.insecure`. Without them, an endpoint that takes its address from `peer.host` stays closed.',
+      'Address of the S3 endpoint. An address other than loopback needs key pairs, an access file, `access.anonymousRole` or `cluster.insecure`.',
     default: '',
     defaultText: 'the value of peer.host',
     placeholder: 'host',
@@ -124,7 +130,7 @@ export const s3 = z.strictObject({
   }),
   anonymous: choice({
     description:
-      'Whether requests without a signature are accepted: auto (only when there are no key pairs and no access file, and the endpoint is on loopback or `cluster.insecure` is set), allow, refuse.',
+      'What requests without a signature may do: auto (what callers without a token may do, as long as the peer has no key pairs), allow (besides that, everybody may read every path), refuse (nothing).',
     values: ['auto', 'allow', 'refuse'],
     default: 'auto',
   }),

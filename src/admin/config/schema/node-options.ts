@@ -49,7 +49,7 @@ export const peer = z.strictObject({
   }),
   host: text({
     description:
-      'Address to listen on. An address other than loopback needs a cluster secret or `cluster.insecure`.',
+      'Address to listen on. An address other than loopback needs a cluster secret, and `access.file` or `access.anonymousRole`. `cluster.insecure` waives both.',
     flag: 'host',
     default: '127.0.0.1',
     placeholder: 'host',
@@ -223,12 +223,12 @@ export const cluster = z.strictObject({
   }),
   secretOptional: toggle({
     description:
-      'Also accept peers without a secret, while the cluster changes from no secret to a secret or back. Anyone who can reach the port then has full control.',
+      'Also accept peers without a secret, while the cluster changes from no secret to a secret or back. With `cluster.insecure`, anyone who can reach the port then has full control.',
     default: false,
   }),
   insecure: toggle({
     description:
-      'Allow listening on addresses other than loopback without a secret. Anyone who can reach the port then has full control.',
+      'Serve everybody, on any address. Without a secret, any peer may then join, and without an access file, anyone who can reach the port has full control.',
     flag: 'insecure',
     default: false,
   }),

@@ -43,11 +43,11 @@ export function checkRelations(config: RingloadConfig): Violation[] {
  * Two endpoints cannot listen on one port of one address.
  * @param isS3Open whether the S3 endpoint opens, which also depends on the secrets
  */
-export function checkPorts({ peer, s3, worker }: RingloadConfig, isS3Open: boolean): Violation[] {
+export function checkPorts({ peer, s3, worker }: RingloadConfig): Violation[] {
   const endpoints = [
     { key: 'peer.restPort', host: peer.host, port: peer.restPort },
     { key: 'peer.dataPort', host: peer.host, port: peer.dataPort },
-    ...(isS3Open ? [{ key: 's3.port', host: s3.host, port: s3.port }] : []),
+    ...(s3.enabled ? [{ key: 's3.port', host: s3.host, port: s3.port }] : []),
     ...(worker.enabled ? [{ key: 'worker.port', host: peer.host, port: worker.port }] : []),
   ].filter(({ port }) => port !== 0);
   return endpoints.flatMap(({ key, host, port }) => {

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { WebSocketServer } from 'ws';
 import type { ClusterId } from '../../../base/ids.ts';
+import { isOfOwnUser } from '../../../base/net/own-user.ts';
 import {
   ChallengeBook,
   acceptorProof,
@@ -102,6 +103,11 @@ export class WsAcceptor {
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
     if (request.url?.split('?', 1)[0] !== PEER_PATH) return false;
     socket.on('error', ignore);
+    if (this.#options.markOwnUser && isOfOwnUser(request.socket) === undefined) {
+      // The caller had given up before its connection was accepted.
+      socket.destroy();
+      return true;
+    }
     const judgement = this.#judge(request);
     switch (judgement.kind) {
       case 'welcome':
@@ -121,6 +127,9 @@ export class WsAcceptor {
   #judge(request: IncomingMessage): Judgement {
     const { admission } = this.#options;
     if (request.headers.origin !== undefined) return { kind: 'refuse', reason: 'browser_origin' };
+    if (this.#options.markOwnUser && !isOfOwnUser(request.socket)) {
+      return { kind: 'refuse', reason: 'other_user' };
+    }
     if (!offeredProtocols(request).includes(SUBPROTOCOL)) {
       return { kind: 'refuse', reason: 'protocol_version' };
     }

@@ -5,11 +5,13 @@
  */
 import { randomBytes, type KeyObject } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { WebSocket } from 'ws';
 import type { Clock } from '../../../base/clock.ts';
 import type { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { isOfOwnUser, isWithinHost } from '../../../base/net/own-user.ts';
 import type { TlsPort } from '../../../base/tls-files.ts';
 import { peerOptions } from '../../../base/tls/certificates.ts';
 import type { PeerCounters } from '../counters.ts';
@@ -36,6 +38,11 @@ export interface WsDiallerOptions {
   readonly secrets: readonly KeyObject[];
   /** Peers that know no secret are accepted, too. */
   readonly isSecretOptional: boolean;
+  /**
+   * Present: only peers of this user or of root may call, and no peer of another user of this host is called.
+   * The port marks the connections that it accepts.
+   */
+  readonly markOwnUser?: ((socket: Socket) => void) | undefined;
   readonly clock: Clock;
   readonly limits: PeerLimits;
   readonly counters: PeerCounters;
@@ -127,6 +134,7 @@ class DialAttempt implements Dial {
     socket.on('upgrade', (response) => {
       welcomed = readWelcome(response.headers);
       if (!welcomed) this.#refuse('not_a_peer');
+      else this.#checkUser(response.socket);
     });
     socket.on('unexpected-response', (_request, response) => {
       this.#onResponse(response, transcript);
@@ -159,6 +167,17 @@ class DialAttempt implements Dial {
       });
       return undefined;
     }
+  }
+
+  /** Any user can listen at a free port, and the cluster that a peer joins tells it which stores to open. */
+  #checkUser(socket: Socket): void {
+    const { markOwnUser } = this.#options;
+    // A socket without an address has been reset, and may still hold what was sent before.
+    if (!markOwnUser || (socket.remoteAddress !== undefined && !isWithinHost(socket))) return;
+    markOwnUser(socket);
+    const isOwnUser = isOfOwnUser(socket);
+    if (isOwnUser === undefined) this.#unreachable('it has closed the connection');
+    else if (!isOwnUser) this.#refuse('other_user');
   }
 
   #connect({ hostname, port }: URL): TLSSocket {

@@ -37,7 +37,7 @@ export class SignedGrants {
   }
 
   /**
-   * Makes grants for a caller. They have no signature where nobody needs a token.
+   * Makes grants for a caller. Those of a caller without a token have no signature.
    * @param credential the token or the grant by which the caller was admitted
    */
   issuerFor(credential: string): (scope: string) => SignedGrant {
@@ -82,6 +82,11 @@ export class SignedGrants {
       `the grant has expired at ${new Date(expiresMs).toISOString()}`,
     );
   }
+}
+
+/** Whether it is the grant of a caller that had no token. It gives nothing. */
+export function isUnsignedGrant(text = ''): boolean {
+  return GRANT.exec(text)?.[1] === NO_SIGNER;
 }
 
 function signatureOf(key: string, expiresS: string, scope: string): string {

@@ -1,26 +1,24 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Middleware } from 'koa';
-import {
-  ANYONE,
-  includesRole,
-  NOBODY,
-  type Principal,
-  type Role,
-} from '../../../read/rights/principal.ts';
+import { includesRole, NOBODY, type Principal, type Role } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
 import { type GrantSigner, tokenOf } from '../../../auth/access-list.ts';
+import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
+import { isOfOwnUser } from '../../../base/net/own-user.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpState, HttpDeps } from '../context.ts';
 import type { Route } from '../route.ts';
 import { CallerJobs } from './caller-jobs.ts';
+import { isUnsignedGrant } from './grants.ts';
 import type { HttpServices } from '../services.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
-  /** False: nobody needs a token, and everybody may do everything. */
+  /** False: there is no access file, and a token counts for nothing. */
   readonly wantsTokens: boolean;
+  readonly tokenless: Tokenless;
   /** Whether `/metrics` wants a token too. */
   readonly guardsMetrics: boolean;
   /** The principal whose token it is. */
@@ -56,12 +54,14 @@ export function admission(services: HttpServices, { requestLimits, clock }: Http
   };
 }
 
-/** Admits the owner of the request's token. It refuses nothing: some routes are open to everybody. */
+/** Admits the owner of the request's token, or a caller that needs none. It refuses nothing: some routes are open to everybody. */
 export function findCaller(callers: Callers, admit: Admit): Middleware<HttpState> {
   return async (ctx, next) => {
     const find = (): Principal | undefined => {
-      if (!callers.wantsTokens) return ANYONE;
-      const token = tokenOf(ctx.get('Authorization'));
+      const header = callers.wantsTokens ? ctx.get('Authorization') : '';
+      const token = tokenOf(header);
+      if (header === '' || isUnsignedGrant(token))
+        return tokenlessPrincipal(callers.tokenless, isOfOwnUser(ctx.req.socket));
       return token === undefined ? undefined : callers.find(token);
     };
     const caller = find();
@@ -72,11 +72,17 @@ export function findCaller(callers: Callers, admit: Admit): Middleware<HttpState
   };
 }
 
-/** @throws as {@link requireRole} */
+/** @throws as {@link requireCaller} */
 export function guard(ctx: HttpContext, route: Route, callers: Callers): void {
   const role = asksForProgress(ctx.state.query) ? (route.progressRole ?? route.role) : route.role;
   if (role === 'open' || (role === 'metrics' && !callers.guardsMetrics)) return;
-  requireRole(ctx, role === 'metrics' ? 'read' : role);
+  requireCaller(ctx, callers, role === 'metrics' ? 'read' : role);
+}
+
+/** @throws as {@link requireRole}, and forbidden where no token could help */
+export function requireCaller(ctx: HttpContext, { wantsTokens }: Callers, role: Role): void {
+  if (!ctx.state.caller && !wantsTokens) throw new RingloadError('forbidden', ONLY_OWN_USER);
+  requireRole(ctx, role);
 }
 
 /** @throws unauthenticated (401) with WWW-Authenticate; forbidden (403) */

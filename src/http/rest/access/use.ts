@@ -1,5 +1,5 @@
 /** One request's use of the services: who sent it, what right it needs, and what is noted of its changes. */
-import type { Socket } from 'node:net';
+import { type Ends, isWithinHost } from '../../../base/net/own-user.ts';
 import type { LinkRights } from '../../../read/rights/link-rights.ts';
 import {
   requireLoad,
@@ -28,7 +28,7 @@ export function requireAdmin({ caller }: Pick<Use, 'caller'>, what: string): voi
   throw new RingloadError('forbidden', message);
 }
 
-/** The name under which pins and frees of the caller are recorded. Undefined while nobody needs a token. */
+/** The name under which pins and frees of the caller are recorded. Undefined for an admin without a token. */
 export function ownerOf({ caller }: Use): string | undefined {
   return caller === ANYONE ? undefined : caller.name;
 }
@@ -51,7 +51,7 @@ export interface Right<OfPath = 'named' | 'partly'> {
    * - `none`: the operation concerns no path.
    */
   readonly paths: 'all' | 'own' | 'none' | OfPath;
-  /** A peer without an access file takes the request only from its own host. */
+  /** Without a token, a peer takes the request only from its own host. */
   readonly isLocalIfOpen?: true;
 }
 
@@ -72,25 +72,12 @@ export function requirePart(caller: Principal, path: string): void {
   if (partsOf(caller, path).length === 0) requireUse(caller, path);
 }
 
-type Ends = Pick<Socket, 'remoteAddress' | 'localAddress'>;
-
-/** Both ends count: a sidecar such as Istio's forwards the requests of other hosts from loopback to the pod's address. */
-export function isOverLoopback({ remoteAddress = '', localAddress = '' }: Ends): boolean {
-  return [remoteAddress, localAddress].every((each) => /^(?:::1$|(?:::ffff:)?127\.)/.test(each));
-}
-
 /**
- * For a route of the role admin that open REST does not offer to the network.
- * @throws forbidden if the peer has no access file, and the request comes from another host
+ * For a route of the role admin that needs a token if the request comes over the network.
+ * @throws forbidden if the caller has no token, and is on another host
  */
-export function requireAdminOrHost(
-  caller: Principal | undefined,
-  { remoteAddress = '', localAddress = '' }: Ends,
-): void {
-  const isHost =
-    (remoteAddress !== '' && remoteAddress === localAddress) ||
-    isOverLoopback({ remoteAddress, localAddress });
-  if (caller !== ANYONE || isHost) return;
-  const message = `this peer has no access file, so it takes this request only from its own host, not from ${remoteAddress}: run the command there, or set up a token with the role admin`;
+export function requireAdminOrHost(caller: Principal | undefined, ends: Ends): void {
+  if (caller !== ANYONE || isWithinHost(ends)) return;
+  const message = `without a token, this peer takes this request only from its own host, not from ${ends.remoteAddress ?? ''}: run the command there, or set up a token with the role admin`;
   throw new RingloadError('forbidden', message);
 }

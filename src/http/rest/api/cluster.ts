@@ -133,7 +133,7 @@ export const CLUSTER_ROUTES = [
     right: { role: 'admin', paths: 'none', isLocalIfOpen: true },
     change: 'unkeyed',
     summary:
-      'Make a cluster of the survivors after the quorum is lost. Acknowledged changes may be lost. Without an access file, only from the host of the peer',
+      'Make a cluster of the survivors after the quorum is lost. Acknowledged changes may be lost. Without a token, only from the host of the peer',
     body: fields('RecoveryRequest', {
       lost: z
         .array(memberId, 'must be a list of ids')

@@ -76,7 +76,7 @@ export const SETUP_ROUTES = [
     right: { role: 'admin', paths: 'all', isLocalIfOpen: true },
     change: 'keyed',
     summary:
-      'Check a setup, then add and change its stores, rules and schedules. A peer without an access file takes it only from its own host',
+      'Check a setup, then add and change its stores, rules and schedules. Without a token, a peer takes it only from its own host',
     input: {
       dryRun: boolean(false).describe('true changes nothing'),
       prune: boolean(false).describe('true also removes what the setup does not have'),

@@ -4,7 +4,8 @@
  * that is not valid, or has no valid token, goes to the routes.
  */
 import { hashOf, tokenOf } from '../../../auth/access-list.ts';
-import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
+import { type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
+import { mayUse, type Principal } from '../../../read/rights/principal.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -32,6 +33,7 @@ import { RESOLVE } from '../../hub/file-url.ts';
 
 /** Plain values. */
 export interface DoorSettings {
+  readonly tokenless: Tokenless;
   /** Names of this peer. */
   readonly hosts: readonly string[];
   /** Absent: the requests for any cluster are served. */
@@ -75,7 +77,7 @@ const BATCH_ROUTE = '/v1/files/batch';
 const BATCH_BODY_MAX_BYTES = 1024 * 1024;
 
 export class ThreadDoors {
-  /** By the hash of their tokens. Undefined: nobody needs a token. */
+  /** By the hash of their tokens. Undefined: there is no access file. */
   principals: ReadonlyMap<string, Principal> | undefined = new Map();
   readonly #settings: DoorSettings;
   readonly #nowMs: () => number;
@@ -98,7 +100,7 @@ export class ThreadDoors {
     const { queryMaxBytes } = this.#settings;
     const isHead = head.method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = this.principalOf(headers.find('authorization') ?? '');
+    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const isWorker = client.port === 'worker';
@@ -139,7 +141,7 @@ export class ThreadDoors {
     const target = parseTarget(head.target, this.#settings.queryMaxBytes);
     const listing = listingOf(target);
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = listing && this.principalOf(headers.find('authorization') ?? '');
+    const principal = listing && this.principalOf(headers.get('authorization'), client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const requestId = requestIdOf(headers.get('x-request-id'));
@@ -172,7 +174,7 @@ export class ThreadDoors {
     const sinceMs = this.#nowMs();
     const { path: route, query } = parseTarget(target, this.#settings.queryMaxBytes);
     const headers = HeaderMap.ofFlat(fields);
-    const principal = this.principalOf(headers.find('authorization') ?? '');
+    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const id = requestIdOf(headers.get('x-request-id'));
@@ -198,7 +200,7 @@ export class ThreadDoors {
     if (method !== 'POST' || target !== BATCH_ROUTE || client.port === 'worker') return undefined;
     const sinceMs = this.#nowMs();
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = this.principalOf(headers.find('authorization') ?? '');
+    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
     const bodyBytes = Number(headers.find('content-length'));
     const isPlain =
       bodyBytes <= Math.min(BATCH_BODY_MAX_BYTES, this.#settings.bodyMaxBytes) &&
@@ -241,8 +243,9 @@ export class ThreadDoors {
     return counted;
   }
 
-  principalOf(authorization: string): Principal | undefined {
-    if (!this.principals) return ANYONE;
+  principalOf(authorization: string, isOwnUser?: boolean): Principal | undefined {
+    if (!this.principals || authorization === '')
+      return tokenlessPrincipal(this.#settings.tokenless, isOwnUser);
     const token = tokenOf(authorization);
     return token === undefined ? undefined : this.principals.get(hashOf(token));
   }

@@ -4,7 +4,7 @@ import { fromWireError } from '../../../base/errors.ts';
 import { checksumField } from '../../../write/objects/store-fields.ts';
 import type { Part, Writes } from '../../../write/objects/writes.ts';
 import type { Bucket } from '../../../contract/buckets.ts';
-import { principalOf, type Call } from '../authenticator.ts';
+import type { Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { bodyOf, DOCUMENT_MAX_BYTES } from './request-body.ts';
@@ -52,7 +52,7 @@ export async function deleteObjects(
       errors.set(key, toWriteError(thrown));
     }
   }
-  const principal = principalOf(call.caller);
+  const { principal } = call.caller;
   const deleted = await writes.deleteAll([...paths.values()], { principal });
   for (const [at, key] of [...paths.keys()].entries()) {
     const error = deleted.errors[at];

@@ -26,12 +26,6 @@ export function writtenPath(bucket: Bucket, key: string): string {
   throw new S3Error('AccessDenied', `The key is outside the stores of ${bucket.name}.`);
 }
 
-/** @throws S3Error */
-export function refuseAnonymous({ caller }: Call): void {
-  if (caller.kind !== 'anonymous' || caller.mayWrite) return;
-  throw new S3Error('AccessDenied', 'Writes must be signed with a key pair of the cluster.');
-}
-
 export function orderFields({ isOrdered }: Ordered): Field[] {
   return isOrdered ? [] : [[UNORDERED_HEADER, 'true']];
 }

@@ -3,7 +3,7 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 import { directoryOf } from '../../../write/objects/object-writes.ts';
 import { isMarkerOnTheWay, readOnly, requireWriter } from '../../../write/objects/write-rights.ts';
 import { pathOf, type Bucket } from '../../../contract/buckets.ts';
-import { principalOf, type Call } from '../authenticator.ts';
+import type { Call } from '../authenticator.ts';
 import type { LongResponse, S3Response } from '../message.ts';
 import { partNumberFrom, refuseSubResources, refuseVersionId } from '../parameters.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
@@ -12,7 +12,7 @@ import { copyObject, COPY_SOURCE } from './copy-source.ts';
 import { abortUpload, completeUpload, createUpload, listParts } from './part-uploads.ts';
 import { bodyOf } from './request-body.ts';
 import { deleteObject, deleteObjects, putObject } from './single-writes.ts';
-import { refuseAnonymous, writtenPath, type WriteCall, type WriteParts } from './write-call.ts';
+import { writtenPath, type WriteCall, type WriteParts } from './write-call.ts';
 import { headersOf } from './write-fields.ts';
 
 /** The MD5 of no bytes. */
@@ -29,12 +29,11 @@ export async function respondToWrite(
 ): Promise<S3Response | LongResponse> {
   try {
     if (call.target.key === '') return await writeBucket({ writes, stores }, call, bucket);
-    const principal = principalOf(call.caller);
+    const { principal } = call.caller;
     if (isEmptyPut(call) && isMarkerOnTheWay(stores, pathOf(bucket, call.target.key), principal))
       return await skipMarker(writes, call);
     const path = writtenPath(bucket, call.target.key);
     writes.check(directoryOf(path) ?? path, principal);
-    refuseAnonymous(call);
     return await writeObject({
       writes,
       stores,
@@ -50,7 +49,6 @@ export async function respondToWrite(
 
 /** Responds as a store would, and writes nothing. */
 async function skipMarker(writes: WriteParts['writes'], call: Call): Promise<S3Response> {
-  refuseAnonymous(call);
   refuseSubResources(call.target, true);
   refuseVersionId(call.target);
   await writes.collect(bodyOf(call), 0);
@@ -99,8 +97,7 @@ async function writeBucket(parts: WriteParts, call: Call, bucket: Bucket): Promi
   const inBucket = stores.mounts.filter((mount) => roots.some((root) => isAtOrBelow(root, mount)));
   if (!inBucket.some((mount) => stores.storeOf(mount).writer))
     throw readOnly(stores, roots[0] ?? '');
-  refuseAnonymous(call);
-  requireWriter(principalOf(call.caller));
+  requireWriter(call.caller.principal);
   if (method === 'POST' && queryValue(target, 'delete') !== undefined) {
     return deleteObjects(writes, call, bucket);
   }

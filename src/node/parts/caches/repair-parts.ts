@@ -226,7 +226,7 @@ export function openRepairParts(context: Context): RepairParts {
       .usage()
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
-    isRestOpen: isRestOpen(settings.config, settings.secrets),
+    isRestOpen: isRestOpen(settings),
     snapshotsAtRisk: risks.all(),
     ...paths.report(),
   });

@@ -1,5 +1,5 @@
 /** Opens the writes of clients, and their renames. */
-import { mayOpenS3, isLoopback } from '../../../admin/config/trust.ts';
+import { isLoopback } from '../../../admin/config/trust.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { WriteService } from '../../../http/rest/services.ts';
 import { Authenticator } from '../../../http/s3/authenticator.ts';
@@ -38,7 +38,7 @@ export function openWriteParts(context: Context): WritingParts {
   const { reads } = context;
   const { platform, local, access, settings } = context.wiring;
   const { stores, clock } = local;
-  const { config, secrets } = settings;
+  const { config } = settings;
   const { files } = reads;
   const { pauses, attempts } = openOnceParts(context.wiring);
   const kept = openKeptWrites(context.wiring);
@@ -68,7 +68,7 @@ export function openWriteParts(context: Context): WritingParts {
     stores,
     access,
     authenticator,
-    isS3Public: mayOpenS3(config, secrets) && !isLoopback(config.s3.host),
+    isS3Public: config.s3.enabled && !isLoopback(config.s3.host),
   });
   return { renamer, notices, attempts, kept, writes, write, authenticator };
 }

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { descriptorOf } from '../../../base/limits/descriptors.ts';
 import { takeBuffered } from '../../../base/io/buffered-bytes.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import { isOfOwnUser } from '../../../base/net/own-user.ts';
 import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { MainPortClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
 import { REPORT } from './report-call.ts';
@@ -94,7 +95,13 @@ export class ClientServer extends PortThreads<ClientThreadOptions> {
     const { name, rules } = port;
     const { remoteAddress = '', localAddress = '' } = socket;
     const tls = 'encrypted' in socket && ({ encrypted: true } as const);
-    const client = { port: name, remoteAddress, localAddress, ...tls };
+    const client = {
+      port: name,
+      remoteAddress,
+      localAddress,
+      isOwnUser: isOfOwnUser(socket),
+      ...tls,
+    };
     // Node passes no socket to another thread, and two threads cannot share a descriptor.
     const canMove = takesFiles(socket) && socket.writableLength === 0;
     const fd = canMove ? descriptorCopier()(descriptorOf(socket)) : -1;

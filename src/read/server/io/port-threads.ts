@@ -16,7 +16,7 @@ import type { FromThread, ThreadOptions, ToThread } from './threads/thread-messa
 /** What the port of the data threads and that of the serving threads have in common. */
 export interface PortOptions extends Pick<
   ThreadOptions,
-  'host' | 'bounds' | 'openFileMaxCount' | 'tls'
+  'host' | 'bounds' | 'openFileMaxCount' | 'tls' | 'asksForUser'
 > {
   /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
   readonly port: number | undefined;
@@ -164,6 +164,7 @@ export class PortThreads<Data extends ThreadOptions> {
       bounds,
       openFileMaxCount,
       tls,
+      asksForUser: options.asksForUser,
       hot,
       writeStallMs,
       place,

@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import type { Ends, UserMark } from '../../../base/net/own-user.ts';
 
 /** `taken` acknowledges a chunk. A port that closes destroys the connection. */
 type RelayMessage = Uint8Array | 'taken' | 'end';
@@ -54,11 +55,12 @@ export class RelayedSocket extends Duplex {
   }
 
   /** @param addresses those of the real socket */
-  static of(port: MessagePort, addresses: Pick<Socket, 'remoteAddress' | 'localAddress'>): Socket {
-    const { remoteAddress, localAddress } = addresses;
+  static of(port: MessagePort, addresses: Ends & UserMark): Socket {
+    const { remoteAddress, localAddress, isOwnUser } = addresses;
     return Object.assign(new RelayedSocket(port), {
       remoteAddress,
       localAddress,
+      isOwnUser,
     }) as unknown as Socket;
   }
 

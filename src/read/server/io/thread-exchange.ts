@@ -7,6 +7,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { fromWireError, type RingloadError } from '../../../base/errors.ts';
 import type { Field } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
+import type { UserMark } from '../../../base/net/own-user.ts';
 import type { PlacedSegment } from '../../../cache/segment-cache.ts';
 import { GONE, RemoteChunks } from '../../../load/fill/io/store-thread/chunk-port.ts';
 import { logCut, pairsOf, servedRange, type ThreadResponse } from '../../read-plan.ts';
@@ -20,7 +21,7 @@ import {
   type WholeResponse,
 } from './threads/thread-messages.ts';
 
-export interface ThreadRequest {
+export interface ThreadRequest extends UserMark {
   readonly method: string;
   /** As received. */
   readonly target: string;
@@ -51,7 +52,7 @@ export class ThreadExchange {
   #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
 
   constructor(message: Extract<FromThread, { kind: 'request' }>, uses: ExchangeUses) {
-    const { id, method, target, hasBody, bytes } = message;
+    const { id, method, target, isOwnUser, hasBody, bytes } = message;
     this.#id = id;
     this.#uses = uses;
     const handOver = (port: MessagePort): void => {
@@ -59,7 +60,7 @@ export class ThreadExchange {
     };
     const body = bytes ?? (hasBody ? new RemoteChunks(handOver, GONE) : undefined);
     const headers = pairsOf(message.headers);
-    this.request = { method, target, headers, gone: this.#gone, ...(body && { body }) };
+    this.request = { method, target, headers, isOwnUser, gone: this.#gone, ...(body && { body }) };
   }
 
   ended(end: PieceEnd): void {

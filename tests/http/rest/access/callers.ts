@@ -6,6 +6,7 @@ import type { Callers } from '../../../../src/http/rest/access/guard.ts';
 export function callersWith(...principals: readonly Principal[]): Callers {
   return {
     wantsTokens: true,
+    tokenless: {},
     guardsMetrics: true,
     find: (token) => principals.find(({ name }) => name === token),
     findSigner: (id) => {

@@ -38,6 +38,8 @@ export interface ThreadOptions {
   readonly writeStallMs: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
+  /** Whether the kernel is asked for the user of each connection. The data port then serves only the peer's own. */
+  readonly asksForUser?: boolean | undefined;
   readonly hasFailpoints: boolean;
   readonly place: ThreadPlace;
   /** Of another thread that listens on the port; absent: there is none. */
@@ -142,6 +144,7 @@ export type FromThread =
       readonly target: string;
       /** Names and values in turn, as received. */
       readonly headers: readonly string[];
+      readonly isOwnUser?: boolean | undefined;
       readonly hasBody: boolean;
       /** The whole body, if it is small and has come with its head. */
       readonly bytes?: Uint8Array | undefined;

@@ -17,6 +17,8 @@ import {
   SocketProgress,
   type UnreadClient,
 } from '../../../../../base/http/closing.ts';
+import { kernelNamesCallers, markOwnUser } from '../../../../../base/net/io/socket-owner.ts';
+import { isOfOwnUser } from '../../../../../base/net/own-user.ts';
 import { ConnectionForms } from '../../../../../base/tls/connection-forms.ts';
 import type { MainPortClient, PortRules } from '../../../../read-plan.ts';
 import { httpReaderOf } from '../../handover.ts';
@@ -86,6 +88,7 @@ export class ClientPorts {
 
   /** The main thread is told the port. */
   listen(): void {
+    if (this.#options.asksForUser) kernelNamesCallers();
     listenInThread(this.#portOf('', this.#options.rules).server, this.#options);
   }
 
@@ -96,7 +99,7 @@ export class ClientPorts {
         ? new Socket({ fd: via.fd, readable: true, writable: true, allowHalfOpen: true })
         : RelayedSocket.of(via, client);
     if ('fd' in via) socket.unshift(via.bytes);
-    this.#clients.set(socket, client);
+    this.#clients.set(Object.assign(socket, { isOwnUser: client.isOwnUser }), client);
     this.balance.enter(socket, 'handed');
     this.#uses.onConnection();
     const { forms, use } = this.#portOf(client.port, rules);
@@ -177,6 +180,7 @@ export class ClientPorts {
 
   /** Takes a connection at the thread's own port. */
   #enter(socket: Socket, forms: ConnectionForms): void {
+    if (this.#options.asksForUser) markOwnUser(socket);
     this.#uses.onConnection();
     this.#silent.enter(socket);
     const verdict = this.#gate.enter(socket);
@@ -201,14 +205,15 @@ export class ClientPorts {
   #readPlain(socket: Socket, rules: PortRules, lend: () => void, isUsed: boolean): void {
     const { nowMs, onRequest } = this.#uses;
     const client = this.#clientOf(socket);
+    const isOwnUser = isOfOwnUser(socket);
     const uses: ConnectionUses = {
       headersTimeoutMs: this.#options.headersTimeoutMs,
       timedOut: rules.timedOut,
       nowMs,
       keepsAlive: () => !this.#isClosing,
-      onRequest: (head, response) => {
+      onRequest: ({ method, target, headers }, response) => {
         if (this.#dismisses(socket)) connection.dismiss();
-        onRequest({ head, response, client, rules });
+        onRequest({ head: { method, target, headers, isOwnUser }, response, client, rules });
       },
       onOther: () => {
         this.#plain.delete(connection);
@@ -245,7 +250,7 @@ export class ClientPorts {
     // An error closes the connection, and whoever writes the response listens for that.
     response.on('error', () => undefined);
     if (!response.socket) closeWithSocket(response, socket);
-    const head = { method, target: url, headers: rawHeaders };
+    const head = { method, target: url, headers: rawHeaders, isOwnUser: isOfOwnUser(socket) };
     const body = hasBody(request) ? request : undefined;
     this.#uses.onRequest({ head, body, response, isAsked, client: this.#clientOf(socket), rules });
   }

@@ -94,12 +94,13 @@ export class ForwardedExchange {
     if (this.#isForwarded) return;
     this.#isForwarded = true;
     const { head, body, client } = this.#request;
-    const { method, target, headers } = head;
+    const { method, target, headers, isOwnUser } = head;
     const isWhole = mayBeWhole && body?.complete === true && body.readableLength > 0;
     // A copy, because a message would take all the memory along that the bytes are a part of.
     const bytes = isWhole ? new Uint8Array(takeBuffered(body)) : undefined;
     const hasBody = body !== undefined;
-    tell({ kind: 'request', id: this.id, method, target, headers, hasBody, bytes, client });
+    const { id } = this;
+    tell({ kind: 'request', id, method, target, headers, isOwnUser, hasBody, bytes, client });
     if (bytes) {
       body?.resume();
       this.#body = undefined;

@@ -6,6 +6,8 @@ import { createServer, type Socket } from 'node:net';
 import { DescriptorGate } from '../../../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../../../base/errors.ts';
 import { SocketProgress } from '../../../../../base/http/closing.ts';
+import { kernelNamesCallers, markOwnUser } from '../../../../../base/net/io/socket-owner.ts';
+import { isOfOwnUser } from '../../../../../base/net/own-user.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
 import { ConnectionForms } from '../../../../../base/tls/connection-forms.ts';
@@ -30,6 +32,10 @@ const READS_MS = 1000;
 const HEAD_MAX_MS = 10_000;
 /** A refused connection that sends no request is closed after this time. */
 const REFUSED_MAX_MS = 1000;
+const OTHER_USER = new RingloadError(
+  'unauthenticated',
+  "without a secret, the data endpoint is only for the peer's own user and root",
+);
 
 export function servePeers(
   options: PeerThreadOptions,
@@ -83,10 +89,14 @@ export function servePeers(
   };
 
   const serve = (socket: Socket, isRefused: boolean): void => {
-    if (isRefused) {
+    const isStranger = options.asksForUser === true && !isOfOwnUser(socket);
+    if (isRefused || isStranger) {
       socket.setTimeout(REFUSED_MAX_MS, () => socket.destroy()).on('error', () => undefined);
       socket.once('data', () => {
-        refuseConnection(socket, new RingloadError('overloaded', gate.reason));
+        refuseConnection(
+          socket,
+          isStranger ? OTHER_USER : new RingloadError('overloaded', gate.reason),
+        );
       });
       return;
     }
@@ -129,11 +139,13 @@ export function servePeers(
       socket.destroy();
       return;
     }
+    if (options.asksForUser) markOwnUser(socket);
     balance.enter(socket, 'open');
     forms.enter(socket, verdict === 'refuse');
   });
 
   own.accept((options.news ?? []) as string[]);
+  if (options.asksForUser) kernelNamesCallers();
   listenInThread(server, options);
 
   const close = (): void => {
