@@ -38,7 +38,6 @@ import { presetLayer, type PresetName, presetOf } from './schema/presets.ts';
 import { checkPorts, checkRelations } from './schema/relations.ts';
 import { type ConfigSecrets, readSecrets } from './secrets.ts';
 import { advertisedHost, checkExposure } from './trust.ts';
-import { kernelNamesCallers } from '../../base/net/io/socket-owner.ts';
 import { readYamlLayer } from './sources/yaml-source.ts';
 import { nearest } from './nearest.ts';
 import { sizesOfSmallCache } from './small-caches.ts';
@@ -51,6 +50,8 @@ export interface ConfigSources {
   readonly configPath?: string;
   /** Paths to search when no file is named. Default: the standard paths. */
   readonly searchPaths?: readonly string[];
+  /** Whether the kernel tells which user has made a connection. Default: it does. */
+  readonly namesCallers?: () => boolean;
 }
 
 /** The final value of one option and its source, as text for users. */
@@ -78,7 +79,7 @@ const DEFAULT_CACHE_BYTES = 10 * GIB;
 
 /** @throws config_invalid */
 export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedConfig> {
-  const { flags = {}, env = {} } = sources;
+  const { flags = {}, env = {}, namesCallers = () => true } = sources;
   const fromFlags = readFlagLayer(flags);
   const fromEnv = readEnvLayer(env);
   const file = await readFileLayer(sources, flags, env);
@@ -95,7 +96,8 @@ export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedCon
   const secrets = await readSecrets(parsed);
   const isSet = (key: string): boolean => layers.slice(1).some((each) => each?.has(key));
   const config = complete(parsed, isSet);
-  check(config, secrets, merged);
+  check(config, merged);
+  checkExposure({ config, secrets }, namesCallers);
   return {
     config: deepFreeze(config),
     secrets,
@@ -156,7 +158,7 @@ function complete(parsed: ParsedConfig, isSet: (key: string) => boolean): Ringlo
   };
 }
 
-function check(config: RingloadConfig, secrets: ConfigSecrets, merged: Layer): void {
+function check(config: RingloadConfig, merged: Layer): void {
   const violations = [...checkRelations(config), ...checkPorts(config)];
   if (violations.length > 0) {
     const faults = violations.map(({ key, message }) => {
@@ -165,7 +167,6 @@ function check(config: RingloadConfig, secrets: ConfigSecrets, merged: Layer): v
     });
     throw configInvalid(listFaults(faults), { key: violations[0]?.key ?? '' });
   }
-  checkExposure({ config, secrets }, kernelNamesCallers);
 }
 
 function describeOrigins(config: RingloadConfig, merged: Layer): OptionOrigin[] {

@@ -1,4 +1,5 @@
 /** `serve`, which runs a peer in this process, and `config`. Their flags come from the schema. */
+import { kernelNamesCallers } from '../../base/net/io/socket-owner.ts';
 import { storeDurationWarnings } from '../../base/text/bare-durations.ts';
 import { printWarnings } from '../text/warn.ts';
 import { loadConfig, type LoadedConfig } from '../../admin/config/load.ts';
@@ -95,7 +96,8 @@ function attributeOf(flagName: string): string {
 /** The node handles signals, logging and shutdown. Resolves when it has stopped. */
 export async function runServe(_context: CliContext, input: CommandInput): Promise<number> {
   const env = readEnv();
-  const load = (): Promise<LoadedConfig> => loadConfig({ flags: serverFlags(input), env });
+  const load = (): Promise<LoadedConfig> =>
+    loadConfig({ flags: serverFlags(input), env, namesCallers: kernelNamesCallers });
   const settings = await load().catch((thrown: unknown) => {
     // A disk that has not told its size would keep the process alive.
     setTimeout(() => exitPastCalls(toRingloadError(thrown).exitCode), OUTPUT_MS).unref();
@@ -139,5 +141,9 @@ export async function runConfigShow(context: CliContext, input: CommandInput): P
 }
 
 async function load(input: CommandInput): Promise<LoadedConfig> {
-  return loadConfig({ flags: serverFlags(input), env: readEnv() });
+  return loadConfig({
+    flags: serverFlags(input),
+    env: readEnv(),
+    namesCallers: kernelNamesCallers,
+  });
 }

@@ -9,7 +9,6 @@ import { mkdir, mkdtemp, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText, RingloadError } from '../../base/errors.ts';
-import { kernelNamesCallers } from '../../base/net/io/socket-owner.ts';
 import { formatSize } from '../../base/units.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
@@ -41,7 +40,7 @@ const EXIT_UNFIT_HOST = new RingloadError('config_invalid', '').exitCode;
 
 export async function runDemo(context: CliContext, input: CommandInput): Promise<number> {
   const firstPort = input.integer('port', { min: 1, max: 65_533 });
-  if (!kernelNamesCallers() && context.env[INSECURE] === undefined) {
+  if (process.platform !== 'linux' && context.env[INSECURE] === undefined) {
     const message = `this system does not tell which user has made a connection, so every user of this host could use the demo's peers: accept that with ${INSECURE}=true`;
     throw new RingloadError('config_invalid', message);
   }
