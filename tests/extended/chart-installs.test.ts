@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { hashOf } from '../../src/auth/access-list.ts';
 import { PREVIOUS, unpack } from '../released/releases.ts';
 import { requires } from '../support/requires.ts';
 import { sharedByTests } from '../support/shared.ts';
@@ -17,6 +18,7 @@ const GUESTS = `--set 'guests.enabled=true,guests.disks[0].path=/mnt,guests.node
 const LOAD = `--set 'loads[0].name=a,loads[0].path=s3://a'`;
 /** Keeps pods off the nodes of other tests. */
 const NOWHERE = '--set nodeSelector.pool=none,guests.nodeSelector.pool=none';
+const NAMED = '--set secrets.access=access,loadToken=access';
 const ofPods = (field: string): string =>
   `kubectl get statefulset,daemonset -o 'jsonpath={.items[*].spec.template.spec.${field}}'`;
 const ACCOUNTS = ofPods('serviceAccountName');
@@ -54,7 +56,7 @@ for (const account of ['default', 'named']) {
     async (t) => {
       await enter(t, `old-${account}`);
       const named = account === 'default' ? '' : `--set serviceAccountName=${account}`;
-      const values = `${GUESTS} ${LOAD} ${NOWHERE} ${named}`;
+      const values = `${GUESTS} ${LOAD} ${NOWHERE} ${named} ${NAMED}`;
       await sh(`helm install ringload ${folder.path}/${CHART} ${values}`);
       t.is(await sh(ACCOUNTS), `${account} ${account}`);
       const identity = `${ACCOUNTS}; ${SECRET}; kubectl get serviceaccounts -o 'jsonpath={..uid}'`;
@@ -103,9 +105,67 @@ requires(missing)(
   },
 );
 
+const ACCESS = `kubectl get secret ringload-access -o 'jsonpath={.metadata.uid} {.data}'`;
+const MOUNTED = ofPods('volumes[?(@.name=="access")].secret.secretName');
+
+requires(missing)(
+  'installs: the token is drawn once, and its access file may change',
+  async (t) => {
+    await enter(t, 'drawn');
+    const values = `${GUESTS} ${LOAD} ${NOWHERE} --set setup.rules[0].path=x`;
+    const install = `helm install ringload ${CHART} ${values}`;
+    const [advice] = /kubectl .* get secret .*/.exec(await sh(install))!;
+    const token = await sh(advice);
+    t.regex(token, /^rl_\w{43}$/);
+    const file = `kubectl get secret ringload-access -o 'jsonpath={.data.access\\.yaml}' | base64 -d`;
+    t.true((await sh(file)).endsWith(`sha256:${hashOf(token)}`));
+    t.is(await sh(MOUNTED), 'ringload-access ringload-access');
+    const users = "kubectl get job,statefulset -o 'jsonpath={..secretKeyRef.name}'";
+    t.is(await sh(users), 'ringload-access ringload-access');
+
+    await sh(`kubectl patch secret ringload-access -p '{"stringData":{"access.yaml":"[]"}}'`);
+    const before = await sh(ACCESS);
+    for (const step of [
+      `helm upgrade ringload ${CHART} ${values}`,
+      `helm upgrade ringload ${CHART} --reuse-values --set settings.access.anonymousRole=admin`,
+      'helm rollback ringload 1',
+      `helm uninstall ringload; ${install}`,
+    ]) {
+      await sh(step);
+      t.is(await sh(`${ACCESS}; ${MOUNTED}`), `${before}ringload-access ringload-access`, step);
+    }
+    await t.notThrowsAsync(sh(`${install} --namespace not-yet --create-namespace`));
+    t.not(await sh(advice.replace('drawn', 'not-yet')), token);
+  },
+);
+
+requires(missing)('installs: the upgrade of an open release waits for a choice', async (t) => {
+  await enter(t, 'open');
+  await sh(`helm install ringload ${folder.path}/${CHART} ${LOAD} ${NOWHERE}`);
+  const upgrade = `helm upgrade ringload ${CHART} --reuse-values`;
+  const versions =
+    "kubectl get statefulset,configmap,secret -o 'jsonpath={..uid} {..generation} {..data}'";
+  const message = /drawToken=true.*anonymousRole=admin/;
+  const before = await sh(versions);
+  await t.throwsAsync(sh(upgrade), { message });
+  t.is(await sh(versions), before);
+  for (const [choice, mounted] of [
+    ['settings.access.anonymousRole=admin', ''],
+    ['settings.access.anonymousRole=read', 'ringload-access'],
+    ['drawToken=true', 'ringload-access'],
+    ['secrets.access=own,loadToken=own', 'own'],
+  ] as const) {
+    await sh(`${upgrade} --set ${choice}`);
+    t.is(await sh(MOUNTED), mounted, choice);
+    // The Secret that stays does not close the release.
+    await sh('helm rollback ringload 1');
+    await t.throwsAsync(sh(upgrade), { message });
+  }
+});
+
 requires(missing)('installs: a second rendering cannot replace the secret', async (t) => {
   await enter(t, 'rendered');
-  const render = `helm template ringload ${CHART} ${GUESTS} ${LOAD} ${NOWHERE}`;
+  const render = `helm template ringload ${CHART} ${GUESTS} ${LOAD} ${NOWHERE} ${NAMED}`;
   await sh(`${render} | kubectl apply -f -`);
   const before = await sh(SECRET);
   await t.throwsAsync(sh(`${render} | kubectl apply -f -`), { message: /cluster.*immutable/ });

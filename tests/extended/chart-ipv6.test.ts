@@ -70,7 +70,11 @@ async function render(isSecure: boolean, authority: CertificateAuthority): Promi
   const values = {
     replicas: 2,
     secrets: { tls: isSecure ? 'tls' : '' },
-    settings: { tls: { required: isSecure }, ufs: { mounts: [{ path: `file://${STORE}` }] } },
+    settings: {
+      access: { anonymousRole: 'admin' },
+      tls: { required: isSecure },
+      ufs: { mounts: [{ path: `file://${STORE}` }] },
+    },
     guests: {
       enabled: true,
       disks: [{ path: '/mnt', size: '1GiB' }],

@@ -26,7 +26,12 @@ const missing = [HELM, VALIDATE].every(existsSync)
 const run = promisify(execFile);
 
 async function rendered(...flags: string[]): Promise<string> {
-  return (await run(HELM, ['template', 'ringload', 'deploy/kubernetes/ringload', ...flags])).stdout;
+  const chart = [
+    'deploy/kubernetes/ringload',
+    '--values',
+    'tests/extended/support/named-secrets.yaml',
+  ];
+  return (await run(HELM, ['template', 'ringload', ...chart, ...flags])).stdout;
 }
 
 function setupFiles(manifests: string): { readonly script: string; readonly setup: Buffer } {
@@ -52,7 +57,9 @@ requires(missing)(
     await writeFile(file, text);
     const given = ['--set-file', `setup=${file}`];
     const secure = ['--set', 'secrets.access=a,secrets.tls=t,settings.tls.required=true'];
-    await t.throwsAsync(rendered(...given, ...secure), { message: /setup needs setupToken/ });
+    await t.throwsAsync(rendered(...given, ...secure, '--set', 'setupToken='), {
+      message: /setup needs setupToken/,
+    });
     for (const flags of [given, [...given, ...secure, '--set', 'setupToken=ops']]) {
       await writeFile(join(folder.path, 'all.yaml'), await rendered(...flags));
       await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
@@ -119,7 +126,12 @@ async function renderedWith(values: string): Promise<string> {
 
 requires(missing)('chart: it refuses values that cannot work', async (t) => {
   for (const [values, message] of [
-    ['{ secrets: { access: a }, loads: [{ name: a, path: x }] }', /loads needs loadToken/],
+    ["{ loadToken: '', loads: [{ name: a, path: x }] }", /loads needs loadToken/],
+    ["secrets: { access: '' }", /set secrets\.access to a Secret/],
+    [
+      "{ secrets: { access: '' }, settings: { access: { anonymousRole: read } } }",
+      /secrets\.access/,
+    ],
     ['loads: [{ name: a, path: x }, { name: a, path: z }]', /has the name a twice/],
     ['{ replicas: 1, loads: [{ name: a, path: x, options: [--replicas=2] }] }', /2 copies/],
     ['loads: [{ name: a, path: x, options: [--snapshot, --replicas, "4"] }]', /4 copies/],
@@ -148,6 +160,8 @@ requires(missing)('chart: it refuses values that cannot work', async (t) => {
     'image: { repository: "host:5000/ringload@sha256", tag: 0f }',
     "settings: { peer: { restPort: 19999 }, cache: { sendfile: 'off' } }",
     'enabled: true',
+    "{ secrets: { access: '' }, settings: { access: { file: /etc/own/access.yaml } } }",
+    "{ loadToken: '', loads: [{ name: a, path: x }], settings: { access: { anonymousRole: load } } }",
     'settings: { preset: local, cache: , log: {} }',
     'loads: [{ name: a, path: x, options: [-q, --no-segmented, --keep, 1h, --json] }]',
     'resources: { requests: { memory: 4096Mi, cpu: 500m }, limits: { cpu: 1 } }',
@@ -172,9 +186,9 @@ requires(missing)('chart: an empty value means its default, or is named as missi
       { message: /don't meet the specifications/ },
       name,
     );
-  const others = Object.keys(defaults).filter((name) => !needed.includes(name));
+  const others = Object.keys(defaults).filter((name) => ![...needed, 'secrets'].includes(name));
   t.notRegex(await renderedWith(others.map((name) => `${name}:\n`).join('')), /<no value>|<nil>/);
-  const all = `{ settings: , secrets: , loads: [{ name: a, path: x }], setup: { rules: [] },
+  const all = `{ settings: { access: { anonymousRole: admin } }, secrets: , loads: [{ name: a, path: x }], setup: { rules: [] },
     csi: { enabled: true }, guests: { enabled: true, disks: [{ path: /mnt }] } }`;
   await t.notThrowsAsync(renderedWith(all));
 });
@@ -400,6 +414,9 @@ requires(missing)(
     await using folder = await tempFolder('chart');
     await mkdir(join(folder.path, 'cluster'));
     await writeFile(join(folder.path, 'cluster/secret'), 's'.repeat(48), { mode: 0o600 });
+    await mkdir(join(folder.path, 'access'));
+    const access = join(folder.path, 'access/access.yaml');
+    await runInside(['access', 'token', 'ops', '--role', 'admin', '--file', access]);
     const settingsOf = async (program: string, settings = {}): Promise<string> => {
       const values = JSON.stringify({ guests: GUESTS, settings });
       const text = await rendered('--set-json', values);

@@ -21,7 +21,7 @@ import { sharedByTests } from '../support/shared.ts';
 import { ContainerImage, NO_IMAGE } from './support/container-image.ts';
 import type { ImageSettings } from './support/dockerfile.ts';
 import { commandLine, Manifests, type PodSpec, probe, volumeLines } from './support/pods.ts';
-import { pageBlocks } from './support/page-commands.ts';
+import { Page, pageBlocks } from './support/page-commands.ts';
 import { TestHosts } from './support/test-hosts.ts';
 
 const run = promisify(execFile);
@@ -69,7 +69,7 @@ async function servesAndLoads(t: ExecutionContext, host: string): Promise<void> 
       deadlineMs: 60_000,
       context,
     });
-    t.regex(await container.run('node --version'), /^v24\./);
+    t.regex(await container.run('node --version'), /^v26\./);
     t.not(await container.run('id --user'), '0');
     await t.throwsAsync(container.run('touch /etc/ringload/x'), {
       message: /Read-only file system/,
@@ -99,6 +99,45 @@ async function servesAndLoads(t: ExecutionContext, host: string): Promise<void> 
   }
 }
 
+requires(missing)('image: the commands of the manual start a closed peer', async (t) => {
+  t.timeout(300_000);
+  const volume = join(folder!.path, 'volume-closed');
+  await mkdir(volume);
+  const [uid = 0, gid = 0] = image.settings.user.split(':').map(Number);
+  await chown(volume, uid, gid);
+  const refused = await image.start(volume, ['serve', '--advertise-host', 'localhost']);
+  t.not((await refused.child.exited).code, 0);
+  t.regex(refused.child.logs(), /no cluster secret and there is no access file/);
+
+  // The stand-in for Docker prints what follows the name of the image.
+  const docker = `docker() {
+    [ "$5" != --entrypoint ] || printf '%s\\0' "$6" >&3
+    while [ "$1" != ringload ] || [ "$last" = --name ]; do last=$1; shift; done
+    [ "$2" = -c ] || printf 'ringload\\0' >&3
+    shift; printf '%s\\0' "$@" '' >&3
+  }; exec 3>&1`;
+  const block = (await Page.read('docs/reference/packages.md')).take('The container image');
+  const { stdout } = await run('bash', ['-ec', `${docker}\n${block}`], { cwd: folder!.path });
+  const [secret, access, serve] = stdout.split('\0\0').map((words) => words.split('\0'));
+  const start = ([program = '', ...args]: string[] = []) => image.start(volume, args, [program]);
+  t.like(await (await start(secret)).child.exited, { code: 0 });
+  const made = await start(access);
+  await made.child.exited;
+  const [token] = /rl_[\w-]+/.exec(made.child.logs())!;
+  const container = await start(serve);
+  try {
+    const status = `RINGLOAD_TOKEN=${token} ringload cluster status`;
+    const context = (): string => container.child.logs();
+    await waitFor(() => container.run(status), { what: 'the peer', deadlineMs: 60_000, context });
+    await t.notThrowsAsync(container.run(image.settings.healthcheck!));
+    const curl = "curl --silent --output /dev/null --write-out '%{http_code}'";
+    t.is(await container.run(`${curl} http://127.0.0.1:19999/v1/jobs`), '401');
+    t.is(await container.run(`${curl} http://127.0.0.1:29998/`), '403');
+  } finally {
+    await container.child.stop();
+  }
+});
+
 const SETTINGS = { ufs: { mounts: [{ path: 's3://datasets', endpoint: 'http://store:9000' }] } };
 const VALUES = {
   settings: SETTINGS,
@@ -110,8 +149,9 @@ const VALUES = {
 async function rendered(values: object): Promise<string> {
   const file = join(folder!.path, 'values.yaml');
   await writeFile(file, JSON.stringify(values));
-  await run(HELM, ['lint', '--strict', CHART, '--values', file]);
-  return (await run(HELM, ['template', 'ringload', CHART, '--values', file])).stdout;
+  const chart = [CHART, '--values', 'tests/extended/support/named-secrets.yaml', '--values', file];
+  await run(HELM, ['lint', '--strict', ...chart]);
+  return (await run(HELM, ['template', 'ringload', ...chart])).stdout;
 }
 
 requires(missing)('chart: Kubernetes knows every field, whatever the values', async (t) => {

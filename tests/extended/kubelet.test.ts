@@ -22,6 +22,7 @@ const volumes = await Page.read('docs/guide/volume.md');
 const PAGE = {
   // The one change: all peers have to share the node `core`.
   install: chart.take('Install').replace(',onePeerPerNode=true', ''),
+  tokens: chart.take('Tokens for your pods'),
   train: chart.take('Load before the GPUs are taken'),
   guests: chart.take('Guests'),
   probe: chart.take('Guests', 'yaml'),
@@ -92,9 +93,9 @@ const readyOnGpuNode = (names: RegExp): Promise<KubeObject> =>
     ),
   );
 
-/** Asks a peer or guest as the admin, from a node. */
-async function ask(pod: KubeObject, target: string): Promise<string> {
-  const head = `GET ${target} HTTP/1.0\\r\\nAuthorization: Bearer ${await sh('cat ops.token')}\\r\\n\\r\\n`;
+/** Asks a peer or guest from a node, by default as the admin. */
+async function ask(pod: KubeObject, target: string, token?: string): Promise<string> {
+  const head = `GET ${target} HTTP/1.0\\r\\nAuthorization: Bearer ${token ?? (await sh('cat ops.token'))}\\r\\n\\r\\n`;
   const script = `exec 3<>/dev/tcp/${pod.status.podIP!}/19999; printf '${head}' >&3; sed '1,/^\\r$/d' <&3`;
   return nodes.run('core', target === '/metrics' ? `${script} | grep ^ringload_read_` : script);
 }
@@ -208,6 +209,12 @@ step('install and load, at the level restricted', async (t) => {
   t.regex(said, /^members +3: 3 up/m);
   const [load] = await pods(/^ringload-load-train/);
   t.regex(await nodes.plane.logOf(load!.metadata.name), /SUCCEEDED .*20\/20 files/);
+  await sh(PAGE.tokens);
+  const token = await sh('sed -n s/^token=//p trainer.env');
+  for (const pod of await pods(PEERS)) {
+    const knowsIt = async () => !(await ask(pod, '/version', token)).includes('unauthenticated');
+    await until('the new access file', knowsIt);
+  }
   t.deepEqual((await pods(PEERS)).map(restartsOf), [0, 0, 0]);
 });
 

@@ -94,6 +94,8 @@ requires(missing)('page: 3, 5, 3, 5 peers with the old claims, and a slow drain'
   await sh(page.take('Install').replace(/^kubectl exec .*/m, ''));
   const token = await sh('cat ops.token');
   const api = apiOf('ringload-0', token);
+  await t.throwsAsync(apiOf('ringload-0').cluster(), { message: /401/ });
+  await sh(page.take('Tokens for your pods'));
   const members = async () => (await api.cluster()).members;
   const ids = async (): Promise<string[]> => (await members()).map(({ id }) => id).sort();
   const first = await ids();
@@ -124,9 +126,12 @@ requires(missing)('page: 3, 5, 3, 5 peers with the old claims, and a slow drain'
   await sh(`RINGLOAD_TOKEN=${token} ringload --peer ${pods.addressOf('ringload-0')} \\
     mount add s3://origin endpoint=${slow.endpoint} credentials=anonymous`);
   await api.submit({ path: 's3://origin/held' });
-  await t.throwsAsync(sh(`${UPGRADE} --set replicas=3,setupToken=`), {
-    message: /replicas=3 has to drain ringload-3, which needs setupToken/,
-  });
+  await t.throwsAsync(
+    sh(`${UPGRADE} --set replicas=3,secrets.access=ringload-access,loadToken=a`),
+    {
+      message: /replicas=3 has to drain ringload-3, which needs setupToken/,
+    },
+  );
   const from = pods.events.length;
   await t.throwsAsync(sh(`${UPGRADE} --set replicas=3 --timeout 3s`), { message: /pre-upgrade/ });
   const areDraining = async (): Promise<boolean> =>
@@ -151,12 +156,18 @@ requires(missing)('upgrade: the values and the image of the previous release', a
   const rolled = 'kubectl rollout status statefulset/ringload';
   await sh(`helm install ringload ${folderOf(PREVIOUS)}/deploy/kubernetes/ringload \\
     --set image.tag=${PREVIOUS.version},annotations.team=vision; ${rolled}`);
-  const members = async () => (await apiOf('ringload-0').cluster()).members;
+  let token: string | undefined = undefined;
+  const members = async () => (await apiOf('ringload-0', token).cluster()).members;
   await waitFor(async () => (await members()).length === 3, { what: 'three members' });
   const ids = (await members()).map(({ id }) => id);
-  t.regex(await sh(`${UPGRADE} --dry-run=server`), /minReadySeconds: 30\n/);
-  t.deepEqual(await eventsOf(`${UPGRADE} --set minReadySeconds=1; ${rolled}`), ROLLED);
-  t.deepEqual(await eventsOf(`${UPGRADE} --set image.tag=new; ${rolled}`), ROLLED);
+  const upgrade = `${UPGRADE} --set image.tag=new,drawToken=true,settings.access.anonymousRole=admin`;
+  t.regex(await sh(`${upgrade} --dry-run=server`), /minReadySeconds: 30\n/);
+  t.deepEqual(await eventsOf(`${upgrade},minReadySeconds=1; ${rolled}`), ROLLED);
+  t.is((await members()).length, 3);
+  const closing = `${UPGRADE} --set settings.access.anonymousRole=none; ${rolled}`;
+  t.deepEqual(await eventsOf(closing), ROLLED);
+  await t.throwsAsync(members(), { message: /401/ });
+  token = await sh("kubectl get secret ringload-access -o 'jsonpath={.data.token}' | base64 -d");
   t.is(await sh('kubectl get pod ringload-0 -o jsonpath={.metadata.annotations.team}'), 'vision');
   t.deepEqual(
     (await members()).map(({ id }) => id),

@@ -89,7 +89,7 @@ needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
     // The release is first that of a chart without volumes, whose values the upgrade reuses.
     const old = join(folder.path, 'old');
     await plane.sh(`cp -r ${folderOf(PREVIOUS)}/deploy/kubernetes/ringload ${old}; rm ${old}/templates/csi.yaml
-    sed -i '/^csi:/,/^$/d' ${old}/values.yaml; helm install ringload ${old}`);
+    sed -i '/^csi:/,/^$/d' ${old}/values.yaml; helm install ringload ${old} --set secrets.access=a`);
     // Without a kubelet, no pod becomes ready.
     await plane.sh(page.take('Read').replace(/^kubectl rollout .*/m, ''));
     const placed = 'kubectl get pods -o custom-columns=:metadata.name,:spec.nodeName';
@@ -129,7 +129,8 @@ needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
     await plane.sh(`kubectl create namespace strict
     kubectl label namespace strict pod-security.kubernetes.io/warn=restricted`);
     const violations = async (values: string): Promise<number> => {
-      const said = await plane.sh(`helm template r deploy/kubernetes/ringload --set '${values}' |
+      const said = await plane.sh(`helm template r deploy/kubernetes/ringload --set '${values}' \\
+        --values tests/extended/support/named-secrets.yaml |
         kubectl create --namespace strict --dry-run=server -f - 2>&1 || true`);
       t.regex(said, /statefulset.apps\/r created/);
       return said.match(/would violate PodSecurity/g)?.length ?? 0;

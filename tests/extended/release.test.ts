@@ -127,7 +127,10 @@ withTools("release: libatomic is that of conda-forge's libgcc", async (t) => {
 
 withTools('release: helm renders the chart, and lists it in an index', async (t) => {
   await sh(`helm lint --strict files/${CHART} >&2`);
-  t.regex(await sh(`helm template ringload files/${CHART}`), new RegExp(`/version: "${version}"`));
+  t.regex(
+    await sh(`helm template ringload files/${CHART} --set secrets.access=a`),
+    new RegExp(`/version: "${version}"`),
+  );
   await sh(`mkdir charts; cp files/${CHART} charts; helm repo index charts`);
   t.regex(await sh('cat charts/index.yaml'), new RegExp(`- ${CHART}\\s+version: ${version}`));
 });

@@ -68,13 +68,18 @@ secrets:
   # Secret with the key `secret`, which all peers share. Empty: the chart makes one. Name one with
   # Argo CD or `helm template`, which would draw a new secret each time.
   cluster: ''
-  # Secret with the key `access.yaml`: who may do what (docs/operate/security.md). Without it REST answers
-  # everybody who reaches it, and the S3 port is closed.
+  # Secret with the key `access.yaml`: who may do what (docs/operate/security.md). Empty: `helm install`
+  # draws an admin's token, and puts it with an access file into the Secret RELEASE-access. Name one with Argo CD
+  # or `helm template`.
   access: ''
   # Secret of the type kubernetes.io/tls, with the CA in `ca.crt`.
   tls: ''
   # Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID.
   store: ''
+
+# Lets `helm upgrade` draw that token too, for a release that has no access file. Clients then need a token,
+# unless settings.access.anonymousRole gives them a role.
+drawToken: false
 
 # The account of the peers and the guests, for stores that give rights to service accounts.
 serviceAccountName: default
@@ -110,7 +115,7 @@ resources:
 setup:
 
 # Secret with the key `token`, of an admin. With `secrets.access`, it is needed for `setup` and to lower
-# `replicas`.
+# `replicas`. Empty: the token that the chart has drawn.
 setupToken: ''
 
 # Paths to load, each by a job of its own: { name, path, options }. A job runs again when an upgrade changes
@@ -119,7 +124,8 @@ loads: []
 #  - { name: model, path: s3://datasets/model, options: [--snapshot, --replicas=2] }
 #  - { name: train, path: s3://datasets/train, options: [--snapshot, --replicas=2, --if-missing] }
 
-# Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
+# Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`. Empty: the token that the
+# chart has drawn.
 loadToken: ''
 
 # The pods of the Jobs that load and drain. A change runs the Jobs of `loads` again.

@@ -85,8 +85,12 @@ export class ContainerImage {
   }
 
   /** Starts a container whose files are read-only but for the volume. @param args instead of CMD. */
-  async start(volume: string, args: readonly string[] = this.settings.command): Promise<Container> {
-    const { env, volumes, workdir, user, entrypoint } = this.settings;
+  async start(
+    volume: string,
+    args: readonly string[] = this.settings.command,
+    entrypoint = this.settings.entrypoint,
+  ): Promise<Container> {
+    const { env, volumes, workdir, user } = this.settings;
     const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
     const words = [
       this.root,

@@ -40,7 +40,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $limit := printf "%dGiB" (sub (int .Values.storage.sizeGiB) 2) -}}
 {{- $cache := dict "directories" (list (dict "path" "/var/lib/ringload/cache" "capacityBytes" "100%" "maxBytes" $limit)) -}}
 {{- $all := dict "peer" $peer "cluster" $cluster "cache" $cache -}}
-{{- if (.Values.secrets).access -}}
+{{- if include "ringload.accessSecret" . -}}
 {{- $_ := set $all "access" (dict "file" "/etc/ringload/access/access.yaml") -}}
 {{- end -}}
 {{- if (.Values.secrets).tls -}}

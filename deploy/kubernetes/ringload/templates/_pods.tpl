@@ -134,7 +134,7 @@ to restart after the ConfigMap has changed, as it does with the number of replic
 {{- define "ringload.configMounts" -}}
 - { name: config, mountPath: /etc/ringload }
 - { name: cluster, mountPath: /etc/ringload/cluster }
-{{- if (.Values.secrets).access }}
+{{- if include "ringload.accessSecret" . }}
 - { name: access, mountPath: /etc/ringload/access }
 {{- end }}
 {{- if (.Values.secrets).tls }}
@@ -156,7 +156,7 @@ to restart after the ConfigMap has changed, as it does with the number of replic
   configMap: { name: {{ .Release.Name }}, items: [{ key: {{ $key }}, path: ringload.yaml }] }
 - name: cluster
   secret: { secretName: {{ include "ringload.clusterSecret" . }}, defaultMode: 0440 }
-{{- with (.Values.secrets).access }}
+{{- with include "ringload.accessSecret" . }}
 - name: access
   # The Secret may also have the token of an admin.
   secret: { secretName: {{ . }}, defaultMode: 0440, items: [{ key: access.yaml, path: access.yaml }] }

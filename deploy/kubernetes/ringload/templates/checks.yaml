@@ -5,8 +5,8 @@
 {{- if and (regexMatch "[:@][^/]*$" $repository) (not (hasSuffix "@sha256" $repository)) }}
 {{- fail (printf "image.repository %s has a tag or a digest: put the tag into image.tag" $repository) }}
 {{- end }}
-{{- if and $secrets.access .Values.loads (not .Values.loadToken) }}
-{{- fail "loads needs loadToken, a secret with a token of the role load, because secrets.access is set" }}
+{{- if and .Values.loads (include "ringload.lacksToken" (list . "loadToken")) }}
+{{- fail "loads needs loadToken, a secret with a token of the role load, because the cluster has your own access file" }}
 {{- end }}
 {{- $peerCount := int .Values.replicas }}
 {{- $known := .Files.Lines "names.txt" }}
@@ -31,8 +31,8 @@
 {{- if gt $expected $peerCount }}
 {{- fail (printf "settings.cluster.expect is %d, and replicas is %d: the cluster would never form" $expected $peerCount) }}
 {{- end }}
-{{- if and $secrets.access .Values.setup (not .Values.setupToken) }}
-{{- fail "setup needs setupToken, a secret with the token of an admin, because secrets.access is set" }}
+{{- if and .Values.setup (include "ringload.lacksToken" (list . "setupToken")) }}
+{{- fail "setup needs setupToken, a secret with the token of an admin, because the cluster has your own access file" }}
 {{- end }}
 {{- range $name, $settings := dict "settings" .Values.settings "guests.settings" (.Values.guests).settings }}
 {{- range $section, $content := $settings }}

@@ -2,14 +2,14 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- $from := int .Values.replicas }}
 {{- $to := int (dig "spec" "replicas" 0 $running) }}
-{{- $mayDrain := or .Values.setupToken (not (.Values.secrets).access) }}
+{{- $mayDrain := not (include "ringload.lacksToken" (list . "setupToken")) }}
 {{- if and (gt $to $from) (not $mayDrain) }}
 {{- /* A peer that was removed by hand is not ready. */}}
 {{- range untilStep $from $to 1 }}
 {{- $pod := printf "%s-%d" $.Release.Name . }}
 {{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) }}
 {{- if and (eq .type "Ready") (eq .status "True") }}
-{{- fail (printf "replicas=%d has to drain %s, which needs setupToken, a secret with the token of an admin, because secrets.access is set" $from $pod) }}
+{{- fail (printf "replicas=%d has to drain %s, which needs setupToken, a secret with the token of an admin, because the cluster has your own access file" $from $pod) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -28,5 +28,5 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 1
-  template: {{- include "ringload.jobPod" (dict "root" . "name" "drain" "args" $args "peers" $staying "token" .Values.setupToken) | nindent 4 }}
+  template: {{- include "ringload.jobPod" (dict "root" . "name" "drain" "args" $args "peers" $staying "token" (include "ringload.tokenSecret" (list . "setupToken"))) | nindent 4 }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{- $peers := list (printf "%s:19999" .Release.Name) }}
 {{- range .Values.loads }}
 {{- $args := concat (list "load" .path) (toStrings .options) }}
-{{- $pod := include "ringload.jobPod" (dict "root" $ "name" "load" "args" $args "peers" $peers "token" $.Values.loadToken "waits" true) }}
+{{- $pod := include "ringload.jobPod" (dict "root" $ "name" "load" "args" $args "peers" $peers "token" (include "ringload.tokenSecret" (list $ "loadToken")) "waits" true) }}
 ---
 # Ends when all of the path is cached, and fails if some of it could not be loaded. The pod of a Job
 # cannot be changed, so a Job with another pod has another name.

@@ -138,7 +138,7 @@ spec:
             - { name: RINGLOAD_PEER, value: 'https://$(POD_NAME).{{ include "ringload.peerDomain" . }}:19999' }
             - { name: RINGLOAD_CA_FILE, value: /etc/ringload/tls/ca.crt }
             {{- end }}
-            {{- with .Values.setupToken }}
+            {{- with include "ringload.tokenSecret" (list . "setupToken") }}
             - name: RINGLOAD_TOKEN
               valueFrom: { secretKeyRef: { name: {{ . }}, key: token } }
             {{- end }}
