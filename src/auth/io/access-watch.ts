@@ -84,8 +84,11 @@ export class AccessWatch {
     try {
       this.take(await read(file));
     } catch (thrown) {
-      const reason = toRingloadError(thrown).message;
-      this.#trouble = `the access file is not in force, its last good version is: ${reason}`;
+      const { message: reason, details } = toRingloadError(thrown);
+      // The refusal of a line quotes it, and health checks show the trouble to everybody.
+      const { line } = details;
+      const shown = line === undefined ? reason : `line ${line} has an error, which the log names`;
+      this.#trouble = `the access file is not in force, its last good version is: ${shown}`;
       logger.error('the access file is not in force, its last good version is', { reason });
     }
   }

@@ -41,7 +41,10 @@ test('access watch: the last good file is in force', async (t) => {
   t.is(watch.list?.ofToken('anna'), undefined);
 
   for (const [breakIt, reason] of [
-    [() => writeFile(file, '- name: bert\n  role: boss\n'), /line 2: role "boss"/],
+    [
+      () => writeFile(file, '- name: bert\n  role: boss\n'),
+      /is: line 2 has an error, which the log names$/,
+    ],
     [() => writeFile(file, ''), /has no principal/],
     [() => rm(file), /ENOENT/],
     [() => writeFile(file, principal('carl'), { mode: 0o644 }), /mode 0644/],

@@ -70,7 +70,7 @@ test.serial(
         const { warnings } = (await (await fetch(`${peer.restUrl}/readyz`)).json()) as {
           warnings: readonly string[];
         };
-        return warnings.some((text) => text.includes(reason));
+        return warnings.some((text) => text.endsWith('line 5 has an error, which the log names'));
       }, 'the peer to say what is wrong');
       t.is(await statusOf(as('viewer', peer).cluster()), 200);
     }
