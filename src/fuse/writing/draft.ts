@@ -95,6 +95,8 @@ export class Draft implements Attributes {
   #isOverdue = false;
   /** The last upload was refused, because another host has stored the file. */
   #isOvertaken = false;
+  /** A running program gets the result of an upload. Shells ignore that of their output. */
+  #isHeeded = false;
   #failure: RingloadError | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -130,6 +132,8 @@ export class Draft implements Attributes {
 
   /** As {@link hasChanges}, and also while they are on their way to the store. */
   get isUnstored(): boolean {
+    // A program that loses the race for a lock file has lost no output.
+    if (this.content.isExclusive && this.#isOvertaken && this.#isHeeded) return false;
     return this.hasChanges || (this.content.isUploading && !this.isUnlinked);
   }
 
@@ -207,6 +211,7 @@ export class Draft implements Attributes {
 
   /** For `fsync`. */
   sync(): Promise<void> {
+    this.#isHeeded = true;
     return this.#store(() => true);
   }
 
@@ -248,6 +253,7 @@ export class Draft implements Attributes {
       if (isLeftToParent) {
         if (fate === 'killed' && !this.#isOutput && this.#authors.has(closer)) this.#spoil(closer);
       } else if (this.#isOutput || fate === 'running' || fate === 'exited') {
+        this.#isHeeded ||= fate === 'running' && !this.#isOutput;
         await this.#storeFor(closer);
       } else if (this.#authors.has(closer)) {
         if (this.#replacer === closer && this.sizeBytes > 0) this.#spoil(closer);

@@ -488,6 +488,7 @@ for count, (flags, data) in enumerate([(0, b''), (os.O_TRUNC, b''), (os.O_APPEND
     os.unlink(name); fails(errno.ESTALE, os.close, second); same(stored(name), None)
 first, second = (os.open(f'{host}/touched', os.O_WRONLY | os.O_CREAT) for host in (M, N))
 os.close(first); os.close(second)
+assert b'/lock-' not in read(os.path.dirname(N) + '/~ringload-status').partition(b'"dropped"')[2].partition(b']')[0]
 `,
 );
 
