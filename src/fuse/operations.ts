@@ -70,6 +70,8 @@ export interface Overlay {
 export interface Found {
   readonly entry?: Entry | undefined;
   readonly own?: Attributes | undefined;
+  /** The stored version whose bytes `own` has. */
+  readonly base?: Node | undefined;
 }
 
 /** The offsets behind `.` and `..`. Behind any other entry it is the id of its node. */
@@ -92,6 +94,7 @@ export function readingOperations(parts: ReadingParts): Operations {
     const found: Found = overlay
       ? await overlay.lookup(request, parent, name)
       : { entry: await tree.lookup(parent, name, request.deadlineMs) };
+    if (found.base) await parts.opened.secure(request, { node: found.base, name, isLoaded: false }, hasBytes);
     return found.entry
       ? { entry: await parts.opened.secure(request, found.entry, hasBytes) }
       : found;

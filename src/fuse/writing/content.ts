@@ -103,6 +103,11 @@ export class Content {
     this.#changedFrom = base ? Infinity : 0;
   }
 
+  /** The version that it reads from the store, until its first change. */
+  get base(): Node | undefined {
+    return this.#base;
+  }
+
   get sizeBytes(): number {
     return (this.#file ?? this.#base)?.sizeBytes ?? 0;
   }

@@ -93,7 +93,7 @@ export class WrittenFolder implements Overlay {
     const askedAtMs = performance.now();
     const mayBeNew = !this.#drafts.hasStored(path);
     const found = await this.#find(request, parent, name, mayBeNew);
-    if (found instanceof Draft) return { own: found };
+    if (found instanceof Draft) return { own: found, base: found.content.base };
     if (mayBeNew) this.#busy.lookedUp(parent, path, !found, askedAtMs);
     const own = this.#directories.get(path);
     if (found && (found.node.isDirectory || !own || !(await this.#isForRmdir(request, path)))) {
