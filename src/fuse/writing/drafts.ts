@@ -29,8 +29,6 @@ import { processOf } from '../kernel/processes.ts';
 export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
 /** How long the kernel may take to repeat an open. */
 const REOPEN_MAX_MS = 60_000;
-/** One open looks a name up as often as four times. For a log, those within this time share an answer. */
-const SEEN_MS = 500;
 const ENDED_MAX_COUNT = 4096;
 const SHOWN_MAX_COUNT = 20;
 const { O_WRONLY, O_RDWR, O_TRUNC } = constants;
@@ -46,9 +44,8 @@ interface Reopen {
 interface Upload {
   readonly atMs: number;
   readonly parentId: number;
-  /** The version that it has made of a log, and when the peers have last shown that. */
+  /** The version that it has made of a log. */
   log?: Node | undefined;
-  seenAtMs?: number;
 }
 
 export class Drafts implements DraftOwner {
@@ -102,14 +99,6 @@ export class Drafts implements DraftOwner {
     return paths;
   }
 
-  /** What a name stands for, if it is a log that the peers have just shown. */
-  findSeen(threadId: number, path: string): Draft | Node | undefined {
-    const { log, seenAtMs = -Infinity } = this.#uploads.get(path) ?? {};
-    if (!log || performance.now() - seenAtMs > SEEN_MS) return undefined;
-    if (this.at(path)?.isIdle === false || this.#parts.tree.isBounded(path)) return undefined;
-    return this.#draftOf(threadId, path, log) ?? this.#parts.table.find(log);
-  }
-
   /** What a name stands for. @param ask asks the peers */
   async find(
     threadId: number,
@@ -133,7 +122,7 @@ export class Drafts implements DraftOwner {
       if (upload?.log) {
         const log = stored?.version === upload.log.version ? stored : undefined;
         if (log) this.#parts.logs.renumbered(upload.log, log);
-        [upload.log, upload.seenAtMs] = [log, performance.now()];
+        upload.log = log;
       }
       return this.#draftOf(threadId, path, stored) ?? entry;
     }

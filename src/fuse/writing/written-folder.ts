@@ -86,8 +86,6 @@ export class WrittenFolder implements Overlay {
     const path = `${parent.path}/${name}`;
     const busy = this.#drafts.at(path) ? undefined : this.#busy.find(parent, name);
     if (busy) return { own: this.attributesOf(busy) };
-    const seen = this.#drafts.findSeen(request.pid, path);
-    if (seen) return { own: this.#parts.logs.inodes.shown(seen) };
     const known = await this.#ownRenames.lookup(request.pid, { parentId: parent.id, path });
     if (known) return { own: known === 'missing' ? undefined : this.attributesOf(known) };
     const askedAtMs = performance.now();
