@@ -94,7 +94,8 @@ export function readingOperations(parts: ReadingParts): Operations {
     const found: Found = overlay
       ? await overlay.lookup(request, parent, name)
       : { entry: await tree.lookup(parent, name, request.deadlineMs) };
-    if (found.base) await parts.opened.secure(request, { node: found.base, name, isLoaded: false }, hasBytes);
+    if (found.base)
+      await parts.opened.secure(request, { node: found.base, name, isLoaded: false }, hasBytes);
     return found.entry
       ? { entry: await parts.opened.secure(request, found.entry, hasBytes) }
       : found;
