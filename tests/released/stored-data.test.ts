@@ -6,7 +6,7 @@ import { sampled } from '../support/depth.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { nameOf, PREVIOUS, RELEASES } from './releases.ts';
-import { missingNetwork, onStoredData, storedFilesOf } from './stored-data.ts';
+import { missingNetwork, onStoredData, storedFilesOf, unlistedCountOf } from './stored-data.ts';
 import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
@@ -25,10 +25,12 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
       const { archive, answers } = storedFilesOf(release);
       execFileSync('tar', ['-xzf', archive, '-C', folder.path]);
       const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
-      const current = await onStoredData('read', PROGRAM, folder.path);
+      const droppedCount = Number(KEEPING_DELETED.includes(nameOf(release)));
+      const unlistedCount = unlistedCountOf(released) - droppedCount;
+      const current = await onStoredData('read', PROGRAM, folder.path, unlistedCount);
       t.true(Object.keys(released.files).length > 5);
       const kept = withoutStandIns(released, current);
-      const lastCount = kept.segmentCounts[2]! - Number(KEEPING_DELETED.includes(nameOf(release)));
+      const lastCount = kept.segmentCounts[2]! - droppedCount;
       const expected = { ...kept, segmentCounts: kept.segmentCounts.with(2, lastCount) };
       t.deepEqual(knownPart(withoutStandIns(current, released), expected), expected);
       for (const { path, peerBytes } of expected.cached.filter(isOfSnapshot(released)))

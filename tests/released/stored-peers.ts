@@ -21,7 +21,6 @@ import {
   ListObjectsV2Command,
   S3Client,
 } from '@aws-sdk/client-s3';
-import { KIB } from '../../src/base/units.ts';
 import type { Usage } from '../../src/contract/schemas/usage.ts';
 import type { MountList, SelfView } from '../../src/contract/values.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
@@ -29,6 +28,7 @@ import { sha256Of } from '../support/sample-objects.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { SEGMENT_BYTES, unlistedCountOf } from './stored-data.ts';
 import { type LockOutcome, StoredLocks } from './stored-locks.ts';
 
 /** Hex digests of the objects that were loaded, by path. */
@@ -127,7 +127,6 @@ const MOUNTED = `${ROOT}/mounted`;
 /** Its name at the S3 port. */
 const MOUNTED_BUCKET = 'second';
 const SNAPSHOTS = `${ROOT}/snapshots`;
-const SEGMENT_BYTES = 64 * KIB;
 /** Sizes by key. */
 const FOR_GUEST = { 'for-guest/small': 3_000, 'for-guest/large': 2 * SEGMENT_BYTES + 99 };
 const READ_THROUGH = { 'immutable/small': 2_500, 'immutable/large': SEGMENT_BYTES + 77 };
@@ -147,7 +146,7 @@ const SETTINGS = {
   RINGLOAD_LOG_FORMAT: 'plain',
 };
 
-const [task, program = '', folder = ''] = process.argv.slice(2);
+const [task, program = '', folder = '', unlistedMaxCount = 'Infinity'] = process.argv.slice(2);
 const ACCESS_FILE = join(folder, 'access.yaml');
 const NOTES_FILE = join(folder, 'notes.json');
 const SETUP_FILE = join(folder, 'cluster.yaml');
@@ -612,7 +611,7 @@ async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
       const latest = await answersOf(peers);
       const isSame = isDeepStrictEqual(latest, former);
       former = latest;
-      return isSame ? latest : undefined;
+      return isSame && unlistedCountOf(latest) <= Number(unlistedMaxCount) ? latest : undefined;
     },
     {
       what: 'answers that stay the same',
