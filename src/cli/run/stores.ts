@@ -41,7 +41,9 @@ export function namedPathOf(flag: '--load' | '--write', text: string): NamedPath
   }
   // A mount of the hub names no revision.
   const root = kind?.revisionOf?.(path)?.plain ?? path;
-  const settings = flag === '--write' ? [...new Set([...given, LIVE])] : given;
+  // The schema refuses that value, and names the upgrade step.
+  const isWrite = flag === '--write' && !given.includes('writes=through');
+  const settings = isWrite ? [...new Set([...given, LIVE])] : given;
   const [fault] = mount.safeParse(parseMount([root, ...settings].join(','))).error?.issues ?? [];
   if (!fault) return { path, root, settings };
   throw invalidArgument(`${flag} ${quoted(path)}: ${fault.path.join('.')}: ${fault.message}`);
