@@ -125,11 +125,12 @@ test.serial(
       world.peers.filter((peer) => peer !== away),
     );
     await world.put(['cut/c'], 'two');
+    const isCutOff = async () => (await metricOf(away, 'ringload_cut_off')) === 1;
+    await waitFor(isCutOff, { what: 'the end of its lease' });
     const reads = ['cut/a', 'cut/b', 'cut/c', `${own}/a`].map((key) => world.read(away, key));
     t.deepEqual(await Promise.all(reads), ['one', 'one', 'one', 'one']);
     t.deepEqual(await cutOffFieldsAt(away), ['200 true']);
     t.deepEqual(await cutOffFieldsAt(leader), ['200 null']);
-    t.is(await metricOf(away, 'ringload_cut_off'), 1);
     t.regex(await (await fetch(`${away.restUrl}/readyz?check=reads`)).text(), /is cut off/);
     await world.stage.restore();
     await waitFor(async () => (await metricOf(away, 'ringload_cut_off')) === 0, {
