@@ -99,6 +99,7 @@ export type PeerMetrics = Pick<
   | 'httpRequest'
   | 'contentType'
   | 'render'
+  | 'seenBy'
 >;
 
 /** What can be measured of the host and of this process. */

@@ -30,6 +30,7 @@ import {
   metricRow,
   type NameOf,
 } from './metric-table.ts';
+import { metricsSeenBy } from './seen-metrics.ts';
 import type { EvictedTotal } from '../../cache/index/evictions.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { KeptPath } from '../../base/model/path-state.ts';
@@ -205,6 +206,9 @@ export class Metrics {
     const common = text.split('\n').filter((line) => COMMON_PROCESS_METRICS.test(line));
     return text + common.map((line) => `${line.replace(METRIC_PREFIX, '')}\n`).join('');
   }
+
+  /** What a caller may see of the text of {@link render}. */
+  readonly seenBy = metricsSeenBy;
 
   /** Names of all exposed metrics, without the prefix. */
   names(): string[] {

@@ -76,7 +76,7 @@ export interface HttpServices {
   /** Undefined: this peer has no local socket. */
   readonly offerPlaces?: (caller: Principal) => PlaceOffer | undefined;
   readonly health: Calls<HealthService>;
-  readonly metrics: Pick<Metrics, 'contentType' | 'render'>;
+  readonly metrics: Pick<Metrics, 'contentType' | 'render' | 'seenBy'>;
   /** Limits of requests, and the default segment size. */
   readonly limits: {
     readonly bodyMaxBytes: number;

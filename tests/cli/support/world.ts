@@ -230,7 +230,7 @@ export class World {
         warnings: () => [],
         watchCutOff: () => () => false,
       },
-      metrics: { contentType: 'text/plain', render: () => Promise.resolve('') },
+      metrics: { contentType: 'text/plain', render: () => Promise.resolve(''), seenBy: () => '' },
       limits: {
         bodyMaxBytes: 64 * 1024,
         queryMaxBytes: 16 * 1024,

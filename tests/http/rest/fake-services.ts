@@ -1,6 +1,7 @@
 /** In-memory doubles of the node behind the routes, and a server around an app. */
 import { Readable } from 'node:stream';
 import { FAKE_READERS } from './fake-readers.ts';
+import { metricsSeenBy } from '../../../src/admin/obs/seen-metrics.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import type { OpenRange } from '../../../src/read/engine/door.ts';
@@ -413,6 +414,7 @@ export function fakeServices(): FakeServices {
       watchCutOff: () => () => false,
     },
     metrics: {
+      seenBy: metricsSeenBy,
       contentType: 'text/plain; version=0.0.4; charset=utf-8',
       render: () => Promise.resolve('ringload_up 1\n'),
     },

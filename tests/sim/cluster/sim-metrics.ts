@@ -24,6 +24,10 @@ export class SimMetrics implements PeerMetrics {
     return [...this.counts].map((line) => `${line.join(' ')}\n`).join('');
   }
 
+  seenBy(_caller: unknown, text: string): string {
+    return text;
+  }
+
   watch(): void {}
 
   principalReads(): void {}

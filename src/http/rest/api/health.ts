@@ -1,7 +1,6 @@
 /** Routes for orchestrators and monitoring: health, readiness, metrics, version. */
 import * as z from 'zod';
 import { NOBODY, textFor, requireUse } from '../../../read/rights/principal.ts';
-import { metricsSeenBy } from '../../../admin/obs/seen-metrics.ts';
 import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { boolean, json, raw, route, type Route } from '../route.ts';
@@ -77,7 +76,7 @@ export const HEALTH_ROUTES = [
       const text =
         rendering.get(metrics) ?? metrics.render().finally(() => rendering.delete(metrics));
       rendering.set(metrics, text);
-      replyText(ctx, metrics.contentType, metricsSeenBy(ctx.state.caller, await text));
+      replyText(ctx, metrics.contentType, metrics.seenBy(ctx.state.caller, await text));
     },
   }),
 
