@@ -129,7 +129,8 @@ ava.before(async () => {
     Cluster.start({
       peers: 1,
       mounts: [
-        `file://${folder.path}/store,writes=live`,
+        `file://${folder.path}/store`,
+        `${rootOf('runs')},writes=live`,
         `s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
       ],
       token: OWN.RINGLOAD_TOKEN,
