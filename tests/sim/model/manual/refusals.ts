@@ -138,7 +138,8 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
   },
   import: (model, { path, by }, sinceMs) => {
     const causes = ofLoad(model, { path }, by, sinceMs);
-    return { ...causes, conflict: ownSnapshots(model, path).length === 0 };
+    const isSkipped = model.rules.of(path, 'freshness') === 'skip';
+    return { ...causes, conflict: ownSnapshots(model, path).length === 0 || isSkipped };
   },
   untag: (model, { path, by, name }) => {
     const maker = taggedAs(model, path, name)?.tags.get(name);
@@ -205,7 +206,8 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
   return {
-    forbidden: isSnapshot && isOfOthers(model, roots[0]!, by),
+    forbidden:
+      (isSnapshot && isOfOthers(model, roots[0]!, by)) || (load['evenPinned'] && by !== 'admin'),
     conflict:
       meetsOtherKind ||
       meetsOtherLayout ||
