@@ -95,6 +95,7 @@ const IMPORTS = {
   cli: [
     ...['cache', 'stores', ...JOB_FORMS, 'read/rights', ...REPORT_TYPES, 'findings'],
     ...['auth', 'contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],
+    'cluster/state/release-age.ts',
   ],
 };
 

@@ -73,10 +73,11 @@ def restart(role, how):
     until(lambda: not os.path.exists(f'/proc/{before["daemonPid"]}')); same(status()['restarts'], before['restarts'] + 1)
 fd = create('lock'); fcntl.flock(fd, fcntl.LOCK_EX); os.fsync(fd)
 log = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(log, b'line')
-restart('pid', signal.SIGHUP); same(stored('log'), b'line'); fails(errno.EIO, os.close, log)
+restart('pid', signal.SIGHUP); same(stored('log'), b'line'); os.fsync(log)
+fails(errno.EIO, os.write, log, b'more'); fails(errno.EIO, os.close, log)
 def try_it(): return subprocess.run(['flock', '-n', 'lock', 'true']).returncode
 same(try_it(), 1); restart('daemonPid', signal.SIGKILL); same(try_it(), 1)
-fails(errno.EIO, os.close, fd); same(try_it(), 0)
+os.close(fd); same(try_it(), 0)
 `;
   t.like(await python(source, own), { code: 0, stderr: '' }, own.log());
 });
