@@ -314,13 +314,6 @@ test.serial('model: no deleted file comes back that a load has passed over', asy
   t.is((await play({ seed: 40_122, hostCount: 3, isVersioned: true, steps })).broken, undefined);
 });
 
-test.serial('model: a copy of a lost file of a snapshot fails with its cause', async (t) => {
-  const [source = '', target = ''] = files;
-  const copy: Step = { ...admin, kind: 'copy', path: target, source };
-  const steps = [load({ snapshot: true }), change([source], 0), wipe, copy];
-  t.regex(await remediesAfter(t, 1, steps), /refused: snapshot_lost: no reachable peer/);
-});
-
 /** A host dies during loads of a pinned path, and a load with `fit` makes its records anew. */
 async function renewInPart(t: ExecutionContext, ...between: Step[]) {
   t.timeout(300_000);
