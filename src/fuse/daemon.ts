@@ -56,15 +56,17 @@ const RULES_WAIT_MS = 2000;
 
 /** Serves until the file system is unmounted, and then ends the process. */
 export async function runDaemon(order: DaemonOrder, version: string): Promise<void> {
-  const { settings, kernel, restarts, mountedAtMs } = order;
-  const { peers: origins, timeoutMs } = settings;
+  const { kernel, restarts, mountedAtMs } = order;
+  const timeoutMs = order.settings.write?.waitMs ?? order.settings.timeoutMs;
+  const settings = { ...order.settings, timeoutMs };
   const logger = mountLogger(settings);
   const counters = new Counters();
   // It may have other paths, and a new stream of changes has all names looked up again.
   const access = followAccess(settings, () => changes.reconnect('the token has changed'));
   const client = new RingloadClient({
-    peers: origins,
-    timeoutMs: timeoutMs * 0.9,
+    peers: settings.peers,
+    // The calls that a program waits for are repeated.
+    timeoutMs: order.settings.timeoutMs * 0.9,
     clusterId: order.known?.id,
     connectionMaxCount: CONNECTION_MAX_COUNT,
     onRenaming: () => channel.renewDeadlines(),

@@ -13,7 +13,7 @@ export interface FuseSettings {
   readonly tokenFile: string | undefined;
   readonly token: string | undefined;
   readonly caFile: string | undefined;
-  /** The deadline of a request of the kernel. */
+  /** The deadline of a request of the kernel, unless `write` has one, and of a daemon that stands still. */
   readonly timeoutMs: number;
   /** How long names and versions are trusted that no load vouches for. */
   readonly refreshMs: number;
@@ -55,6 +55,8 @@ export interface WriteSettings {
   /** Where files lie while they are written, and how large they may be together. */
   readonly spoolDir: string;
   readonly spoolBytes: number;
+  /** In the daemon it takes the place of `timeoutMs`. */
+  readonly waitMs?: number | undefined;
   /** Stored files are loaded into the caches. */
   readonly keepsWritten: boolean;
   /** See `writing/output-pauses.ts`. Absent: its default. */

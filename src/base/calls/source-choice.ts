@@ -184,6 +184,11 @@ export class SourceChoice<Peer extends string = PeerId> {
     return this.#patience(this.#usualMs);
   }
 
+  /** Between two calls of a listener of {@link watch}. */
+  get tickMs(): number {
+    return this.patienceMs / TICKS.patience;
+  }
+
   /** For connections that time their bytes themselves. */
   msUntil(state: 'late' | 'stalled'): number {
     return (this.patienceMs * TICKS[state]) / TICKS.patience;
@@ -357,7 +362,7 @@ export class SourceChoice<Peer extends string = PeerId> {
 
   #awaitTick(peer: Peer, watched: Watched<Peer>): void {
     if (this.#isClosed) return;
-    watched.timer = this.#clock.setTimer(this.patienceMs / TICKS.patience, () => {
+    watched.timer = this.#clock.setTimer(this.tickMs, () => {
       this.#awaitTick(peer, watched);
       if (++watched.silentTicks % TICKS.patience === 1)
         watched.probe?.(peer).then(

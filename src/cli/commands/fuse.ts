@@ -35,6 +35,8 @@ import { packageVersion } from './version.ts';
 import { writeProbeIn } from '../../base/model/write-probe.ts';
 
 const TIMEOUT_DEFAULT_MS = 30_000;
+/** A failed checkpoint ends a job, so a mount with `--write` waits out an outage. */
+const WRITE_TIMEOUT_DEFAULT_MS = 15 * 60_000;
 const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };
 /** Options of `mount` and systemd that mean nothing to the daemon. */
 const GENERIC_OPTION =
@@ -103,7 +105,8 @@ async function settingsOf(
   mountpoint: string,
 ): Promise<FuseSettings> {
   const absolute = (file: string | undefined) => (file === undefined ? undefined : resolve(file));
-  const { peers, token, caFile, timeoutMs = TIMEOUT_DEFAULT_MS } = await context.access();
+  const { peers, token, caFile, timeoutMs } = await context.access();
+  const write = await writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp');
   return {
     path: canonicalRoot(input.argument(0)),
     mountpoint,
@@ -111,7 +114,7 @@ async function settingsOf(
     token,
     tokenFile: absolute(input.text('tokenFile')),
     caFile: absolute(caFile),
-    timeoutMs,
+    timeoutMs: timeoutMs ?? TIMEOUT_DEFAULT_MS,
     refreshMs: parseTimeoutMs('--refresh', input.text('refresh') ?? '1m'),
     ...(input.text('refresh') !== undefined && { refreshesLoaded: true }),
     readAheadBytes: input.bytes('readAhead') ?? defaultReadAheadBytes(),
@@ -125,7 +128,7 @@ async function settingsOf(
     dirMode: modeOf('--dir-mode', input.text('dirMode')),
     stateDir: resolve(input.text('stateDir') ?? '/var/tmp'),
     logFile: absolute(input.text('logFile')),
-    write: await writeSettingsOf(input, input.text('stateDir') ?? '/var/tmp'),
+    write: write && { ...write, waitMs: timeoutMs ?? WRITE_TIMEOUT_DEFAULT_MS },
   };
 }
 

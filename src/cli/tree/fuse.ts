@@ -81,7 +81,8 @@ export const fuse: CommandSpec = {
   subcommands: [
     {
       name: 'mount',
-      summary: 'mount a path as a local directory; a request fails after --timeout (default 30s)',
+      summary:
+        'mount a path as a local directory; a request fails after --timeout (30s; with --write 15m)',
       examples: [
         { line: 'fuse mount s3://bucket/data /mnt/data', does: 'returns when it is ready' },
         { line: 'fuse mount hf://org/model /mnt/model --allow-other', does: 'for all users' },

@@ -80,6 +80,10 @@ export class Content {
   /** What the next upload takes the place of. */
   #expected: Expected;
   #mustBeNew = false;
+  /** What it expected before it was emptied. */
+  #emptied: Expected = 'anything';
+  /** See {@link giveWay}. */
+  #givesWay = false;
   /** The size that the file had when the store got it last. */
   #storedBytes: number;
   /** The lowest offset that has changed since. */
@@ -90,7 +94,7 @@ export class Content {
   #lostBytes = 0;
   #upload: { readonly sizeBytes: number; readonly ended: Promise<unknown> } | undefined;
   #ahead: PartUpload | undefined;
-  /** The conditional uploads whose end is unknown, the newest first. At most one was carried out. */
+  /** The uploads whose end is unknown, the newest first. At most one with a condition was carried out. */
   #doubted: Attempt[] = [];
 
   /** @param base undefined: a new file */
@@ -207,7 +211,9 @@ export class Content {
     this.dropParts();
     if (this.isExclusive) return;
     this.#doubted = [];
+    if (this.#expected !== 'anything') this.#emptied = this.#expected;
     this.#expected = 'anything';
+    this.#givesWay = false;
     this.#isBehind = false;
     this.#storedBytes = this.#lostBytes = 0;
   }
@@ -221,13 +227,14 @@ export class Content {
     const { sizeBytes } = this;
     const changedFrom = this.#changedFrom;
     const follows =
-      changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0) && !this.isExclusive;
+      changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0) && !this.isExclusive && !this.#givesWay;
     const before = changedFrom >= this.#storedBytes && this.#uploaded();
     this.#changedFrom = Infinity;
     const storing = (async () => {
       try {
         await this.#put(path, sizeBytes, findStored, follows);
         this.#storedBytes = sizeBytes;
+        this.#givesWay = false;
         const after = this.#uploaded();
         if (before && mayFollow) this.#parts.uploads.pauses.replaced(path);
         if (before && after) await this.#parts.uploads.appends.tell(path, before, after);
@@ -268,6 +275,15 @@ export class Content {
     // Another host's bytes move too.
     this.#isBehind ||= typeof this.#expected === 'object' && !this.continues(stored);
     this.#expected = { etag: await rename(stored) };
+  }
+
+  /**
+   * Its program has got an error, and may have written the file in another way since. So the next upload replaces
+   * no version that this mount has not seen, and only a log goes behind one.
+   */
+  giveWay(): void {
+    if (this.#expected === 'anything') this.#expected = this.#emptied;
+    this.#givesWay = !this.#log;
   }
 
   /** Removes the parts that have gone ahead from the store. */
@@ -365,7 +381,7 @@ export class Content {
       await uploads.appends.tell(path, before, { ...next, sizeBytes: source.sizeBytes });
     } catch (thrown) {
       const { code, details } = toRingloadError(thrown);
-      if (expected !== 'anything' && (code !== 'ufs_changed' || details['isRepeated'] === true)) {
+      if (code !== 'ufs_changed' || details['isRepeated'] === true) {
         const at = head?.sizeBytes ?? 0;
         const others = this.#doubted.filter((it) => it.at !== at || it.end !== end);
         this.#doubted = [{ at, from, end }, ...others];

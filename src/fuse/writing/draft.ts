@@ -361,7 +361,8 @@ export class Draft implements Attributes {
     };
     await this.#store(isDue).catch((thrown: unknown) => {
       // The program is told that it is not stored.
-      if (!this.#isOutput) this.#isAbandoned = true;
+      if (this.#isOutput) this.content.giveWay();
+      else this.#isAbandoned = true;
       throw thrown;
     });
   }

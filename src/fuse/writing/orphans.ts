@@ -1,6 +1,6 @@
 /**
  * An *orphan* is a change that is still running after its program was killed. The store may already have its
- * request, so it runs to its end. The kernel no longer holds locks for it, so later requests for its names
+ * request, so it runs to its end, but without further attempts unless it stores output. The kernel no longer holds locks for it, so later requests for its names
  * or its draft wait here. Otherwise the late delete of a killed `rm` could take the next file of that name.
  */
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -9,6 +9,7 @@ import { OP, readName, readU64 } from '../kernel/protocol.ts';
 import type { Draft } from './draft.ts';
 import type { Drafts } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
+import { forCaller } from './patience.ts';
 
 /** Where the name begins in the body of a request. */
 const NAME_AT: Partial<Record<number, number>> = {
@@ -54,7 +55,8 @@ export class Orphans {
       const earlier =
         !UNGUARDED.includes(opcode) && this.ended((orphan) => holdsUp(orphan, subject));
       if (earlier) return runAfter(earlier, guarded, request, body, this.#parts.settings);
-      const running = operation(request, body);
+      const hasLeft = (): boolean => request.isKilled && subject.draft?.isOutput !== true;
+      const running = forCaller(hasLeft, () => operation(request, body));
       if (!running || isRead) return running;
       request.onKilled = () => {
         const forget = (): boolean => this.#running.delete(subject);

@@ -5,7 +5,7 @@ import type { PayloadSource } from '../kernel/payloads.ts';
 import type { WrittenFile } from '../kernel/processes.ts';
 
 /** Raise it with each change of this file: an upgrade may replace the program of a running daemon. */
-export const TASKS_FORMAT = 2;
+export const TASKS_FORMAT = 3;
 
 /** A file is uploaded in pieces of this size. */
 export const PART_BYTES = 16 * 1024 * 1024;
@@ -45,8 +45,14 @@ export interface SpoolTasks {
   ): [firstCrc: number, restCrc: number, isOutput: boolean];
   /** @returns the CRC32C */
   sum(bytes: SpooledBytes): number;
-  /** @returns the JSON of the response */
-  send(to: Receiver, request: PeerRequest, bytes: SpooledBytes, waitMs: number): Promise<unknown>;
+  /** @param end a change of this shared word ends the request @returns the JSON of the response */
+  send(
+    to: Receiver,
+    request: PeerRequest,
+    bytes: SpooledBytes,
+    waitMs: number,
+    end: Int32Array<SharedArrayBuffer>,
+  ): Promise<unknown>;
 }
 
 export type TaskOrder = readonly [id: number, name: keyof SpoolTasks, ...given: unknown[]];

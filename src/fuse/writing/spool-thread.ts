@@ -64,15 +64,19 @@ const tasks: SpoolTasks = {
     return crc;
   },
 
-  send({ origin, isLocal }, request, bytes, waitMs) {
-    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
+  send({ origin, isLocal }, request, bytes, waitMs, end) {
+    const left = new AbortController();
+    const changed = Promise.resolve(Atomics.waitAsync(end, 0, 0).value);
+    void changed.then(() => Atomics.load(end, 0) === 1 && left.abort());
+    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: left.signal };
     const send = (loan?: string): Promise<unknown> => {
       if (loan === undefined) return sendBytes(origin, request, bytes, limits);
       const target = `${request.target}&loan=${loan}&length=${bytes.length}`;
       return exchanger.sendForJson(origin, { ...request, target }, limits);
     };
     const lends = isLocal && !bytes.head && bytes.length > UNLENT_MAX_BYTES;
-    return lends ? (lender ??= new Lender()).send(origin, bytes, send) : send();
+    const sending = lends ? (lender ??= new Lender()).send(origin, bytes, send) : send();
+    return sending.finally(() => Atomics.notify(end, 0));
   },
 };
 

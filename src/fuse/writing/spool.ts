@@ -15,7 +15,7 @@ export type WrittenBytes = Pick<Payload, 'source' | 'length'>;
 /** The body of a request. The peer refuses it if it has changed since its checksum was taken. */
 export interface SpooledBody {
   readonly crc: number;
-  send(to: Receiver, request: PeerRequest, waitMs: number): Promise<unknown>;
+  send(to: Receiver, request: PeerRequest, waitMs: number, signal: AbortSignal): Promise<unknown>;
 }
 
 export const COPY_BYTES = 1024 * 1024;
@@ -132,8 +132,15 @@ export class SpoolFile {
    */
   async bodyOf(offset: number, length: number, head?: Uint8Array): Promise<SpooledBody> {
     const bytes = { head, fd: this.#file.fd, offset, length };
-    const send: SpooledBody['send'] = (to, request, waitMs) =>
-      this.#run('send', to, request, bytes, waitMs);
+    const send: SpooledBody['send'] = (to, request, waitMs, signal) => {
+      const end = new Int32Array(new SharedArrayBuffer(4));
+      const stop = (): void => {
+        Atomics.store(end, 0, 1);
+        Atomics.notify(end, 0);
+      };
+      signal.addEventListener('abort', stop);
+      return this.#run('send', to, request, bytes, waitMs, end);
+    };
     const known = head ? undefined : this.#sums.get(offset / PART_BYTES);
     if (known?.length === length) return { crc: known.crc, send };
     const crc = await this.#run('sum', bytes);

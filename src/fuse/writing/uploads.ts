@@ -11,6 +11,7 @@ import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
+import { patiently } from './patience.ts';
 import { PART_BYTES } from './spool-tasks.ts';
 import type { SpoolFile } from './spool.ts';
 import {
@@ -182,7 +183,9 @@ export class Uploads {
       await this.#run(() => ({ ...step, headers: { 'if-none-match': '*' } }));
     } catch (thrown) {
       if (!UNMET_OR_UNKNOWN.includes(toRingloadError(thrown).code)) throw thrown;
-      const { hasMarker } = await this.#options.client.children({ path, limit: 1, check: true });
+      const { hasMarker } = await patiently(this.#options, () =>
+        this.#options.client.children({ path, limit: 1, check: true }),
+      );
       if (hasMarker !== true) await this.#run(() => step);
     }
   }
@@ -278,10 +281,13 @@ export class Uploads {
   }
 
   #etagOf(path: string): Promise<string | undefined> {
-    return this.#options.client.stat(path).then(entityTagOf, (thrown: unknown) => {
-      if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
-      throw thrown;
-    });
+    return patiently(this.#options, () => this.#options.client.stat(path)).then(
+      entityTagOf,
+      (thrown: unknown) => {
+        if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
+        throw thrown;
+      },
+    );
   }
 
   async #inParts(
@@ -298,6 +304,10 @@ export class Uploads {
       return await this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
     } catch (thrown) {
       this.#abort(parts);
+      const { code, details } = toRingloadError(thrown);
+      // A peer that hangs or has died may have completed the upload.
+      if (code === 'ufs_not_found' && details['isRepeated'] === true)
+        return this.#inParts(target, partBytes, stepOf);
       throw thrown;
     }
   }

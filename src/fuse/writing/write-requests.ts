@@ -1,9 +1,10 @@
 /**
  * A queue of requests to `/v1/writes`, with its own connections.
  *
- * A request goes to a peer on this host if there is one, and to the next peer if that one fails. A
- * request that changes the object is not sent again after a timeout: the silent peer could still carry
- * it out, after a later write that the program takes for stored.
+ * A request goes to a peer on this host if there is one, and to the next peer if that one fails or hangs. The
+ * hung peer sends nothing more of it when it wakes (`arrived-writes.ts`). A peer that responds to probes is waited
+ * for, if the request changes the object. The store may have that request, and could still carry it out after a
+ * later write that the program takes for stored.
  */
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { isRenaming } from '../../base/http/renaming.ts';
@@ -12,9 +13,10 @@ import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import type { Logger } from '../../base/logger.ts';
 import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
 import type { WriteOutcome } from '../../contract/values.ts';
+import { addressOf } from '../../client/peer-list.ts';
 import type { Peers } from '../../client/peers.ts';
-import { retried } from '../../client/retried.ts';
 import type { FuseSettings } from '../settings.ts';
+import { patiently, requireCaller } from './patience.ts';
 import { PART_BYTES, type Receiver } from './spool-tasks.ts';
 import type { SpooledBody } from './spool.ts';
 
@@ -23,7 +25,7 @@ export interface WriteRequestsOptions {
   readonly token: () => string | undefined;
   readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;
-  readonly peers: Pick<Peers, 'status'>;
+  readonly peers: Pick<Peers, 'status' | 'choice'>;
   readonly logger: Logger;
 }
 
@@ -48,6 +50,10 @@ const WINDOW_MIN_BYTES = 8 * PART_BYTES;
 const WINDOW_MAX_BYTES = Math.min(64, usableCpuCount()) * PART_BYTES;
 /** A request has `--timeout`, and the time that its bytes need at this rate. */
 const SLOWEST_BYTES_PER_MS = (1024 * 1024) / 1000;
+/** For a request that leaves the object as it is, in place of a longer `--timeout`. */
+const HARMLESS_MAX_MS = 30_000;
+/** A peer is left when it has hung for so long. That is twice the stall which a peer takes for a pause. */
+const HUNG_MS = 5000;
 const PEER_MAX_COUNT = 3;
 /** The peer has refused the write, and another one may take it. */
 const NOT_BEGUN: readonly ErrorCode[] = ['overloaded', 'peer_paused', 'other_cluster'];
@@ -81,14 +87,14 @@ export class WriteRequests {
     let sentCount = 0;
     try {
       const step = await prepare();
-      const { settings, logger } = this.#options;
+      const { settings } = this.#options;
       const deadline = { deadlineMs: performance.now() + settings.timeoutMs };
       const send = () =>
         this.#send(step, () => sentCount++).catch((thrown: unknown) => {
           if (isRenaming(thrown)) deadline.deadlineMs = performance.now() + settings.timeoutMs;
           throw thrown;
         });
-      const outcome = await retried(deadline, logger, send);
+      const outcome = await patiently(this.#options, send, deadline);
       if (step.spooled) this.#countTaken(Math.min(step.workBytes ?? 0, PART_BYTES));
       return outcome;
     } catch (cause) {
@@ -116,23 +122,31 @@ export class WriteRequests {
     const keeps = this.#options.settings.write?.keepsWritten === true;
     const headers = { ...rest.headers, ...(keeps && { [KEEP_HEADER]: 'true' }) };
     const request = { ...rest, headers, target: `/v1/writes${route}?${pairs.join('&')}` };
-    const waitMs = Math.ceil(this.#options.settings.timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
-    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
+    const timeoutMs = Math.min(
+      this.#options.settings.timeoutMs,
+      isHarmless ? HARMLESS_MAX_MS : Infinity,
+    );
+    const waitMs = Math.ceil(timeoutMs + workBytes / SLOWEST_BYTES_PER_MS);
+    const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs };
     let failure: RingloadError | undefined;
-    for (const { origin, isLocal } of this.#receivers()) {
+    for (const to of this.#receivers()) {
+      if (failure) requireCaller();
       onSend();
       try {
-        return (await (spooled
-          ? spooled.send(
-              { origin, isLocal },
-              { ...request, headers: this.#exchanger.headersOf(request) },
-              waitMs,
-            )
-          : this.#exchanger.sendForJson(origin, request, limits))) as WriteOutcome;
+        return (await this.#untilHung(to.origin, (signal) =>
+          spooled
+            ? spooled.send(
+                to,
+                { ...request, headers: this.#exchanger.headersOf(request) },
+                waitMs,
+                signal,
+              )
+            : this.#exchanger.sendForJson(to.origin, request, { ...limits, signal }),
+        )) as WriteOutcome;
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (!('systemCode' in error.details) && !NOT_BEGUN.includes(error.code)) throw error;
-        this.#failedAtMs.set(origin, performance.now());
+        this.#failedAtMs.set(to.origin, performance.now());
         failure ??= error;
         if (error.code === 'deadline_exceeded' && isHarmless !== true) {
           throw new RingloadError('cancelled', `${error.message}: it may still write the file`);
@@ -140,6 +154,30 @@ export class WriteRequests {
       }
     }
     throw failure ?? new RingloadError('peer_unreachable', 'no peer is known');
+  }
+
+  /** Ends the request if its peer hangs and another one does not. */
+  async #untilHung<T>(origin: string, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { peers, logger } = this.#options;
+    const { sources } = peers.choice;
+    const left = new AbortController();
+    let hungMs = 0;
+    // Ticks count only the time in which this process runs.
+    const watch = sources.watch(origin, () => {
+      hungMs = sources.isHung(origin) ? hungMs + sources.tickMs : 0;
+      if (hungMs >= HUNG_MS && peers.status().some(({ isReachable }) => isReachable)) left.abort();
+    });
+    try {
+      return await send(left.signal);
+    } catch (cause) {
+      if (!left.signal.aborted) throw cause;
+      const peer = addressOf(origin);
+      logger.warn('a peer hangs: a write goes through another one', { peer });
+      const details = { systemCode: 'HEADERS_TIMEOUT' };
+      throw new RingloadError('peer_unreachable', `${peer} hangs`, { cause, details });
+    } finally {
+      watch.cancel();
+    }
   }
 
   /** The best first. Among equals the order is that of {@link Peers.status}: the named ones first. */
@@ -151,9 +189,19 @@ export class WriteRequests {
       .map(({ address, isLocal, isReachable }) => {
         const origin = `${protocol}//${address}`;
         const failedAtMs = this.#failedAtMs.get(origin) ?? 0;
-        return { origin, isLocal, failedAtMs, rank: 2 * Number(!isReachable) + Number(!isLocal) };
+        const isHung = peers.choice.sources.isHung(origin);
+        return {
+          origin,
+          isLocal,
+          isHung,
+          failedAtMs,
+          rank: 2 * Number(!isReachable) + Number(!isLocal),
+        };
       })
-      .sort((a, b) => a.failedAtMs - b.failedAtMs || a.rank - b.rank)
+      .sort(
+        (a, b) =>
+          Number(a.isHung) - Number(b.isHung) || a.failedAtMs - b.failedAtMs || a.rank - b.rank,
+      )
       .slice(0, PEER_MAX_COUNT);
   }
 }

@@ -39,6 +39,7 @@ import { FileRenames } from './renames/file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import { OwnRenames } from './renames/own-renames.ts';
 import type { WritingParts } from './parts.ts';
+import { patiently } from './patience.ts';
 import { claimName, linkFile, STAGING_NAME } from './renames/links.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
@@ -379,10 +380,12 @@ export class WrittenFolder implements Overlay {
 
   async #hasEntries({ path }: Node): Promise<boolean> {
     const { client } = this.#parts;
-    const { files, next } = await client.children({ path, limit: 1, recursive: true });
+    const list = (limit: number, more = {}) =>
+      patiently(this.#parts, () => client.children({ path, limit, ...more }));
+    const { files, next } = await list(1, { recursive: true });
     if (files.length > 0 || next !== undefined) return true;
     // SeaweedFS ends a listing of one key after the marker of the directory.
-    const level = await client.children({ path, limit: PAGE_COUNT });
+    const level = await list(PAGE_COUNT);
     return level.files.length > 0 || level.directories.some((each) => !this.#removed.has(each));
   }
 

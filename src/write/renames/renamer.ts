@@ -31,6 +31,7 @@ import {
 import type { StoredWrite } from '../objects/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
+import type { Currency } from '../../versions/leases/currency.ts';
 import { checkDirectory, DirectoryMove } from './directory-move.ts';
 import { checkFile, FileMove } from './file-move.ts';
 import { listedOf } from './listed-tree.ts';
@@ -48,6 +49,7 @@ export interface RenamerOptions extends Pick<
   readonly commit: (command: RenameCommand, arrivedMs?: number) => Promise<unknown>;
   /** Whether this peer has applied all that was committed at the call. False without a quorum. */
   readonly catchUp: () => Promise<boolean>;
+  readonly currency: Pick<Currency, 'isCutOff' | 'check'>;
   /** Called before the client is told. Never rejects. */
   readonly onMoved: (files: readonly StoredWrite[]) => Promise<void>;
   readonly stores: UnderStores;
@@ -103,12 +105,14 @@ export class Renamer {
   }
 
   /**
-   * @param mayWait whether a missing quorum is a reason to ask again
+   * @param mayWait whether an election is a reason to ask again
    * @throws no_leader, method_not_allowed unless a rename can begin now
    */
   async ready(mayWait = true): Promise<void> {
-    if (mayWait) await this.#catchUp();
-    else if (!(await this.#options.catchUp())) throw unable('this peer has no quorum');
+    const { currency, catchUp } = this.#options;
+    if (!currency.isCutOff && (await catchUp())) return;
+    currency.check();
+    throw mayWait && !currency.isCutOff ? noLeader() : unable('this peer has no quorum');
   }
 
   /**
@@ -173,7 +177,7 @@ export class Renamer {
     const { signal } = this.#closed;
     const touches = overlapping(rename.source, rename.target);
     let refusal: { readonly thrown: unknown; readonly after: number } | undefined;
-    await this.ready();
+    await this.#catchUp();
     while (!recordOf(this.#log, rename)) {
       // What the store has shown counts only if no rename has come between, also not this one.
       if (refusal && !isOvertaken(this.#log, refusal.after, touches)) throw refusal.thrown;
@@ -307,8 +311,7 @@ export class Renamer {
   }
 
   async #catchUp(): Promise<void> {
-    if (await this.#options.catchUp()) return;
-    throw new RingloadError('no_leader', 'a rename needs a quorum');
+    if (!(await this.#options.catchUp())) throw noLeader();
   }
 
   #takesWrites(rename: Rename): boolean {
@@ -345,6 +348,10 @@ function isLost({ members }: ClusterState, { peer, generation }: Runner): boolea
 
 function unable(reason: string): RingloadError {
   return new RingloadError('method_not_allowed', `cannot rename: ${reason}`);
+}
+
+function noLeader(): RingloadError {
+  return new RingloadError('no_leader', 'a rename needs a quorum');
 }
 
 function superseded(): RingloadError {

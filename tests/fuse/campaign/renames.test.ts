@@ -677,7 +677,7 @@ test('others finish the rename of a dead leader, and without a quorum only files
   );
   await python(
     alone,
-    `os.rename('b', 'c'); fails(errno.EIO, os.rename, 'old', 'twin'); write('new', b'equal'); os.rename('new', 'twin')`,
+    `os.rename('b', 'c'); fails(errno.EXDEV, os.rename, 'old', 'twin'); write('new', b'equal'); os.rename('new', 'twin')`,
   );
   t.deepEqual(await keysBelow('files'), ['c', 'old', 'twin']);
 });

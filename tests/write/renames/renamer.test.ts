@@ -52,6 +52,7 @@ function open(format = LISTED_FORMAT) {
       state,
       commit,
       catchUp: async () => true,
+      currency: { isCutOff: false, check: () => undefined },
       writes: { begin: async () => ({ end: async () => true }) },
       pauses: new Pauses({ clock, stalls, onRefused: () => undefined }),
       stores,

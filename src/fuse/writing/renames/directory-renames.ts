@@ -13,10 +13,10 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 import { ERRNO, type FuseRequest, type Operation, Refusal } from '../../kernel/channel.ts';
 import type { Node } from '../../nodes/node-table.ts';
 import { OP, readU64 } from '../../kernel/protocol.ts';
-import { retried } from '../../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type NodeLocation } from '../drafts.ts';
 import { runAfter } from '../orphans.ts';
 import type { WritingParts } from '../parts.ts';
+import { patiently } from '../patience.ts';
 
 type Ask = WritingParts['client']['renames']['ask'];
 type Versions = Awaited<ReturnType<Ask>>['versions'];
@@ -39,12 +39,11 @@ export function isResent({ unique }: FuseRequest): boolean {
 
 /** Asks until the cluster has ended the rename. @throws why it has failed */
 export async function untilRenamed(
-  { client, settings, logger }: WritingParts,
+  parts: WritingParts,
   ask: Parameters<Ask>[0],
 ): Promise<Versions> {
   for (;;) {
-    const deadlineMs = performance.now() + settings.timeoutMs;
-    const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
+    const progress = await patiently(parts, () => parts.client.renames.ask(ask));
     if (progress.isDone) return progress.versions;
   }
 }
@@ -124,7 +123,8 @@ export class DirectoryRenames {
       return errno === undefined ? thrown : new Refusal(errno);
     };
     // Later, a missing quorum is no reason to let the program copy: the rename may have begun.
-    await (isResent(request) ? undefined : client.renames.ready())?.catch((thrown: unknown) => {
+    const ready = () => patiently(this.#parts, () => client.renames.ready());
+    await (isResent(request) ? undefined : ready())?.catch((thrown: unknown) => {
       const { code, retryable } = toRingloadError(thrown);
       throw refusal(thrown, retryable ? ERRNO.EXDEV : ERRNO_OF[code]);
     });

@@ -4,7 +4,7 @@
  * Where it cannot, without a quorum and between two stores, this mount copies the file, and deletes the
  * version that it has copied. Another host may be about to delete the target, as the source of its own
  * rename. That delete fails if the copy changes the version of the target. On S3 a copy of equal bytes does
- * not, so both files would go. Such a rename waits for the cluster, unless this mount has just written its
+ * not, so both files would go. Such a rename needs the cluster, unless this mount has just written its
  * source. Then it copies in parts, which gives the same bytes another version.
  *
  * No condition of S3 tells two writes of equal bytes apart. So the delete also takes a source that another
@@ -12,13 +12,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { retried } from '../../../client/retried.ts';
 import { entityTagOf, versionOfTag } from '../../../contract/conditions.ts';
 import { ERRNO, Refusal } from '../../kernel/channel.ts';
 import type { Node } from '../../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
 import type { Drafts, NodeLocation } from '../drafts.ts';
 import type { WritingParts } from '../parts.ts';
+import { patiently } from '../patience.ts';
 
 /** `invalid_argument`: the file is too large for one copy. */
 const ERRNO_IF_EXCLUSIVE: Partial<Record<ErrorCode, number>> = {
@@ -75,11 +75,12 @@ export class FileRenames {
     }
   }
 
-  /** Undefined: the cluster cannot do it. @param ask `once`: it does not wait for a quorum */
+  /** Undefined: the cluster cannot do it. @param ask `once`: it does not wait for an election */
   async #inOrder(source: Node, to: Target, ask: { once?: 'true' }): Promise<string | undefined> {
     const { renames } = this.#parts.client;
-    if (!(await renames.ready(ask).catch(unlessUnable))) return undefined;
-    const { settings, logger } = this.#parts;
+    if (!(await patiently(this.#parts, () => renames.ready(ask)).catch(unlessUnable)))
+      return undefined;
+    const { settings } = this.#parts;
     const deadline = { deadlineMs: performance.now() + settings.timeoutMs };
     const attempt = (round: number) =>
       this.#attempt(source, to, round > 1).catch((cause: unknown) => {
@@ -89,7 +90,7 @@ export class FileRenames {
         if (round === 1) deadline.deadlineMs = performance.now() + settings.timeoutMs;
         throw new RingloadError('overloaded', message, { cause });
       });
-    return retried(deadline, logger, attempt).catch(unlessUnable);
+    return patiently(this.#parts, attempt, deadline).catch(unlessUnable);
   }
 
   /** The cluster gives up a rename that is interrupted, which may leave the file under either name or both. */

@@ -221,7 +221,9 @@ export const WRITE_ROUTES = [
     right: { role: 'load', paths: 'none' },
     summary: 'Check that the cluster has the quorum and the version to rename',
     input: {
-      once: boolean(false).describe('`true`: a missing quorum is 405, which no client repeats'),
+      once: boolean(false).describe(
+        '`true`: also an election is 405, as a missing quorum is, which no client repeats',
+      ),
     },
     output: { 200: json(written, 'it has') },
     run: ({ once }, { deps }) => deps.services.renames.ready(!once).then(() => ({})),

@@ -12,7 +12,7 @@ import { renamerOfHost } from '../../../peers/host-renamer.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly order: Pick<ChangeParts, 'writes'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'currency'>;
   readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
   readonly kept: KeptWrites;
@@ -57,6 +57,7 @@ function openRenamer(context: Context): Renamer {
         clock,
       }),
     pauses,
+    currency: order.currency,
     state,
     stores,
     writes: order.writes,

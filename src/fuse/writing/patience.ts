@@ -1,0 +1,39 @@
+/**
+ * How long the calls of a writer wait for the peers and the store: until `--timeout`, but only while their program
+ * lives. A killed job is started again, perhaps on another host, and a further attempt could undo what it writes there.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { RingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { retried } from '../../client/retried.ts';
+import type { FuseSettings } from '../settings.ts';
+
+interface Parts {
+  readonly settings: Pick<FuseSettings, 'timeoutMs'>;
+  readonly logger: Logger;
+}
+
+const callers = new AsyncLocalStorage<() => boolean>();
+
+/** Runs the work of a request of the kernel. */
+export function forCaller<T>(hasLeft: () => boolean, work: () => T): T {
+  return callers.run(hasLeft, work);
+}
+
+/** To be called before a further attempt. @throws cancelled */
+export function requireCaller(): void {
+  if (callers.getStore()?.() === true)
+    throw new RingloadError('cancelled', 'the program was killed while its call waited');
+}
+
+/** As {@link retried}. @param deadline default: `--timeout` from now */
+export function patiently<T>(
+  { settings, logger }: Parts,
+  attempt: (round: number) => Promise<T>,
+  deadline: Parameters<typeof retried>[0] = performance.now() + settings.timeoutMs,
+): Promise<T> {
+  return retried(deadline, logger, (round) => {
+    if (round > 1) requireCaller();
+    return attempt(round);
+  });
+}
