@@ -7,6 +7,7 @@ import type { UserMark } from '../base/net/own-user.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { Metered, Wait } from '../base/waits/wait-meter.ts';
 import type { Field } from '../base/http/header-map.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TalliedReads } from '../base/model/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -276,6 +277,8 @@ export interface ThreadResponse {
 
 /** What a handler of `node:http` gets besides, if a serving thread has the connection. */
 export interface ThreadSender {
+  /** Aborts when the response was sent, or the client has closed its side. */
+  readonly gone: StopSignal;
   /** Of a PUT, for another thread to read. The request of the main thread has none of it. */
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
   /**

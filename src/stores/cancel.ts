@@ -19,7 +19,8 @@ export function throwIfCancelled(signal: StopSignal): void {
 export class Scope {
   /** Names the call in messages, for example `read s3://bucket/key`. */
   readonly action: string;
-  readonly sources: readonly StopSignal[];
+  /** The first of its sources. */
+  readonly caller: StopSignal;
   readonly #controller = new StopController();
   #signal: AbortSignal | undefined;
   readonly #undo = new Set<() => void>();
@@ -27,7 +28,7 @@ export class Scope {
 
   constructor(action: string, sources: readonly StopSignal[]) {
     this.action = action;
-    this.sources = sources;
+    this.caller = sources[0] ?? this.#controller;
     for (const source of sources) {
       const onAbort = (): void => {
         this.#controller.abort(source.reason);

@@ -227,7 +227,10 @@ export class Content {
     const { sizeBytes } = this;
     const changedFrom = this.#changedFrom;
     const follows =
-      changedFrom >= this.#storedBytes && (mayFollow || sizeBytes === 0) && !this.isExclusive && !this.#givesWay;
+      changedFrom >= this.#storedBytes &&
+      (mayFollow || sizeBytes === 0) &&
+      !this.isExclusive &&
+      !this.#givesWay;
     const before = changedFrom >= this.#storedBytes && this.#uploaded();
     this.#changedFrom = Infinity;
     const storing = (async () => {

@@ -276,7 +276,7 @@ export class Draft implements Attributes {
 
   /** Never rejects. */
   async storeUnasked(): Promise<void> {
-    await this.#store(() => !this.isLost).catch((thrown: unknown) => {
+    await this.#store(() => !this.isLost, false).catch((thrown: unknown) => {
       const error = toRingloadError(thrown);
       const fields = { path: this.path, ...errorFields(error) };
       this.#parts.logger.warn('a file could not be stored', fields);
@@ -361,14 +361,16 @@ export class Draft implements Attributes {
     };
     await this.#store(isDue).catch((thrown: unknown) => {
       // The program is told that it is not stored.
-      if (this.#isOutput) this.content.giveWay();
-      else this.#isAbandoned = true;
+      if (!this.#isOutput) this.#isAbandoned = true;
       throw thrown;
     });
   }
 
-  /** @param isDue asked when the bytes are taken, which may be long after this call */
-  #store(isDue: () => boolean): Promise<void> {
+  /**
+   * @param isDue asked when the bytes are taken, which may be long after this call
+   * @param isAsked a program gets its error
+   */
+  #store(isDue: () => boolean, isAsked = true): Promise<void> {
     const findStored = () => this.#owner.findStored(this);
     return this.#changeStore(async () => {
       const upload = await this.#calls.run(() => {
@@ -384,6 +386,7 @@ export class Draft implements Attributes {
       } catch (thrown) {
         const error = toRingloadError(thrown);
         this.#isOverdue = true;
+        if (isAsked && this.#isOutput) this.content.giveWay();
         this.#isOvertaken = error.code === 'ufs_changed';
         // A later attempt could take a lock that its program has been refused.
         if (this.#isOvertaken && this.content.isExclusive) this.#failure ??= error;

@@ -9,7 +9,6 @@ import type { Attempt } from '../../write/once/attempt.ts';
 import type { Use } from './access/use.ts';
 import type { CallerJobs } from './access/caller-jobs.ts';
 import type { PermittedFiles } from '../../read/engine/permitted-files.ts';
-import type { StopSignal } from '../../base/stop-signal.ts';
 import type { HttpServices } from './services.ts';
 
 export interface HttpState {
@@ -19,8 +18,6 @@ export interface HttpState {
   path: string;
   query: Query;
   arrivedMs: number;
-  /** Aborts when the response was sent, or the client has left. */
-  gone: StopSignal;
   attempt: Attempt;
   /** Present once something has asked for the body. */
   body?: Promise<Buffer>;

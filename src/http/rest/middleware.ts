@@ -9,7 +9,6 @@ import { releaseOfAgent, WARNING_HEADER } from '../../base/http/client-version.t
 import { ageWarning } from '../../cluster/state/release-age.ts';
 import { CLUSTER_HEADER } from '../../base/http/cluster-header.ts';
 import type { Logger } from '../../base/logger.ts';
-import { StopController } from '../../base/stop-signal.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
 import type { HttpDeps, HttpState, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
@@ -29,8 +28,6 @@ export function requestIdOf(given: string): string {
   return REQUEST_ID.test(given) ? given : randomUUID();
 }
 
-const CLOSED = new RingloadError('cancelled', 'the exchange is over');
-
 /**
  * The outermost middleware. It gives each request an id, logs and counts each response, and converts
  * errors to responses.
@@ -49,10 +46,7 @@ export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware 
     const startedMs = deps.clock.nowMs();
     ctx.state.arrivedMs = startedMs;
     ctx.state.attempt = NO_CLIENT;
-    const gone = new StopController();
-    ctx.state.gone = gone;
     ctx.res.once('close', () => {
-      gone.abort(CLOSED);
       if (ctx.state.isLeftToThread) return;
       deps.onExchange({
         route: routeOf(ctx),

@@ -141,7 +141,7 @@ export class FileUploads implements UploadWriter {
         const unfinished = `${directory}/${UNFINISHED_PREFIX}${randomUUID()}`;
         try {
           await this.#files.fill(unfinished, { ...request, body: withMd5(), fields: [] }, scope);
-          await checkChange(...scope.sources);
+          await checkChange(scope.caller);
           await scope.race(this.#fs.rename(unfinished, `${directory}/${PART}${partNumber}`));
           await scope.race(this.#fs.syncDirectory(directory));
         } finally {

@@ -144,7 +144,7 @@ export class FileWriter implements StoreWriter {
     await onBegin?.(unfinished);
     try {
       const written = describe(path, await this.#fill(unfinished, request, scope), path);
-      await checkChange(...scope.sources);
+      await checkChange(scope.caller);
       await putInPlace(this.#fs, unfinished, place, request, this.#parts.versions);
       await this.#fs.syncDirectory(place.directory);
       const [{ version } = written] = await this.#parts.versions.agreed([written]);

@@ -201,8 +201,9 @@ export abstract class HttpStore implements UnderStore {
     const sizeBytes = Number(request.headers?.['content-length']);
     const retries = this.client.retriesFor(0);
     let withheld: RingloadError | undefined;
+    let isRepeat = false;
     const beforeBody = (): Promise<void> =>
-      checkChange(signal).catch((thrown: unknown) => {
+      checkChange(signal, isRepeat).catch((thrown: unknown) => {
         throw (withheld = toRingloadError(thrown));
       });
     const beforeLast = async (): Promise<void> => {
@@ -238,6 +239,7 @@ export abstract class HttpStore implements UnderStore {
         if (!canSendAgain(body)) throw isCured(failure) ? sendAgain(error) : error;
         await retries.waitOrThrow(failure, outer.signal);
         hasArrived ||= !leftUntouched(error);
+        isRepeat = true;
       } finally {
         scope.release();
         outer.release();

@@ -2,6 +2,7 @@
  * Keeps *abandoned* writes from the store: those whose client has left, and those that have waited through a
  * pause of this peer (`pauses.ts`). Their client has got an error, and may have made later writes.
  */
+import type { Clock } from '../../base/clock.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { overriding } from '../../stores/wrap-stores.ts';
 import type { Arrival, Writes } from './writes.ts';
@@ -9,7 +10,10 @@ import type { Pauses } from '../once/pauses.ts';
 import type { WriteNotices } from './object-writes.ts';
 import { refusal } from './refusals.ts';
 
-/** The writes of one request. @param gone aborts when its client has left */
+/** Some clients close their side right after a request, and wait. So a first attempt may leave for so long. */
+const PROMPT_MS = 1000;
+
+/** The writes of one request. @param gone aborts when its client has closed its side */
 export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Writes {
   const arrival = { atMs, hasLeft: new Uint8Array(new SharedArrayBuffer(1)) };
   const leave = (): void => void Atomics.store(arrival.hasLeft, 0, 1);
@@ -27,13 +31,18 @@ export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Write
 
 export function refusingAbandoned(
   pauses: Pick<Pauses, 'requireNoneSince'>,
+  clock: Pick<Clock, 'nowMs'>,
   begin: WriteNotices['begin'],
 ): WriteNotices {
-  const requireWanted = async (arrival: Arrival | undefined): Promise<void> => {
+  const requireWanted = async (arrival: Arrival | undefined, isRepeat = false): Promise<void> => {
     if (!arrival) return;
     await pauses.requireNoneSince(arrival.atMs);
-    if (Atomics.load(arrival.hasLeft, 0) === 1)
-      throw refusal('abandoned', 'The client has left before its write was sent.');
+    const isLate = isRepeat || clock.nowMs() - arrival.atMs > PROMPT_MS;
+    if (isLate && Atomics.load(arrival.hasLeft, 0) === 1)
+      throw refusal(
+        'abandoned',
+        'The client has closed its connection before the store had the write.',
+      );
   };
   return {
     requireWanted,

@@ -13,7 +13,7 @@ export type RefusalReason =
   | 'part'
   /** The values are right one by one, but not together. */
   | 'inconsistent'
-  /** Its client has left, so nobody gets this error. */
+  /** Its client has closed the connection. */
   | 'abandoned'
   | 'unsupported';
 

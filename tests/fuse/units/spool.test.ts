@@ -38,7 +38,12 @@ async function open(t: ExecutionContext) {
     write: (source: Buffer, offset: number) =>
       file.write({ source, length: source.length }, offset),
     send: (body: SpooledBody, target = '/') =>
-      body.send({ origin, isLocal: false }, { method: 'PUT', target }, 600_000, new AbortController().signal),
+      body.send(
+        { origin, isLocal: false },
+        { method: 'PUT', target },
+        600_000,
+        new AbortController().signal,
+      ),
   };
 }
 

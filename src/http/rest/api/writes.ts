@@ -15,7 +15,8 @@ import { LOAN } from '../../../base/net/loans.ts';
 import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-path.ts';
 import { isOverLoopback } from '../../../base/net/own-user.ts';
 import type { HttpContext } from '../context.ts';
-import { senderOf } from '../doors/send.ts';
+import { senderOf, threadOf } from '../doors/send.ts';
+import { clientGone } from '../reply.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
 import { fields } from '../../../load/job/spec/fields.ts';
 import { renamed, written } from '../../../contract/schemas/files.ts';
@@ -289,7 +290,8 @@ function operationOn({ ctx, deps, caller }: Call, path: string, ...sources: stri
   const writes = deps.services.write([path, ...sources], isOverLoopback(ctx.req.socket));
   return async <T>(operation: Operation<T>): Promise<T> => {
     try {
-      return await operation(arrivedAt(writes, ctx.state.arrivedMs, ctx.state.gone), caller);
+      const gone = threadOf(ctx)?.gone ?? clientGone(ctx.res);
+      return await operation(arrivedAt(writes, ctx.state.arrivedMs, gone), caller);
     } catch (thrown) {
       throw writeErrorOf(thrown);
     }

@@ -29,7 +29,7 @@ export function openRenameParts(context: Context): RenameParts {
   const { local, cluster } = context.wiring;
   return {
     renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock) : openRenamer(context),
-    notices: refusingAbandoned(pauses, (paths, kind) =>
+    notices: refusingAbandoned(pauses, local.clock, (paths, kind) =>
       reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
     ),
   };

@@ -106,6 +106,9 @@ export class ServingThread implements PoolThread {
       case 'ended':
         this.#exchanges.get(message.id)?.ended(message.end);
         break;
+      case 'left':
+        this.#exchanges.get(message.id)?.left();
+        break;
       case 'over':
         this.#over(message.id);
         break;

@@ -28,7 +28,7 @@ export interface ThreadRequest extends UserMark {
   readonly headers: readonly Field[];
   /** Absent where the request has none. A stream ends early with an error when the client leaves. */
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
-  /** Aborts when the response was sent, or the client has left. */
+  /** Aborts when the response was sent, or the client has closed its side. */
   readonly gone: StopSignal;
 }
 
@@ -48,6 +48,7 @@ export class ThreadExchange {
   /** Goes with the next piece. Absent: the thread has it. */
   #head: (WholeResponse & { readonly length: number }) | undefined;
   readonly #gone = new StopController();
+  #isOver = false;
   /** Waits for the end of the piece that was given out. */
   #onEnd: ((end: PieceEnd | 'gone') => void) | undefined;
 
@@ -67,8 +68,14 @@ export class ThreadExchange {
     this.#onEnd?.(end);
   }
 
-  over(): void {
+  /** The client has closed its side. It may still read the response. */
+  left(): void {
     this.#gone.abort(GONE);
+  }
+
+  over(): void {
+    this.#isOver = true;
+    this.left();
     this.#onEnd?.('gone');
     this.onOver();
   }
@@ -142,7 +149,7 @@ export class ThreadExchange {
 
   /** @throws the error if no byte has left yet */
   #fail(error: RingloadError, sentBytes: number): void {
-    if (this.#gone.aborted) return;
+    if (this.#isOver) return;
     if (sentBytes === 0) throw error;
     logCut(this.#uses.logger, error);
     this.cut();
@@ -156,12 +163,12 @@ export class ThreadExchange {
   }
 
   #post(message: ToThread): void {
-    if (this.#gone.aborted) portOf(message)?.close();
+    if (this.#isOver) portOf(message)?.close();
     else this.#uses.post(message);
   }
 
   #nextEnd(): Promise<PieceEnd | 'gone'> {
-    if (this.#gone.aborted) return Promise.resolve('gone');
+    if (this.#isOver) return Promise.resolve('gone');
     return new Promise((resolve) => {
       this.#onEnd = (end) => {
         this.#onEnd = undefined;

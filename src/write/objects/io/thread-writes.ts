@@ -22,7 +22,7 @@ import type {
 import type { WriteField } from '../../../stores/store-writer.ts';
 import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';
-import type { Arrival, Body, WriteOptions, Writes, Written } from '../writes.ts';
+import type { Body, WriteOptions, Writes, Written } from '../writes.ts';
 import type { WriteNotice } from '../../changes/write-order.ts';
 import { BorrowedBody } from './borrowed-body.ts';
 
@@ -49,7 +49,7 @@ const NOTICE: CallName<
   true,
   Parameters<WriteNotice['end']>
 > = 'write-notice';
-const WANTED: CallName<Arrival | undefined> = 'write-wanted';
+const WANTED: CallName<Parameters<WriteNotices['requireWanted']>> = 'write-wanted';
 const SPOOL_QUEUE: CallName<undefined, QueueMemory> = 'write-spool-queue';
 
 /** Further ones go to the store threads: the main thread needs its connections for listings too. */
@@ -65,7 +65,7 @@ export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Wri
     // If the thread has failed, the end of the write is unknown.
     return notice.end(...((await reply) ?? [true]));
   });
-  thread.handle(WANTED, async (arrival) => parts.notices.requireWanted(arrival));
+  thread.handle(WANTED, async (given) => parts.notices.requireWanted(...given));
   thread.handle(SPOOL_QUEUE, () => Promise.resolve(storeQueueOf('a spool').memory));
   const run = <Name extends Plain>(
     name: Name,
@@ -140,7 +140,7 @@ export function handleWrites(
   open: (notices: WriteNotices) => Promise<Writes>,
 ): void {
   const notices: WriteNotices = {
-    requireWanted: (arrival) => main.call(WANTED, arrival).result,
+    requireWanted: (...given) => main.call(WANTED, given).result,
     begin: async (...given) => {
       const { reply, result } = await main.open(NOTICE, given);
       return {

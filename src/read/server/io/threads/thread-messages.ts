@@ -153,6 +153,8 @@ export type FromThread =
     }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
+  /** The client has closed its side of the connection. */
+  | { readonly kind: 'left'; readonly id: number }
   /** The response was sent, or the client is gone. The last message about this request. */
   | { readonly kind: 'over'; readonly id: number }
   /** Reads of other peers that the thread has served by itself: one entry of the index for each. */

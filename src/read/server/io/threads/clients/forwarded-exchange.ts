@@ -1,5 +1,6 @@
 /** A request that the main thread responds to, and the body of that request. */
 import type { IncomingMessage } from 'node:http';
+import { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import { takeBuffered } from '../../../../../base/io/buffered-bytes.ts';
 import { BodySender } from '../../../../../load/fill/io/store-thread/body-blocks.ts';
@@ -101,11 +102,22 @@ export class ForwardedExchange {
     const hasBody = body !== undefined;
     const { id } = this;
     tell({ kind: 'request', id, method, target, headers, isOwnUser, hasBody, bytes, client });
+    this.#tellEnd();
     if (bytes) {
       body?.resume();
       this.#body = undefined;
     } else if (body) this.#takeBody(body);
   };
+
+  /** A write has to know that its client may have given up. */
+  #tellEnd(): void {
+    const { socket } = this.#response;
+    if (!(socket instanceof Duplex)) return;
+    const left = (): void => tell({ kind: 'left', id: this.id });
+    if (socket.readableEnded) left();
+    socket.once('end', left);
+    this.#response.once('close', () => socket.off('end', left));
+  }
 
   hear(message: Extract<ToThread, { readonly id: number }>): void {
     if (this.#leftBody) {
