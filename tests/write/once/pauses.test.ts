@@ -73,12 +73,12 @@ for (const { moment, cause } of CASES) {
   test(`pauses: the store gets no more of a write after ${cause} at its ${moment}`, async (t) => {
     const { clock, pauses, after } = open();
     const client = new AbortController();
-    const abandon = (): void => {
+    const reach = (name: string): void => {
+      if (name !== moment) return;
       if (cause === 'a pause') return void after(9000);
       client.abort();
       clock.advance(2000);
     };
-    const reach = (name: string): void => void (name === moment && abandon());
     const { under } = new ReadWorld();
     under.takeWrites();
     let [openCount, callCount] = [0, 0];
