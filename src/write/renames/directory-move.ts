@@ -8,7 +8,6 @@
  * Its client may have got an error, and may have written to both names since. So a late attempt compares the
  * source with the first listing (`listed-tree.ts`) before it takes anything away, and takes no copy back.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { backoff, sleep } from '../../base/clock.ts';
 import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Listed, Rename } from '../../cluster/state/records/renames.ts';
@@ -129,7 +128,8 @@ export class DirectoryMove extends Move {
     const { source, target } = this.rename;
     if (!this.parts.store().writer.renameDirectory) return false;
     const rename: Request<boolean | undefined> = async ({ writer }, signal) => {
-      if (this.#isLate && !isDeepStrictEqual(listedOf(await this.#list(source)), listed)) return;
+      const now = this.#isLate ? listedOf(await this.#list(source)) : listed;
+      if (now.files !== listed.files || now.directories !== listed.directories) return;
       return writer.renameDirectory?.(source, target, signal);
     };
     const paths = files.flatMap(({ path }) => [path, this.moved(path)]);
