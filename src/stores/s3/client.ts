@@ -54,6 +54,7 @@ export class SdkClient {
   /** Half of that of a request, so that the error names the credentials and not the store. */
   readonly #timeoutMs: number;
   #endpoint: Promise<BucketEndpoint> | undefined;
+  #last: (Credentials & { readonly expiration?: Date }) | undefined;
 
   /** @throws config_invalid */
   constructor(
@@ -127,8 +128,13 @@ export class SdkClient {
         reject(new RingloadError('ufs_credentials', message, { details: { remedy } }));
       });
       const found = this.sdk.config.credentials().finally(() => timer.cancel());
-      found.then(resolve, (thrown: unknown) =>
-        reject(credentialsError(thrown, this.mount.path, this.#env, isRenewalDown)),
+      found.then(
+        (fresh) => resolve((this.#last = fresh)),
+        (thrown: unknown) => {
+          // The SDK also fails at an early renewal, which may come an hour before the end.
+          if (Number(this.#last?.expiration) > this.#clock.wallMs()) resolve(this.#last);
+          else reject(credentialsError(thrown, this.mount.path, this.#env, isRenewalDown));
+        },
       );
     });
   }

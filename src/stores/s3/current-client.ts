@@ -8,6 +8,7 @@
  * the refusal, or else from the response to HeadBucket. Only the name of the region is taken: the
  * address that a redirect names is never contacted.
  */
+import { toRingloadError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
 import { Scope } from '../cancel.ts';
 import { UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
@@ -152,7 +153,15 @@ export class CurrentClient {
 
   async #keys(): Promise<Keys> {
     if (this.#dependencies.thread) return this.#keysOfMainThread(undefined);
-    return { generation: this.#generation, credentials: await this.#client.credentials() };
+    const [generation, client] = [this.#generation, this.#client];
+    try {
+      return { generation, credentials: await client.credentials() };
+    } catch (thrown) {
+      // The SDK would give a retry the same error from its memory.
+      const isPassing = toRingloadError(thrown).details['passing'] === true;
+      if (isPassing && client === this.#client) this.#replace(client.mount);
+      throw thrown;
+    }
   }
 
   async #signerOf(client: SdkClient): Promise<Signer> {
