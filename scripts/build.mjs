@@ -27,6 +27,7 @@ import {
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 
+const NODE_MAJOR = /\d+/.exec(JSON.parse(readFileSync('package.json', 'utf8')).engines.node)[0];
 const CONFIGURATION = [
   'package.json',
   'package-lock.json',
@@ -78,7 +79,7 @@ const FOR_NODE = {
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node26',
+  target: `node${NODE_MAJOR}`,
   plugins: [withRequire, withoutChildProcess],
   banner: { js: BANNER },
   logLevel: 'warning',
@@ -97,6 +98,10 @@ const TEST_THREADS = [
 ];
 /** The program's first file. `src/node/launch.ts` says why it is CommonJS. */
 const ENTRY = `#!/usr/bin/env node
+if (parseInt(process.versions.node) < ${NODE_MAJOR}) {
+  console.error('ringload: it needs Node ${NODE_MAJOR} or newer, but ' + process.execPath + ' is ' + process.version);
+  process.exit(78);
+}
 if (process.argv[2] === 'serve') require('./launch.js');
 if (process.argv[2] === 'load') require('./load.js');
 else import('../lib/main.js');
@@ -165,7 +170,7 @@ async function translateFiles() {
     const { code } = await transform(readFileSync(path), {
       loader: 'ts',
       format: 'esm',
-      target: 'node26',
+      target: `node${NODE_MAJOR}`,
       tsconfigRaw,
       sourcefile: relative(dirname(output), path),
       sourcemap,

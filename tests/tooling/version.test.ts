@@ -1,5 +1,5 @@
 /** One version for the package, the chart and Python, and for the page on upgrades. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import test from 'ava';
@@ -58,4 +58,12 @@ test('version: the page on upgrades has the releases and their formats, and no p
     naming.map(({ name }) => name),
     [],
   );
+});
+
+test('version: an older Node is named, before a module can fail on it', (t) => {
+  const pretend = `Object.defineProperty(process.versions, 'node', { value: '24.1.0' })`;
+  const args = ['--eval', `${pretend}; require('./build/program/cli/main.js')`];
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  t.is(status, 78);
+  t.regex(stderr, /^ringload: it needs Node 26 or newer, but .* is v/);
 });

@@ -81,7 +81,9 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail,nodiratime,ro,write,noexec,default_permissions`;
   const line = `${escaped(root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
   await writeFile(join(scratch, 'fstab'), line);
-  await symlink(program, join(scratch, 'bin/ringload'));
+  // As the launcher of a release. `mount` passes no PATH on, so `env` would take any Node in /usr/bin.
+  const launcher = `#!/bin/sh\nexec "${node}" "${program}" "$@"\n`;
+  await writeFile(join(scratch, 'bin/ringload'), launcher, { mode: 0o755 });
   const mounted = await folder.sh(
     `mount --bind "$T/bin" /usr/local/sbin; trap 'umount "$M"' EXIT
     mount --fstab "$T/fstab" "$M" >/dev/null; ${NOBODY.join(' ')} bash -c '${read}'
