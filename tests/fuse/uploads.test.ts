@@ -288,7 +288,8 @@ story(
   `${WAITING}
 # The report of a mkdir may come late. Its notifications would wait for the first lookup, and all others for them.
 M += '-unreported'; S += '-unreported'; os.makedirs(S + '/listed')
-for name in 'paged', 'mapped', 'direct', 'patient', 'listed/a': write(f'{S}/{name}', b'bytes')
+# An open would fetch a small file at once.
+for name in 'paged', 'mapped', 'direct', 'patient', 'listed/a': write(f'{S}/{name}', b'bytes'.ljust(2 * 2**20))
 os.chdir(M)
 paged, mapped, direct = os.open('paged', 0), os.open('mapped', 0), os.open('direct', os.O_DIRECT)
 listed = os.open('listed', 0); hold(b'GET')
@@ -320,13 +321,13 @@ write('a', b'old'); hold(b'DELETE'); kill(waiting('a', lambda: os.unlink('a')))
 then(lambda: write('a', b'new'))
 def syncs(): fd = create('b'); os.write(fd, b'first'); os.fsync(fd)
 hold(b'PUT'); kill(waiting('b', syncs)); then(lambda: write('b', b'second'))
-write(S + '/c', b'whole'); fd = os.open('c', os.O_RDWR); hold(b'GET')
+whole = b'whole'.ljust(2 * 2**20); write(S + '/c', whole); fd = os.open('c', os.O_RDWR); hold(b'GET')
 kill(waiting('c', lambda: os.write(fd, b'ha'))); threading.Timer(0.5, go_on).start()
 fails(errno.EIO, os.close, fd)
 def logs(): os.write(os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND), b'last words'); die()
 hold(b'PUT'); same(child(logs), -9); same(len(status()['unstored']), 1)
 then(lambda: same(read('log'), b'last words'))
-same([stored(name) for name in ('a', 'b', 'c', 'log')], [b'new', b'second', b'whole', b'last words'])
+same([stored(name) for name in ('a', 'b', 'c', 'log')], [b'new', b'second', whole, b'last words'])
 os.mkdir('d'); write('d/f', b'1'); hold(b'POST'); kill(waiting('e', lambda: os.rename('d', 'e')))
 then(lambda: same((read('e/f'), os.path.exists('d')), (b'1', False)))
 `,
