@@ -42,7 +42,8 @@ export async function untilStored(
     };
     await poll(isStored, new AbortController().signal, {
       get maxMs() {
-        return hurry.aborted ? Math.min(HURRIED_MAX_MS, startMaxMs) : startMaxMs;
+        if (hurry.aborted) return Math.min(HURRIED_MAX_MS, startMaxMs);
+        return Math.max(startMaxMs, last?.settings.write?.waitMs ?? 0);
       },
       what: () => `the store to take ${lacking.join(', ') || `the output in ${folder.mountpoint}`}`,
     }).finally(() => {
