@@ -14,8 +14,14 @@ import {
 } from '@aws-sdk/client-s3';
 import { Uploader } from '../extended/support/real-store.ts';
 
+/** By key. Undefined: there is no such file. */
+export type State = Record<string, string | undefined>;
+
 /** One bucket at one endpoint. */
 export class Bucket extends Uploader {
+  /** By ETag. */
+  readonly #texts = new Map<string, string | undefined>();
+
   /** Undefined: there is no such object. */
   async get(Key: string): Promise<{ text: string; etag: string } | undefined> {
     const got = await this.client
@@ -34,10 +40,28 @@ export class Bucket extends Uploader {
     return (await this.client.send(put).catch(unlessStatus(412))) !== undefined;
   }
 
+  async set(key: string, text: string | undefined): Promise<void> {
+    await (text === undefined ? this.delete(key) : this.write(key, text));
+  }
+
+  async keys(prefix: string): Promise<string[]> {
+    return (await this.#files(prefix)).map(({ Key }) => Key!);
+  }
+
+  /** As {@link contents} of a directory, but it reads no version twice. */
+  async state(directory: string): Promise<State> {
+    const state: State = {};
+    for (const { Key = '', ETag = '' } of await this.#files(`${directory}/`)) {
+      if (!this.#texts.has(ETag)) this.#texts.set(ETag, (await this.get(Key))?.text);
+      state[Key] = this.#texts.get(ETag);
+    }
+    return state;
+  }
+
   /** Without the markers of directories, which only mounts make. */
-  async keys(Prefix: string): Promise<string[]> {
+  async #files(Prefix: string) {
     const page = await this.client.send(new ListObjectsV2Command({ Bucket: this.bucket, Prefix }));
-    return (page.Contents ?? []).map(({ Key }) => Key!).filter((key) => !key.endsWith('/'));
+    return (page.Contents ?? []).filter(({ Key }) => !Key!.endsWith('/'));
   }
 
   async deleteBelow(directory: string): Promise<void> {
@@ -56,8 +80,7 @@ export class Bucket extends Uploader {
     await this.client.send(new DeleteObjectCommand({ Bucket: bucket, Key: from }));
   }
 
-  /** By key. */
-  async contents(prefix: string): Promise<Record<string, string | undefined>> {
+  async contents(prefix: string): Promise<State> {
     const entryOf = async (key: string) => [key, (await this.get(key))?.text] as const;
     return Object.fromEntries(await Promise.all((await this.keys(prefix)).map(entryOf)));
   }
@@ -81,10 +104,12 @@ interface Program {
   ) => Promise<string | number | boolean | undefined> | Promise<void>;
   /** Absent: a mount has no such operation. */
   readonly script?: string;
+  /** The script renames or deletes files. */
+  readonly moves?: true;
 }
 
-/** The mount shows the prefix `runs`. */
-export const FUNCTIONS = `cd "$T"; ln -sfn "$M" runs; mkdir -p "$D" "$E"
+/** `$T/runs` leads to the mount, which shows that prefix. */
+export const FUNCTIONS = `cd "$T"; mkdir -p "$D" "$E"
   files() { find "$1" -type f | sort; }
 `;
 
@@ -102,7 +127,12 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     },
     script: 'printf "$TEXT" >> "$F"',
   },
+  'replace a file': {
+    atS3: (bucket, { F, TEXT }) => bucket.set(F, TEXT),
+    script: 'printf "$TEXT" > "$F"',
+  },
   'edit by a rename': {
+    moves: true,
     atS3: async (bucket, { F, TEXT }) => {
       const old = await bucket.get(F);
       if (old) await bucket.write(F, TEXT + old.text);
@@ -124,6 +154,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     },
   },
   'overwrite a table': {
+    moves: true,
     atS3: async (bucket, { D, TEXT }) => {
       await bucket.deleteBelow(D);
       for (const name of ['0', TEXT]) await bucket.write(`${D}/${name}`, TEXT);
@@ -131,16 +162,19 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     script: 'rm -r "$D"; mkdir "$D"; printf "$TEXT" | tee "$D/0" > "$D/$TEXT"',
   },
   'delete a file': {
+    moves: true,
     atS3: (bucket, { F }) => bucket.delete(F),
     script: 'rm -f "$F"',
   },
   'move a file': {
+    moves: true,
     atS3: async (bucket, { F, G }) => {
       if (await bucket.get(F)) await bucket.move(F, G);
     },
     script: 'if [ -e "$F" ]; then mv "$F" "$G"; fi',
   },
   'replace a directory': {
+    moves: true,
     atS3: async (bucket, { D, E }) => {
       const keys = await bucket.keys(`${D}/`);
       if (keys.length > 0) await bucket.deleteBelow(E);
