@@ -5,6 +5,7 @@
  * undone, except by a request that had already left the peer.
  */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import type { Peer } from '../support/peer-process.ts';
 import type { Folder } from './folder.ts';
 import type { Operands, State } from './twin-programs.ts';
@@ -86,7 +87,7 @@ export class InterruptedCall {
     this.#story = story;
     const drawn = story.chance.pick(DRAWN)!;
     // It has the most steps, so any few seeds in a row have one.
-    this.#name = story.seed % 4 === 2 ? 'rename a directory' : drawn;
+    this.#name = this.#usesRest ? 'rename a directory' : drawn;
     this.#operands = story.drawOperands();
   }
 
@@ -96,7 +97,7 @@ export class InterruptedCall {
     const { chance } = story;
     const { atS3, script }: Call = CALLS[this.#name];
     await this.#prepare();
-    const countsReads = chance.hit(0.2);
+    const countsReads = chance.hit(0.2) && !this.#usesRest;
     const lastCount = (countsReads ? 4 : 0) + (this.#name.startsWith('rename') ? 2 : 0);
     const plan = {
       countsReads,
@@ -105,12 +106,15 @@ export class InterruptedCall {
     };
     story.lines.push(`${this.#name} ${Object.values(operands).join(' ')} ${JSON.stringify(plan)}`);
     this.#trap = this.#world.traps.set(story.key, plan, story.lines);
-    this.#succeeds = atS3
-      ? fetch(`${peer.s3Url}/demo/${operands.F}`, { ...atS3(operands), signal })
-          // A copy that takes long has the status 200, and its result in the body.
-          .then(async (response) => !(await response.text()).includes('<Error>') && response.ok)
-          .catch(() => false)
-      : folder.try(`cd "$T"; ${script}`, { env: operands }).then(({ code }) => code === 0);
+    // A mount would wait at another peer until that has finished the rename.
+    this.#succeeds = this.#usesRest
+      ? renameAt(peer, operands, signal)
+      : atS3
+        ? fetch(`${peer.s3Url}/demo/${operands.F}`, { ...atS3(operands), signal })
+            // A copy that takes long has the status 200, and its result in the body.
+            .then(async (response) => !(await response.text()).includes('<Error>') && response.ok)
+            .catch(() => false)
+        : folder.try(`cd "$T"; ${script}`, { env: operands }).then(({ code }) => code === 0);
     await Promise.race([this.#trap.sprung.promise, this.#succeeds]);
   }
 
@@ -162,6 +166,10 @@ export class InterruptedCall {
     await this.#story.adopt(stored);
   }
 
+  get #usesRest(): boolean {
+    return this.#story.seed % 4 === 2;
+  }
+
   #effect(): State {
     return CALLS[this.#name].effect(this.#before, this.#operands);
   }
@@ -177,5 +185,30 @@ export class InterruptedCall {
     }
     this.#before = await story.stored();
     await story.adopt(this.#before);
+  }
+}
+
+/** Renames `D` at the REST port of this peer alone. False: it has failed. */
+async function renameAt(
+  { restUrl }: Peer,
+  { D, E }: Operands,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const query = new URLSearchParams({
+    id: randomUUID(),
+    source: `s3://demo/${D}`,
+    path: `s3://demo/${E}`,
+  });
+  try {
+    for (;;) {
+      const response = await fetch(`${restUrl}/v1/writes/rename?${query.toString()}`, {
+        method: 'POST',
+        signal,
+      });
+      const { isDone } = (await response.json()) as { isDone?: boolean };
+      if (isDone !== false) return isDone === true;
+    }
+  } catch {
+    return false;
   }
 }
