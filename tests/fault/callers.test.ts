@@ -118,7 +118,12 @@ async function wrongUses(caller: Caller, rights: Rights, root: string): Promise<
 /** What other peers and mounts use. The caller knows no secret. */
 async function wrongSockets(caller: Caller, rights: Rights, segment: string): Promise<string[]> {
   const hello = {
-    ...{ id: peerId('a-caller'), generation: 1, instance: 'i'.repeat(22), purpose: 'call' as const },
+    ...{
+      id: peerId('a-caller'),
+      generation: 1,
+      instance: 'i'.repeat(22),
+      purpose: 'call' as const,
+    },
     ...{ dialNumber: 1, clusterId: undefined, targetId: undefined },
   } as const;
   const headers = {

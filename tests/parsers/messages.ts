@@ -257,6 +257,7 @@ export const PLACE_RESPONSE: Parser = {
     const expected = {
       places: someOf(random, 2, () => oneOf(random, [null, someOf(random, 2, extent)])),
       stamps,
+      opened: [],
     };
     return {
       bytes: Buffer.from(`${JSON.stringify(expected)}\n`),

@@ -28,7 +28,7 @@ test('read tally: a report has one entry for a principal and path, however many 
   tally.count('p', 's3://b/a/f', 'miss', 7);
   const counts = { hit: 100, peer: 0, miss: 1 };
   const bytes = { hit: 1000, peer: 0, miss: 7 };
-  t.deepEqual(tally.take(), [{ principal: 'p', path: 's3://b/a', listNumber: 0, counts, bytes }]);
+  t.deepEqual(tally.take(), [{ principal: 'p', path: 's3://b/a', counts, bytes }]);
   t.deepEqual(tally.take(), []);
 });
 

@@ -149,7 +149,11 @@ class Peers:
         """
         url = f"{target}?{urlencode(query)}" if query else target
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-        sent = {"User-Agent": f"ringload/{ringload.__version__}", **self._headers, **(headers or {})}
+        sent = {
+            "User-Agent": f"ringload/{ringload.__version__}",
+            **self._headers,
+            **(headers or {}),
+        }
         if method not in ("GET", "HEAD"):
             sent.setdefault("Idempotency-Key", str(uuid.uuid4()))
         if data is not None:

@@ -110,7 +110,7 @@ export function checkExposure(trust: Trust, namesCallers: () => boolean): void {
   if (!s3.enabled || isLoopback(s3.host) || knowsClients(trust)) return;
   if (trust.secrets.s3AccessKeys.size > 0) return;
   throw configInvalid(
-    `s3.host ${s3.host} is not loopback and there are no key pairs: set s3.accessKeysFile or RINGLOAD_S3_ACCESS_KEYS, or accept it with --insecure`,
+    `s3.host ${s3.host} is not loopback and there are no key pairs: set access.file, access.anonymousRole or s3.accessKeysFile, or accept it with --insecure`,
     { key: 's3.host' },
   );
 }
@@ -121,7 +121,7 @@ function lacksOf(trust: Trust): (readonly [lack: string, remedy: string])[] {
   if (trust.secrets.clusterSecret === undefined) {
     lacks.push([
       'there is no cluster secret',
-      'Make a secret with `(umask 077; openssl rand -hex 32 > secret)`, and set cluster.secretFile or RINGLOAD_CLUSTER_SECRET on every peer.',
+      'Make a secret with `(umask 077; openssl rand -hex 32 > secret)`, and set cluster.secretFile (--cluster-secret-file) or RINGLOAD_CLUSTER_SECRET on every peer.',
     ]);
   } else if (trust.config.cluster.secretOptional) {
     lacks.push([
@@ -132,7 +132,7 @@ function lacksOf(trust: Trust): (readonly [lack: string, remedy: string])[] {
   if (!knowsClients(trust)) {
     lacks.push([
       'there is no access file',
-      'Make an access file with `ringload access token ops --role admin --file access.yaml`, and set access.file, or give callers without a token a role with access.anonymousRole.',
+      'Make an access file with `ringload access token ops --role admin --file access.yaml`, and set access.file (--access-file), or give callers without a token a role with access.anonymousRole.',
     ]);
   }
   return lacks;

@@ -151,7 +151,7 @@ export const access: CommandSpec = {
         { line: 'access token ops --role admin --file access.yaml', does: 'a new principal' },
         { line: 'access token ops --file access.yaml', does: 'one more token for it' },
         {
-          line: 'access token ann --read s3://data --load s3://out/ann --file access.yaml',
+          line: 'access token ann --read s3://data/train --load s3://data/ann --file access.yaml',
           does: 'a role for each path',
         },
       ],
@@ -182,7 +182,7 @@ export const access: CommandSpec = {
         'replace the roles and paths of a principal in the access file, or change its limits',
       examples: [
         {
-          line: 'access set ann --read s3://data --load s3://out/ann --file access.yaml',
+          line: 'access set ann --read s3://data/train --load s3://data/ann --file access.yaml',
           does: 'only these roles and paths',
         },
         { line: 'access set ann --role read --file access.yaml', does: 'on the paths that it has' },

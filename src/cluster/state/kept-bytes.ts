@@ -22,6 +22,8 @@ export interface KeptItem {
   readonly bytes: number;
   /** The principal's tag that keeps the snapshot. For a pin, that is the pinned path. */
   readonly tag?: string;
+  /** Of the snapshot, from `TEAMS_FORMAT` on. */
+  readonly id?: string;
 }
 
 export function keptItems(state: ClusterState, owner: string): KeptItem[] {
@@ -81,9 +83,13 @@ function itemsOf(state: ClusterState, path: string, counted: readonly Counted[])
   });
   if (state.format >= TEAMS_FORMAT) {
     const added = addedBytesOf(counted.toReversed());
+    const tags = new Map(counted.flatMap(({ digest, tag }) => (tag ? [[digest, tag]] : [])));
     return counted.flatMap((each) => {
       const bytes = added.get(each) ?? 0;
-      return bytes > 0 || each === counted.at(-1) ? itemOf(each, bytes) : [];
+      // The newest of those with the same files has their bytes, which a tag of any of them keeps.
+      const tag = each.tag ?? tags.get(each.digest);
+      const isShown = bytes > 0 || each === counted.at(-1);
+      return isShown ? { ...itemOf(each, bytes), id: each.id, ...(tag && { tag }) } : [];
     });
   }
   const byContent = new Map<string, KeptItem>();

@@ -54,6 +54,7 @@ const ownerUsage = named('OwnerUsage', {
     listOf(
       object({
         kind: choice(['pin', 'snapshot', 'held snapshot', 'load']),
+        id: optional(text, 'of the snapshot'),
         path,
         bytes: count,
         tag: optional(

@@ -50,7 +50,9 @@ export function mayUse({ paths }: Principal, path: string): boolean {
 export function requireUse(principal: Principal, path: string): void {
   if (mayUse(principal, path)) return;
   const own = principal.paths?.join(', ') ?? '';
-  const message = `${principal.name} may not use '${path.slice(0, 200)}': its paths are ${own}`;
+  const cause =
+    principal === NOBODY ? 'a request for a path needs a token' : `its paths are ${own}`;
+  const message = `${principal.name} may not use '${path.slice(0, 200)}': ${cause}`;
   throw new RingloadError('forbidden', message);
 }
 

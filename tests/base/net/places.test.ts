@@ -18,16 +18,18 @@ test('places: the limit of a message counts bytes, and begins anew with each', (
 
 test('places: a request with a length that is no number is refused', (t) => {
   const read = (length: unknown): unknown =>
-    readPlaceRequest(JSON.stringify({ wanted: [['p', 'v', 0, length]] }));
+    readPlaceRequest(JSON.stringify({ keeps: true, wanted: [['p', 'v', 0, length]] }));
   t.notThrows(() => read(7));
   for (const length of ['7', true, [7], 0]) t.throws(() => read(length), REFUSED);
 });
 
 test('places: a report of reads or a wish for descriptors beyond the limits is refused', (t) => {
-  const read = (more: object): unknown => readPlaceRequest(JSON.stringify({ wanted: [], ...more }));
+  const read = (more: object): unknown =>
+    readPlaceRequest(JSON.stringify({ keeps: true, wanted: [], ...more }));
   const stamp = 'ff'.repeat(STAMP_BYTES);
   t.notThrows(() => read({ open: [stamp], read: [['p', 3, 100]] }));
   for (const more of [
+    { keeps: undefined },
     { open: ['ff'] },
     { open: Array(33).fill(stamp) },
     { read: [['p', 2 ** 31, 1]] },
@@ -52,7 +54,9 @@ test('places: a response that the folder could not follow is refused', (t) => {
     checksums: [1],
   };
   const read = (changed: object, stamp = 'ff'.repeat(STAMP_BYTES)): unknown =>
-    readPlaceResponse(JSON.stringify({ places: [[{ ...extent, ...changed }]], stamps: [stamp] }));
+    readPlaceResponse(
+      JSON.stringify({ places: [[{ ...extent, ...changed }]], stamps: [stamp], opened: [] }),
+    );
   t.notThrows(() => read({}));
   for (const changed of [
     { region: 1 },

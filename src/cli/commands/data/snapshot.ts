@@ -38,7 +38,9 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     formatSize(each.bytes),
     freesText(each),
     ...(hasMakers ? [printable(each.madeBy)] : []),
-    printable(each.holders.map(({ name }) => name).join(', ')) || '-',
+    printable(
+      each.holders.map(({ name, by }) => (isNamed(by) ? `${by} at ${name}` : name)).join(', '),
+    ) || '-',
     ...(hasTags ? [tagsText(each)] : []),
     printable(each.path),
   ]);

@@ -122,9 +122,9 @@ function holdsReplaced(state: ClusterState, command: Command): boolean {
   return !!replaced && resolveSnapshot(set, command.id)?.snapshot.digest === replaced.digest;
 }
 
-function itemText({ kind, path, bytes, tag }: KeptItem): string {
+function itemText({ kind, path, bytes, tag, id }: KeptItem): string {
   const ofTag = tag && (isTagName(tag) ? `tag ${tag} of ${path}` : `pin of ${tag}`);
-  return `${formatSize(bytes)} for the ${ofTag ?? `${kind} of ${path}`}`;
+  return `${formatSize(bytes)} for the ${ofTag ?? `${kind}${id ? ` ${id}` : ''} of ${path}`}`;
 }
 
 function listText(texts: readonly string[]): string {
