@@ -52,6 +52,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
     's3://other',
     `endpoint=${origin.endpoint}`,
     'credentials=anonymous',
+    '--force',
   );
   await succeed('cache', 'pin', everywhere.path);
   await succeed('load', everywhere.path, '--every', '1h');

@@ -82,7 +82,7 @@ test('run: a job whose mount is taken away is ended, and says why', async (t) =>
   t.timeout(300_000);
   await using world = await open('trap "exit 0" TERM');
   execFileSync('fusermount3', ['-u', '-z', world.site.at('mnt-1/data')]);
-  t.is((await world.job.exited).code, 70, world.job.logs());
+  t.is((await world.job.exited).code, 1, world.job.logs());
   t.regex(world.job.logs(), /mount \S+mnt-1\/data has ended: it was unmounted/);
 });
 
@@ -90,7 +90,7 @@ further('run: a mount that is detached below an open file fails the job at its e
   t.timeout(300_000);
   await using world = await open('exec 3>> mnt-out/log', 'echo weights > mnt-out/model');
   execFileSync('fusermount3', ['-u', '-z', world.site.at('mnt-out')]);
-  t.is(await world.end(), 70, world.job.logs());
+  t.is(await world.end(), 1, world.job.logs());
   t.regex(world.job.logs(), /mount \S+mnt-out has ended: it was unmounted/);
 });
 

@@ -113,7 +113,11 @@ export class UsageService {
       const { space } = recordsOf(root).find((record) => record.id === id) ?? {};
       if (space === undefined || !parts.isWhole) return each;
       const bytes = current ? parts.unitedBytesOf(spacesOf(root)) : parts.ownBytesOf(space);
-      return { ...each, frees: { bytes, ...(rules.pinsAnyOf(root) && { isAtMost: true }) } };
+      const earlier = current && { earlierBytes: bytes - parts.unitedBytesOf([space]) };
+      return {
+        ...each,
+        frees: { bytes, ...earlier, ...(rules.pinsAnyOf(root) && { isAtMost: true }) },
+      };
     });
   }
 

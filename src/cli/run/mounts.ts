@@ -56,7 +56,7 @@ export class Mounts {
   /**
    * After the command: waits until the store has the output.
    * @param hurry shortens the wait
-   * @throws internal if a mount has ended; see {@link untilStored}
+   * @throws partially_failed if a mount has ended; see {@link untilStored}
    */
   async finish(hurry: AbortSignal): Promise<void> {
     const { options } = this.#services;
@@ -66,7 +66,7 @@ export class Mounts {
       if (!isWritten) await this.#statusOf(mountpoint);
   }
 
-  /** Undefined: it does not respond. @throws internal if it has ended */
+  /** Undefined: it does not respond. @throws partially_failed if it has ended */
   async #statusOf(mountpoint: string): Promise<DaemonStatus | undefined> {
     const there = await this.#ownMountAt(mountpoint);
     if (there && there.state !== 'dead') return 'counters' in there ? there : undefined;
@@ -76,7 +76,7 @@ export class Mounts {
         ? 'its processes were killed, or have crashed'
         : 'it was unmounted, or another host has removed its directory';
     const message = `the job has failed, because its FUSE mount ${mountpoint} has ended: ${cause}. The command may have missed files there, or saved to the local disk. Start the job again.`;
-    throw new RingloadError('internal', printable(message));
+    throw new RingloadError('partially_failed', printable(message));
   }
 
   async #ownMountAt(mountpoint: string): Promise<FuseMountStatus | undefined> {

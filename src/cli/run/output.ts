@@ -11,7 +11,7 @@ import type { ServiceOptions } from './services.ts';
 const HURRIED_MAX_MS = 10_000;
 const REASONS = {
   died: "the mount's daemon has ended before the store had them",
-  dropped: 'its writer was killed, or has failed, before it closed the file',
+  dropped: 'its writer did not close the file in time, or the store has refused it',
   unclosed: 'a process that the command has left behind still has the file open',
 } as const;
 

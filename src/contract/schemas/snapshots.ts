@@ -56,6 +56,10 @@ export const snapshot = named('Snapshot', {
   frees: optional(
     object({
       bytes: count,
+      earlierBytes: optional(
+        count,
+        'only for the current snapshot: what the removal of all others frees',
+      ),
       isAtMost: optional(flag, 'true if a pin may go on protecting some of them'),
     }),
     'only with `frees`, if all running members respond: what no other snapshot keeps, with all copies. For the current snapshot: what the removal of all frees',

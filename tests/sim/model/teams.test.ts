@@ -126,6 +126,7 @@ test.serial(
       snapshots.map(({ frees }) => (frees?.bytes ?? NaN) / FILE_BYTES),
       [5, 5, 160],
     );
+    t.is(snapshots.at(-1)?.frees?.earlierBytes, 10 * FILE_BYTES);
 
     // The listing alone would fit. What is cached already is not fetched, and still counts.
     put(scene, 0, 60, 4);

@@ -15,6 +15,7 @@ import {
   printable,
   tableLines,
 } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import { requireCurrent } from '../../partial.ts';
 import type { SnapshotStatus } from '../../../contract/values.ts';
@@ -62,6 +63,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
           rows,
         )
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
+    ...togetherLines(snapshots),
     ...ownerLines(snapshots),
     ...lostLines(lost),
   ]);
@@ -74,6 +76,17 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
 function freesText({ frees, current }: SnapshotStatus): string {
   if (!frees) return '?';
   return `${frees.isAtMost && frees.bytes > 0 ? 'up to ' : ''}${formatSize(frees.bytes)}${current ? ' (--all)' : ''}`;
+}
+
+/** Files that several old snapshots share are in no row of the table. */
+function togetherLines(snapshots: readonly SnapshotStatus[]): string[] {
+  return [...Map.groupBy(snapshots, ({ root }) => root)].flatMap(([root, all]) => {
+    const { earlierBytes = 0, isAtMost } = all.find(({ current }) => current)?.frees ?? {};
+    const others = all.filter(({ current }) => !current);
+    if (earlierBytes <= others.reduce((sum, { frees }) => sum + (frees?.bytes ?? 0), 0)) return [];
+    const size = `${isAtMost ? 'up to ' : ''}${formatSize(earlierBytes)}`;
+    return printable(`removing all snapshots of ${root} but the current one frees ${size}`);
+  });
 }
 
 /** Mostly the owner has made the current snapshot, which the table shows. */
@@ -155,6 +168,14 @@ export async function runSnapshotHandOver(
   await context.print(snapshot, () => [
     printable(`${to} owns ${snapshot.root}, with its schedule and the former owner's publications`),
   ]);
+  const { owners } = await client.usage();
+  const { keptBytes = 0, maxKept = Infinity } = owners.find(({ name }) => name === to) ?? {};
+  if (keptBytes > maxKept) {
+    const excess = `${to} now keeps ${formatSize(keptBytes)}, and may keep ${formatSize(maxKept)} (maxKept)`;
+    printWarnings(context.terminal, [
+      `${excess}, so its publications may fail: raise that limit, or remove snapshots`,
+    ]);
+  }
   return 0;
 }
 
