@@ -238,6 +238,7 @@ inCampaign(
       's3://none',
       `endpoint=${stage.origin.endpoint}`,
       'credentials=anonymous',
+      '--force',
     );
     await mend(t, DOCTOR, /^s3:\/\/none: cannot/);
   },
@@ -291,6 +292,7 @@ inCampaign(
       's3://origin',
       `endpoint=http://127.0.0.1:${await freePort()}`,
       'credentials=env:NO:SUCH',
+      '--force',
     );
     await mend(t, DOCTOR, /mount set \S+ credentials=/, own);
     await mend(t, DOCTOR, /mount set \S+ endpoint=/, own);

@@ -26,6 +26,7 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
     'hf://team',
     `endpoint=${locked.url}`,
     'credentials=env:OLD_TOKEN',
+    '--force',
   );
   t.is(added.exitCode, 0);
   t.regex(added.stderr, /hf:\/\/team is no bucket at the S3 port/);
