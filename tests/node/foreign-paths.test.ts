@@ -122,10 +122,9 @@ test('foreign paths: jobs, events, mounts, health, audit and errors name none', 
   t.notRegex(xml, OF_B);
 
   await writeFile(file, JSON.stringify([...principals, principal('c', 's3://merger/*')]));
-  await waitFor(async () => OF_B.test(await textOf(ops, '/readyz')), {
+  await waitFor(async () => /is not in force/.test(await textOf(ops, '/readyz')), {
     what: 'the warning',
     deadlineMs: 30_000,
   });
-  await onlyOpsSees('/readyz');
-  t.notRegex(await textOf(peer.api, '/readyz'), OF_B);
+  for (const caller of [a, peer.api]) t.notRegex(await textOf(caller, '/readyz'), OF_B);
 });
