@@ -134,6 +134,7 @@ requires(missing)('image: the commands of the manual start a closed peer', async
     t.is(await container.run(`${curl} http://127.0.0.1:19999/v1/jobs`), '401');
     t.is(await container.run(`${curl} http://127.0.0.1:29998/`), '403');
   } finally {
+    await container.signal('SIGTERM');
     await container.child.stop();
   }
 });

@@ -38,9 +38,16 @@ sharedByTests(
     await symlink('../B/salaries-0', join(share, 'A/file'));
     await symlink('../C/common', join(share, 'A/to-c'));
     await symlink('C', join(share, 'current'));
+    // A store that takes writes, with the same kind of link.
+    const out = join(folder.path, 'out');
+    for (const name of ['A', 'B']) await mkdir(join(out, name), { recursive: true });
+    await writeFile(join(out, 'B/salaries-0'), 'SALARY');
+    await symlink('../B', join(out, 'A/link'));
     const principal = (name: string, role: string, ...paths: string[]): object => ({
       ...{ name, role, tokens: [`sha256:${hashOf(name)}`], keys: [`KEY${name}:${SECRET}`] },
-      ...(paths.length > 0 && { paths: paths.map((path) => `${root}/${path}`) }),
+      ...(paths.length > 0 && {
+        paths: paths.flatMap((path) => [`${root}/${path}`, `file://${out}/${path}`]),
+      }),
     });
     const principals = [
       principal('ops', 'admin'),
@@ -51,7 +58,7 @@ sharedByTests(
     await writeFile(file, JSON.stringify(principals), { mode: 0o600 });
     const env = {
       RINGLOAD_ACCESS_FILE: file,
-      RINGLOAD_UFS_MOUNTS: `${root},writes=live`,
+      RINGLOAD_UFS_MOUNTS: `${root} file://${out},writes=live`,
       RINGLOAD_WORKER_ENABLED: 'true',
       RINGLOAD_WORKER_PORT: '0',
     };
@@ -68,7 +75,7 @@ sharedByTests(
     }
   },
   async () => {
-    for (const peer of peers) await peer[Symbol.asyncDispose]();
+    for (const peer of peers.splice(0)) await peer[Symbol.asyncDispose]();
     await folder[Symbol.asyncDispose]();
   },
 );
@@ -204,8 +211,9 @@ test.serial('link rights: a link to the files of others is followed at no door',
     for (const { status } of await reads(key)) t.is(status, 403, `${key}: no name can be guessed`);
   await rm(join(share, 'A/dead'));
   for (const key of ['A/link/salaries-0', 'A/link/missing/x'])
-    t.is((await s3(`/share/${key}`, 'DELETE')).status, 403);
-  t.is((await s3('/share/A/link/new', 'PUT')).status, 403);
+    t.is((await s3(`/out/${key}`, 'DELETE')).status, 403);
+  t.is((await s3('/out/A/link/new', 'PUT')).status, 403);
+  t.is((await s3('/out/A/new', 'PUT')).status, 200);
 });
 
 test.serial(

@@ -37,6 +37,7 @@ test.serial(
     const { network } = scene.world;
     scene.store({ a: 1 });
     await scene.publish({ replicas: 3 });
+    await scene.switchTo('live');
     const writer = scene.peers.findLast((it) => it !== scene.leader())!;
     const at = scene.peers.indexOf(writer);
     const setLinks = (change: 'cut' | 'mend'): void => {
@@ -51,6 +52,7 @@ test.serial(
     t.is((await scene.publish({ replicas: 2 })).state, 'SUCCEEDED');
     await scene.ask({ ...ADMIN, at }, 'PUT /v1/writes', { path: `${ROOT}/a` }, bytesOf(3));
     setLinks('mend');
+    await scene.switchTo('refused');
     const got = new Set<unknown>();
     for (const untilMs = scene.nowMs() + 15_000; scene.nowMs() < untilMs;) {
       await scene.sleep(5);
