@@ -4,7 +4,6 @@
  * Each of them gives the facts that it has. The peers judge what only they know: their own hosts (`admin/doctor`),
  * a reader (`reader-cause.ts`) and a path (`path-cause.ts`).
  */
-import { groupBy } from '../base/collections/group-by.ts';
 import { sentenceEndOf } from '../base/waits/cause.ts';
 import { isWaiting, type ReaderRow } from '../base/waits/reader-rows.ts';
 import type {
@@ -109,7 +108,7 @@ export function isUrgent({ level, isHint }: CheckResult): boolean {
 
 /** One for each cause and remedy. A reader of cached data that is as fast as its CPU is no fault, nor is a writer. */
 function readerChecks(readers: readonly ReaderRow[]): CheckResult[] {
-  const alike = groupBy(readers.filter(isWaiting), ({ cause, remedy = '' }) => [cause + remedy]);
+  const alike = Map.groupBy(readers.filter(isWaiting), ({ cause, remedy = '' }) => cause + remedy);
   return [...alike.values()].flatMap(([first, ...others]) => {
     if (!first) return [];
     const { cause, sentence, remedy } = first;

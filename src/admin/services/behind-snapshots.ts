@@ -73,7 +73,7 @@ export class BehindSnapshots {
   async #shared(key: string, paths: readonly string[]): Promise<string | undefined> {
     const asked = this.#found.get(key, PROBE.keptMs, async () => {
       // One name of each extension comes first.
-      const kinds = [...groupBy(new Set(paths), (path) => [extensionOf(path)]).values()];
+      const kinds = [...Map.groupBy(new Set(paths), (path) => extensionOf(path)).values()];
       const inTurn = new Set([...kinds.flatMap((alike) => alike.slice(0, 1)), ...paths]);
       for (const path of [...inTurn].slice(0, PROBE.nameCount))
         if (await this.#isNew(path).catch(() => false)) return path;

@@ -143,7 +143,7 @@ export class UsageService {
         const lastReadAtMs = readTimes.get(row.path);
         return { ...row, ...(lastReadAtMs && { lastReadAtMs }) };
       });
-    const byReader = groupBy(reads, ({ principal }) => [principal]);
+    const byReader = Map.groupBy(reads, ({ principal }) => principal);
     const named = [...principals().map(({ name }) => name), ...paths.flatMap((p) => p.owner ?? [])];
     const owners = [...new Set([...named, ...byReader.keys()])].filter(isShown).map((name) => ({
       ...this.#owner(name, paths, viewer),
@@ -202,7 +202,7 @@ export class UsageService {
     const rowOf = ({ path }: { readonly path: string }): string[] => [book.paths.of(`${path}/`)];
     const [bytesAt, readsAt] = [groupBy(cached, rowOf), groupBy(reads, rowOf)];
     const lookupsAt = groupBy(lookups, rowOf);
-    const pinsAt = groupBy(state.current.pins, ({ path }) => [path]);
+    const pinsAt = Map.groupBy(state.current.pins, ({ path }) => path);
     const owners = [ownersOfPaths(state.current), soleLoadersOf(principals())];
     const ruled = rules.rules.filter((rule) => rule.pinned ?? rule.quotaBytes ?? rule.keepUntilMs);
     // The time of a read long ago makes no row by itself.

@@ -338,9 +338,10 @@ export class SourceChoice<Peer extends string = PeerId> {
   }
 
   #of(peer: Peer): PeerFacts {
-    let facts = this.#facts.get(peer);
-    if (!facts) this.#facts.set(peer, (facts = { requestCount: 0, respondedMs: -Infinity }));
-    return facts;
+    return this.#facts.getOrInsertComputed(peer, () => ({
+      requestCount: 0,
+      respondedMs: -Infinity,
+    }));
   }
 
   /** @param pauseTicks until its silence counts again */

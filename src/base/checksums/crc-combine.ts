@@ -53,8 +53,7 @@ export function formatSum(algorithm: CombinableSum, sum: bigint): string {
 
 /** What 2^power zero bytes do. Each map is made when it is first used. */
 function powerOf(algorithm: CombinableSum, power: number): LinearMap {
-  let made = powers.get(algorithm);
-  if (!made) powers.set(algorithm, (made = []));
+  const made = powers.getOrInsertComputed(algorithm, () => []);
   const { bits, polynomial } = SHAPES[algorithm];
   return (made[power] ??=
     power === 0 ? zeroByteMap(bits, polynomial) : squared(powerOf(algorithm, power - 1), bits));

@@ -95,8 +95,9 @@ export class SortedMap<K, V> {
     const known = new WeakMap<object, number>();
     return (map) =>
       map.#chunks.reduce((total, chunk) => {
-        const sum = known.get(chunk) ?? chunk.reduce((all, [, value]) => all + measure(value), 0);
-        known.set(chunk, sum);
+        const sum = known.getOrInsertComputed(chunk, () =>
+          chunk.reduce((all, [, value]) => all + measure(value), 0),
+        );
         return total + sum;
       }, 0);
   }

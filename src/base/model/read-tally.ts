@@ -208,8 +208,7 @@ export class ReadTally {
   #entryOf(principal: string, file: string): Entry {
     const { paths } = this;
     const path = paths.of(file);
-    let own = this.#entries.get(principal);
-    if (!own) this.#entries.set(principal, (own = new Map<string, Entry>()));
+    const own = this.#entries.getOrInsertComputed(principal, () => new Map<string, Entry>());
     const known = own.get(path);
     if (known?.listNumber === paths.number) return known;
     const reads = known?.reads ?? {

@@ -1,5 +1,4 @@
 /** What the readers of one peer or FUSE mount have done in a span of time, and what they waited for. Plain values. */
-import { groupBy } from '../collections/group-by.ts';
 
 /**
  * - `read`: requests of readers, while it is Ringload's turn. The amount is the files that they began.
@@ -111,10 +110,10 @@ export function originsOf(activity: Activity, around = ''): Origins {
 /** Joins spans that follow each other. */
 export function joined(spans: readonly Activity[]): Activity {
   const all = spans.flatMap(({ entries }) => entries);
-  const largestFirst = [...groupBy(all, (entry) => [keyOf(entry)]).values()]
+  const largestFirst = [...Map.groupBy(all, (entry) => keyOf(entry)).values()]
     .map(joinedEntry)
     .sort((a, b) => b.busyMs - a.busyMs || b.amount - a.amount);
-  const entries = [...groupBy(largestFirst, ({ kind }) => [kind]).values()].flatMap((ofKind) => {
+  const entries = [...Map.groupBy(largestFirst, ({ kind }) => kind).values()].flatMap((ofKind) => {
     if (ofKind.length <= ENTRY_MAX_COUNT) return ofKind;
     const rest = joinedEntry(ofKind.splice(ENTRY_MAX_COUNT - 1));
     return [...ofKind, { ...rest, subject: '', path: '', directory: '' }];

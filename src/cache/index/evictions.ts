@@ -77,9 +77,14 @@ export class Evictions {
       const at = first + Number(isLoaded);
       const name = `${at} ${path}`;
       if (this.#sums.size === 0) for (const listener of this.#listeners) listener();
-      let sum = this.#sums.get(name);
-      if (!sum)
-        this.#sums.set(name, (sum = { cause, isLoaded, path, forPath, segmentCount: 0, bytes: 0 }));
+      const sum = this.#sums.getOrInsertComputed(name, () => ({
+        cause,
+        isLoaded,
+        path,
+        forPath,
+        segmentCount: 0,
+        bytes: 0,
+      }));
       for (const each of [sum, this.totals[at] as EvictedTotal]) {
         each.segmentCount += 1;
         each.bytes += table.index.lengthOf(id);

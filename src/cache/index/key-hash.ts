@@ -31,9 +31,7 @@ export const hashSegmentKey: HashKey = (key) => {
 export function memoized(hashKey: HashKey): HashKey {
   const known = new WeakMap<SegmentKey, KeyHash>();
   return (key) => {
-    let hash = known.get(key);
-    if (!hash) known.set(key, (hash = hashKey(key)));
-    return hash;
+    return known.getOrInsertComputed(key, () => hashKey(key));
   };
 }
 

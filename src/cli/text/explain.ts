@@ -2,7 +2,6 @@
  * Explains why a file is, or is not, cached. Combines the placement of the file, the state of the
  * cluster, and the results of loads. Pure: the caller provides the data.
  */
-import { groupBy } from '../../base/collections/group-by.ts';
 import { unmatchedText, type Copies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isInPart } from '../../base/model/part.ts';
@@ -241,7 +240,7 @@ function evictionReasons(
   { members }: ClusterView,
 ): string[] {
   const all = segments.flatMap(({ evictions = [] }) => evictions);
-  return [...groupBy(all, ({ peer, cause }) => [`${peer} ${cause}`]).values()].map((alike) => {
+  return [...Map.groupBy(all, ({ peer, cause }) => `${peer} ${cause}`).values()].map((alike) => {
     const { peer, cause, atMs } = alike.reduce((a, b) => (a.atMs > b.atMs ? a : b));
     const name = members.find(({ id }) => id === peer)?.address ?? peer;
     const what = `${plural(alike.length, 'segment')} at ${formatTime(atMs)}`;

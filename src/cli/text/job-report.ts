@@ -1,5 +1,4 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import { selectionText } from '../../base/model/copies.ts';
 import { withoutRequestId } from '../../findings/findings.ts';
 import { markerWarning } from '../../load/job/report/warnings.ts';
@@ -362,7 +361,7 @@ export function failureLines(
 ): string[] {
   const reasonOf = ({ path, code, message }: (typeof files)[number]): string =>
     `${code}: ${message.replace(` ${path}: `, ' it: ')}`;
-  const alike = groupBy(files, (file) => [withoutRequestId(reasonOf(file))]);
+  const alike = Map.groupBy(files, (file) => withoutRequestId(reasonOf(file)));
   const lines = [...alike.values()].flatMap((group) =>
     group
       .slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX)

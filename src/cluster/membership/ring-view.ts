@@ -305,8 +305,10 @@ function labelGroupsOf(members: Members): PeerId[][] {
 const selections = new WeakMap<Members, Map<string, readonly SelectedPeer[]>>();
 
 function selectionAmong(members: Members): NonNullable<Owners['selected']> {
-  const known = selections.get(members) ?? new Map<string, readonly SelectedPeer[]>();
-  selections.set(members, known);
+  const known = selections.getOrInsertComputed(
+    members,
+    () => new Map<string, readonly SelectedPeer[]>(),
+  );
   return (on) => {
     const name = on.join(' ');
     const peers =

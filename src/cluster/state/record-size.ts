@@ -8,12 +8,7 @@ const known = new WeakMap<object, number>();
 const encoder = new TextEncoder();
 
 export function sizeOf(record: object): number {
-  let sizeBytes = known.get(record);
-  if (sizeBytes === undefined) {
-    sizeBytes = encoder.encode(JSON.stringify(record)).length;
-    known.set(record, sizeBytes);
-  }
-  return sizeBytes;
+  return known.getOrInsertComputed(record, () => encoder.encode(JSON.stringify(record)).length);
 }
 
 export function jobsSize(jobs: Iterable<JobRecord>): number {

@@ -23,12 +23,7 @@ export class RootSet {
   static of(roots: readonly string[]): RootSet {
     // Most lists of one root are made for one question, and would flood the table.
     if (roots.length === 1) return new RootSet(roots);
-    let set = known.get(roots);
-    if (!set) {
-      set = new RootSet(roots);
-      known.set(roots, set);
-    }
-    return set;
+    return known.getOrInsertComputed(roots, () => new RootSet(roots));
   }
 
   /** Whether the path is at or below a root, as `isAtOrBelow` defines it. */
@@ -125,12 +120,7 @@ class WantedHashes {
 }
 
 function hashesOf(roots: readonly string[]): PathHashes {
-  let hashes = hashesByList.get(roots);
-  if (!hashes) {
-    hashes = computeHashes(roots);
-    hashesByList.set(roots, hashes);
-  }
-  return hashes;
+  return hashesByList.getOrInsertComputed(roots, () => computeHashes(roots));
 }
 
 /**

@@ -95,9 +95,11 @@ export class Locks {
   }
 
   #at(key: LockKey): Locked {
-    const locked = this.#byKey.get(key) ?? { key, holders: new Map(), waiting: new Map() };
-    this.#byKey.set(key, locked);
-    return locked;
+    return this.#byKey.getOrInsertComputed(key, () => ({
+      key,
+      holders: new Map(),
+      waiting: new Map(),
+    }));
   }
 
   #serve(locked: Locked): void {

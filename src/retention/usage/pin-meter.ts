@@ -11,7 +11,6 @@ import { measurePins } from '../../cluster/state/apply/apply-pin.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import { KEPT_PATHS_FORMAT } from '../../cluster/state/records/pin-record.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
@@ -124,7 +123,7 @@ export function bytesByRuleOf(
     ownSpaceByGroup(othersOf: (group: string) => readonly JobId[]): BytesByRule;
   },
 ): BytesByRule {
-  const byOwner = groupBy(format < KEPT_PATHS_FORMAT ? [] : pins, ({ owner }) => [owner]);
+  const byOwner = Map.groupBy(format < KEPT_PATHS_FORMAT ? [] : pins, ({ owner }) => owner);
   const narrowed = [...byOwner].flatMap(([owner, own]): BytesByRule => {
     const jobs = new Map(own.map(({ path, others }) => [path, others?.ids]));
     const named = [...jobs.keys()];

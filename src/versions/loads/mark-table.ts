@@ -86,12 +86,10 @@ export class MarkTable {
     readonly all: Filter;
     readonly ofNames: Filter;
   } {
-    let known = compiled.get(filters);
-    if (!known) {
-      known = { all: this.#compile(filters), ofNames: this.#compile(namesOf(filters)) };
-      compiled.set(filters, known);
-    }
-    return known;
+    return compiled.getOrInsertComputed(filters, () => ({
+      all: this.#compile(filters),
+      ofNames: this.#compile(namesOf(filters)),
+    }));
   }
 }
 

@@ -33,8 +33,7 @@ export function byteWorkIn(stores: UnderStores, clock: Clock): ByteWork {
     copy: async ({ file, path, ...facts }, signal) => {
       const store = stores.storeOf(path);
       if (!store.writer) throw readOnly(stores, path);
-      const limit = partLimits.get(store) ?? new WorkLimit(clock, PART_BOUNDS);
-      partLimits.set(store, limit);
+      const limit = partLimits.getOrInsertComputed(store, () => new WorkLimit(clock, PART_BOUNDS));
       const step = async <T>(request: () => Promise<T>, attempt = 1): Promise<T> => {
         try {
           return await limit.run(request);

@@ -124,8 +124,9 @@ export class Renamer {
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
     this.#askedAtMs.set(key, clock.nowMs());
-    const opening = this.#opening.get(key) ?? this.#openInTurn(rename, principal);
-    this.#opening.set(key, opening);
+    const opening = this.#opening.getOrInsertComputed(key, () =>
+      this.#openInTurn(rename, principal),
+    );
     const reported = opening.finally(() => {
       if (clock.nowMs() < untilMs) this.#opening.delete(key);
     });

@@ -1,6 +1,5 @@
 /** `mount add|list|set|remove`: the mounts of the cluster. */
 import { cited, shell } from '../../../base/text/shell.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { storeDurationWarnings } from '../../../base/text/bare-durations.ts';
 import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
@@ -134,7 +133,7 @@ interface StoreFailure {
 /** One for each reason, however many peers have it. */
 function failuresOf({ peers }: MountView, nameOf: NameOf): StoreFailure[] {
   const failing = peers.filter(({ reachable }) => reachable === false);
-  const alike = groupBy(failing, ({ reason = '' }) => [withoutRequestId(reason)]);
+  const alike = Map.groupBy(failing, ({ reason = '' }) => withoutRequestId(reason));
   return [...alike.values()].flatMap(([first, ...others]) => {
     if (!first) return [];
     const named = `peer ${nameOf(first.id)}${others.length > 0 ? ` and ${plural(others.length, 'other')}` : ''}`;

@@ -144,7 +144,7 @@ function bounded(marks: readonly ChangeMark[]): ChangeMark[] {
   };
   marks.forEach(add);
   while (byKey.size > MARK_MAX_COUNT) {
-    const byDepth = groupBy(byKey.values(), ({ path }) => [pathsUpwards(path).length]);
+    const byDepth = Map.groupBy(byKey.values(), ({ path }) => pathsUpwards(path).length);
     const deepest = byDepth.get(Math.max(...byDepth.keys())) ?? [];
     const parents = [...groupBy(deepest, ({ path }) => pathsUpwards(path).slice(1, 2))];
     // All marks are of whole buckets.

@@ -1,5 +1,4 @@
 /** Adds and ends the marks of loads, and keeps them bounded. A wider mark only costs further checks. */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -88,7 +87,7 @@ function bounded(given: readonly LoadMark[]): readonly LoadMark[] {
 
 function merged(one: LoadMark, other: LoadMark): LoadMark {
   const newer = one.number > other.number ? one : other;
-  const byBucket = groupBy([...one.paths, ...other.paths], (path) => [pathsUpwards(path).at(-1)]);
+  const byBucket = Map.groupBy([...one.paths, ...other.paths], (path) => pathsUpwards(path).at(-1));
   const keeps = one.keeps === other.keeps ? one.keeps : 'pinned';
   const waitsFor = [...new Set([...one.waitsFor, ...other.waitsFor])].sort();
   const reload = newer.reload ?? one.reload ?? other.reload;

@@ -5,7 +5,6 @@
  * No load is refused for lack of room here. The smallest loads of the principal whose records take the most
  * room are merged into a record that only says where their files lie, and how many copies they may have.
  */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
 import { knowsDataSets } from '../cluster-format.ts';
@@ -88,7 +87,7 @@ function roomOf(records: readonly PathRecord[]): number {
 function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
   let records = all;
   while (roomOf(records) > LOADED_MAX_BYTES) {
-    const [own = []] = [...groupBy(records, ({ owner = '' }) => [owner]).values()]
+    const [own = []] = [...Map.groupBy(records, ({ owner = '' }) => owner).values()]
       .filter(({ length }) => length > 2)
       .sort((a, b) => roomOf(b) - roomOf(a));
     const sorted = own
@@ -102,7 +101,7 @@ function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
       .slice(0, MERGE_MAX_COUNT)
       .flatMap(({ record, worth }) => (worth <= 2 * Math.max(0, third.worth) ? record : []));
     // Guests search the paths of a record with selectors, so it is merged only with other such records.
-    const kinds = [...groupBy(smallest, ({ on }) => [on === undefined]).values()].filter(
+    const kinds = [...Map.groupBy(smallest, ({ on }) => on === undefined).values()].filter(
       ({ length }) => length > 1,
     );
     const gone = new Set(kinds.flat());

@@ -1,6 +1,5 @@
 /** Commands that start a job or its next run: what they join, and why they are refused. */
 import { guestLabelsText, unmatchedText } from '../../../base/model/copies.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { term, type JobId } from '../../../base/ids.ts';
 import { formatExactSize } from '../../../base/units.ts';
 import {
@@ -156,7 +155,7 @@ function forgetOldest(state: ClusterState): ClusterState {
   if (ended.length < ENDED_JOB_MAX_COUNT) return state;
   const jobs = new Map(state.jobs);
   // Why by order of submission and not by time: a clock may have been wrong.
-  const byOwner = [...groupBy(ended, ({ spec }) => [spec.owner ?? '']).values()];
+  const byOwner = [...Map.groupBy(ended, ({ spec }) => spec.owner ?? '').values()];
   const lists = state.format >= SHARES_FORMAT ? byOwner : [ended];
   for (let count = ended.length; count >= ENDED_JOB_MAX_COUNT; count--) {
     const oldest = lists.reduce((most, own) => (own.length > most.length ? own : most)).shift();

@@ -6,7 +6,6 @@
  * they follow the rules, so they end with their pin, however that ends.
  */
 import { shell } from '../../../base/text/shell.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
 import { TAGS_FORMAT } from '../cluster-format.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
@@ -74,7 +73,7 @@ export function versionedPinsOf({
       const place = pinned === true && snapshotPlaceOf(path);
       return place ? [{ path, root: place.root, id: place.id }] : [];
     });
-    pinsByRules.set(rules, (byRoot = groupBy(pins, ({ root }) => [root])));
+    pinsByRules.set(rules, (byRoot = Map.groupBy(pins, ({ root }) => root)));
   }
   return byRoot;
 }
@@ -94,7 +93,10 @@ export function withPinTags(before: ClusterState, state: ClusterState): ClusterS
   for (const root of roots) {
     const set = state.snapshots.get(root);
     if (!set) continue;
-    const pins = groupBy(pinned.get(root) ?? [], ({ id }) => [resolveSnapshot(set, id)?.snapshot]);
+    const pins = Map.groupBy(
+      pinned.get(root) ?? [],
+      ({ id }) => resolveSnapshot(set, id)?.snapshot,
+    );
     const tagged = withTags(set, (snapshot) => [
       ...namedTagsOf(snapshot),
       ...(pins.get(snapshot) ?? []).flatMap(({ path }) => tagsOfPin(state, path)),

@@ -72,7 +72,7 @@ export function laterWritesOf(state: ClusterState, added: readonly Added[] = [])
 }
 
 function mergedTrees(trees: readonly LaterWrite[]): LaterWrite[] {
-  const byTree = [...groupBy(trees, ([path]) => [path])];
+  const byTree = [...Map.groupBy(trees, ([path]) => path)];
   return byTree.map(([path, all]) => standingFor(path, all)).sort(byPath);
 }
 
@@ -100,7 +100,7 @@ function oldestOf(
 /** One entry for each path. */
 function newest(known: readonly LaterWrite[], added: readonly Added[]): LaterWrite[] {
   const entries = new Map(known.map((write) => [write[0], write]));
-  for (const [path, writes] of groupBy(added, (write) => [write.path])) {
+  for (const [path, writes] of Map.groupBy(added, (write) => write.path)) {
     const before = entries.get(path);
     entries.set(path, folded(path, before ? [writeOf(before), ...writes] : writes));
   }

@@ -7,7 +7,6 @@
  * A free is a change, and has its number (`changes.ts`). The record of a loaded file carries the number of
  * the newest free that was known when its task was ordered, and only a later free covers the record.
  */
-import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import { RootSet } from '../root-set.ts';
 import { pathsUpwards } from '../rule-book.ts';
@@ -75,7 +74,7 @@ export class FreeTable {
 
   constructor(lastFree: number, frees: readonly FreeRecord[]) {
     this.#lastFree = lastFree;
-    this.#byPath = groupBy(frees, ({ path }) => [path]);
+    this.#byPath = Map.groupBy(frees, ({ path }) => path);
   }
 
   /** Whether a free covers the record: the record counts as removed. */

@@ -131,9 +131,7 @@ export function lastChangeAt(log: ChangeLog, paths: readonly string[]): number {
   let known = lastChanges.get(log.recent);
   if (known?.marks !== log.marks)
     lastChanges.set(log.recent, (known = { marks: log.marks, byPaths: new WeakMap() }));
-  const last = known.byPaths.get(paths) ?? searchLastChange(log, paths);
-  known.byPaths.set(paths, last);
-  return last;
+  return known.byPaths.getOrInsertComputed(paths, () => searchLastChange(log, paths));
 }
 
 function searchLastChange(log: ChangeLog, paths: readonly string[]): number {

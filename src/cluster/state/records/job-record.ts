@@ -361,9 +361,9 @@ const activeJobs = new WeakMap<ReadonlyMap<JobId, JobRecord>, readonly JobRecord
 
 /** The list has a thousand jobs that have ended, so it is searched once for each of its states. */
 export function activeJobsIn(jobs: ReadonlyMap<JobId, JobRecord>): readonly JobRecord[] {
-  const active = activeJobs.get(jobs) ?? [...jobs.values()].filter((it) => isActiveState(it.state));
-  activeJobs.set(jobs, active);
-  return active;
+  return activeJobs.getOrInsertComputed(jobs, () =>
+    [...jobs.values()].filter((it) => isActiveState(it.state)),
+  );
 }
 
 type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index' | 'from' | 'owner'>;

@@ -173,9 +173,7 @@ function recordsAt(
 /** A long list counts as a load of its common directory. */
 function fewRootsOf(paths: readonly string[]): readonly string[] {
   if (paths.length <= LONG_LIST_COUNT) return paths;
-  const roots = commonRoots.get(paths) ?? [commonDirectoryOf(paths)];
-  commonRoots.set(paths, roots);
-  return roots;
+  return commonRoots.getOrInsertComputed(paths, () => [commonDirectoryOf(paths)]);
 }
 
 /** The newest load that has listed all of the path and has SUCCEEDED. */
