@@ -121,9 +121,12 @@ requires(missingFor(BEFORE_PREVIOUS))(
     await using stage = await Stage.open({
       program: releasedProgram(BEFORE_PREVIOUS),
       env: { ...PATIENT, ...ONE_VOTER },
-      mountsAt: writableMounts,
     });
     const [leader, writer, dead] = stage.cluster.peers as [Peer, Peer, Peer];
+    // The oldest of the three releases has no live stores.
+    const access = { endpoint: stage.origin.endpoint, credentials: { kind: 'anonymous' } };
+    const store = { path: `s3://origin/${WRITABLE}`, ...access, writes: 'through' };
+    await leader.api.json('POST', '/v1/mounts', store);
     await cacheEverywhere(stage, ['file']);
     await replace(t, writer, releasedProgram(PREVIOUS));
     await dead.stop();

@@ -20,7 +20,9 @@ requires(NO_FUSE ?? missingFor(OLD))(
     await using cluster = await Cluster.start({ peers: 1, mounts: [path] });
     await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
     const program = releasedProgram(OLD);
-    await using folder = await Folder.mount(cluster.peers[0]!.restUrl, path, [], { program });
+    // On Node 26, the mounts of earlier releases respond only when a timer fires.
+    const env = { NODE_OPTIONS: '--import=data:text/javascript,setInterval(Object,20).unref()' };
+    await using folder = await Folder.mount(cluster.peers[0]!.restUrl, path, [], { program, env });
     const script =
       'for n in 1 2 3; do dd if="$M/file" iflag=direct status=none | cmp - "$S/file"; done';
     await folder.sh(script, { env: { S: store.path } });
