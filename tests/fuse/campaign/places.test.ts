@@ -277,6 +277,19 @@ requires(
   async (t) => {
     await using set = await stage(1, { 'a/file': randomBytes(100), 'b/file': randomBytes(100) });
     const [a, b] = [await set.nodeOf('a/file'), await set.nodeOf('b/file')];
+    const { socket } = (await (await fetch(`${set.restUrl}/v1/files/places`)).json()) as PlaceOffer;
+    const greet = `import socket, sys
+s = socket.socket(socket.AF_UNIX); s.connect(("\\0" + sys.argv[1][1:]).ljust(108, "\\0"))
+try: s.sendall(b'"hello"\\n'); print(len(s.recv(100)) > 0)
+except ConnectionError: print(False)`;
+    const greeted = async (uid: number) =>
+      (
+        await run(['setpriv', `--reuid=${uid}`, 'python3', '-c', greet, socket], {
+          env: { PATH: '/usr/bin:/bin' },
+        })
+      ).stdout;
+    t.deepEqual([await greeted(0), await greeted(65534)], ['True\n', 'False\n']);
+
     const file = join(set.disk, 'access.yaml');
     const made = await ringload([
       'access',
@@ -337,18 +350,6 @@ requires(
     );
     stranger.close();
     t.is(await link.ask({ token, wanted: [[a.path, a.version, -1, 1]], keeps: true }), undefined);
-
-    const greet = `import socket, sys
-s = socket.socket(socket.AF_UNIX); s.connect(("\\0" + sys.argv[1][1:]).ljust(108, "\\0"))
-try: s.sendall(b'"hello"\\n'); print(len(s.recv(100)) > 0)
-except ConnectionError: print(False)`;
-    const greeted = async (uid: number) =>
-      (
-        await run(['setpriv', `--reuid=${uid}`, 'python3', '-c', greet, offer.socket], {
-          env: { PATH: '/usr/bin:/bin' },
-        })
-      ).stdout;
-    t.deepEqual([await greeted(0), await greeted(65534)], ['True\n', 'False\n']);
 
     await using hasty = localReader(set.restUrl, token, 100);
     await hasty.untilKept(a);

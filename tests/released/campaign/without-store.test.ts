@@ -113,18 +113,20 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
       await cluster.waitFor(() => guest.api.json('GET', `/readyz?path=${path}`), `${path} ${when}`);
     await ledger.expectServed(guest, when, atGuest);
   };
+  let [owned, stranger] = [table, 'speech'];
   const expectAll = async (when: string, words?: string[]): Promise<void> => {
     await expectServed(when);
     t.deepEqual(await ledger.records(), records, when);
     for (const peer of all) {
-      const other = as('speech', peer);
-      const rollback = other.json('POST', '/v1/snapshots/rollback', { path: table.path });
+      const rollback = as(stranger, peer).json('POST', '/v1/snapshots/rollback', {
+        path: table.path,
+      });
       t.is(await statusOf(rollback), 403, when);
-      t.is(await statusOf(other.readFile(pathOf(daily.keys[0]!))), 403, when);
+      t.is(await statusOf(as('speech', peer).readFile(pathOf(daily.keys[0]!))), 403, when);
     }
-    await ledger.rollBack(table, older, words);
+    await ledger.rollBack(owned, older, words);
     for (const peer of all) await ledger.expectServed(peer, `rolled back ${when}`, [table]);
-    await ledger.rollBack(table, newer);
+    await ledger.rollBack(owned, newer);
   };
   /** Both teams read at all peers, and the trainer writes, from its first step to its last. */
   const underReaders = async (story: () => Promise<void>): Promise<void> => {
@@ -155,6 +157,10 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     await wantNewFormat(peers[0], renames.path);
     await untilRunFails();
     await ledger.untilWhole(KEPT_COUNT, 'in the new format');
+    // The directory now belongs to the maker of its current snapshot.
+    [owned, stranger] = [{ ...table, team: 'speech' }, 'vision'];
+    for (const snapshot of records['snapshots'] as { path: string; owner: string }[])
+      if (snapshot.path.startsWith(`${table.path}/`)) snapshot.owner = 'speech';
     await expectAll('in the new format', []);
   });
   await trainer.expectSaved(t, 'after the upgrade of the peers');
@@ -190,7 +196,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   for (const files of [table, daily]) ledger.change(files);
   stage.calm();
   for (const files of [single, pinned, double]) await ledger.load(files);
-  await ledger.publish(table, { replicas: 2 });
+  await ledger.publish(owned, { replicas: 2 });
   await afterFreshSuccess(stage, daily.path);
   await ledger.notePublication(daily);
   t.is(stage.origin.countOf('get') - fetchedCount, 6, 'the segments that have changed');
@@ -198,7 +204,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   t.like(await ledger.currentOf(rejected), { id: good }, 'its schedule stays paused');
   turnStoreOff();
   await expectServed('after new loads');
-  await ledger.rollBack(table, newer, []);
+  await ledger.rollBack(owned, newer, []);
   await ledger.untilWhole(KEPT_COUNT + 2, 'after new loads');
   for (const peer of all) await ledger.expectServed(peer, 'at the end');
 });
