@@ -10,7 +10,7 @@ import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { missingFor, PREVIOUS, releasedProgram, RELEASES } from '../releases.ts';
-import { sizeAt, writableMounts, write } from '../writes.ts';
+import { sizeAt, WRITABLE, write } from '../writes.ts';
 
 const OLD = RELEASES.slice(0, -1);
 /** These tell no version, and run together. Each later release refuses them, so it gets a cluster of its own. */
@@ -58,7 +58,6 @@ for (const releases of CLUSTERS)
         peers: releases.length + 1,
         program: programs[0]!,
         env: ONE_VOTER,
-        mountsAt: writableMounts,
       });
       const { cluster } = stage;
       const [voter, ...learners] = cluster.peers as [Peer, ...Peer[]];
@@ -85,6 +84,9 @@ for (const releases of CLUSTERS)
       await startAs(voter, DEFAULT_PROGRAM);
       for (const peer of [voter, early]) await peer.waitReady();
       await Promise.all(programs.map((program) => expectJoinRefused(t, program, voter)));
+      const access = { endpoint: stage.origin.endpoint, credentials: { kind: 'anonymous' } };
+      const store = { path: `s3://origin/${WRITABLE}`, ...access, writes: 'live' };
+      await early.api.json('POST', '/v1/mounts', store);
       await write(stage, early, 'file', 2);
       t.is(await sizeAt(voter, 'file'), 2);
       t.is(await metricOf(early, 'ringload_writes_unordered_total'), 0);
