@@ -47,7 +47,7 @@ export interface SnapshotTag {
   readonly isPin?: true;
 }
 
-/** The bytes that a snapshot has in common with others of its directory, with all copies: see `../shared-bytes.ts`. */
+/** The bytes that a snapshot has in common with others of its directory, with all copies: see `addedBytesOf`. */
 export type SharedBytes = readonly (readonly [id: string, bytes: number])[];
 
 export interface SnapshotRecord extends Copies {
