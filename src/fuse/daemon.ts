@@ -166,7 +166,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     ...shared,
     isCurrent: () => changes.isCurrent,
     onListed: (nodes) => local.locator.listed(nodes),
-    onStoreChanged: (path) => changes.dropListingsBelow(path),
   });
   const followers = new Followers({ ...shared, peers, grants });
   const changes = new Changes({ ...shared, tree, local, grants, followers });

@@ -15,10 +15,8 @@ export interface FuseSettings {
   readonly caFile: string | undefined;
   /** The deadline of a request of the kernel, unless `write` has one, and of a daemon that stands still. */
   readonly timeoutMs: number;
-  /** How long names and versions are trusted that no load vouches for. */
+  /** How long a listing outside a snapshot is trusted, and the version of a file that is not loaded. */
   readonly refreshMs: number;
-  /** The user has chosen that time, so it also limits the listings of loaded directories. */
-  readonly refreshesLoaded?: boolean;
   /** Limit for the bytes that the daemon holds ahead of readers. 0: it reads nothing ahead. */
   readonly readAheadBytes: number;
   /**

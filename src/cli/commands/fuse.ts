@@ -116,7 +116,6 @@ async function settingsOf(
     caFile: absolute(caFile),
     timeoutMs: timeoutMs ?? TIMEOUT_DEFAULT_MS,
     refreshMs: parseTimeoutMs('--refresh', input.text('refresh') ?? '1m'),
-    ...(input.text('refresh') !== undefined && { refreshesLoaded: true }),
     readAheadBytes: input.bytes('readAhead') ?? defaultReadAheadBytes(),
     // Slurm kills the whole cgroup of a step, and drains a node on which a thread stays.
     ...(context.env['SLURM_JOB_ID'] && { isKilledAtOnce: true }),

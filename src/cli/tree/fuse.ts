@@ -22,7 +22,7 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--dir-mode <octal>', description: 'permissions of all directories (default 755)' },
   {
     flags: '--refresh <duration>',
-    description: 'how long to cache names (default 1m; loaded directories: until they change)',
+    description: 'how long to cache listings outside snapshots (default 1m)',
   },
   {
     flags: '--read-ahead <size>',

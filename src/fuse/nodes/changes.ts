@@ -25,7 +25,6 @@ import type { LocalPeers } from '../places/local-peers.ts';
 import { MINOR, notifications } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts } from '../settings.ts';
 import type { Tree } from './tree.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 
 export interface ChangesOptions {
   readonly kernel: KernelFacts;
@@ -53,8 +52,6 @@ const BATCH_MAX_COUNT = 4096;
 /** More names cannot be expired one by one within a second. */
 const ONE_BY_ONE_MAX_COUNT = 100_000;
 const LISTING_MAX_COUNT = 100_000;
-const CHANGED_PATH =
-  'the store has added or deleted files of a loaded path, and earlier listings may not fit later ones';
 
 export class Changes {
   isConnected = false;
@@ -75,8 +72,6 @@ export class Changes {
       this.#dropListing(id);
     },
   });
-  /** The directories whose listings the kernel keeps without a limit. */
-  readonly #kept = new Set<number>();
   /** The directories whose nodes are being expired. True: once more afterwards. */
   readonly #sweeps = new Map<number, boolean>();
   #heardAtMs = 0;
@@ -125,16 +120,7 @@ export class Changes {
     const nowMs = performance.now();
     const untilMs = Math.min(nowMs + validMs, this.#listings.get(id) ?? Infinity);
     if (untilMs < Infinity) this.#listings.set(id, untilMs);
-    else this.#kept.add(id);
     if (isComplete && untilMs <= nowMs) this.#dropListing(id);
-  }
-
-  /** Ends the kept listings below a loaded path that the store has changed. A walk may have used some already. */
-  dropListingsBelow(path: string): void {
-    const { table, logger } = this.#options;
-    const kept = [...this.#kept].filter((id) => isAtOrBelow(path, table.get(id).path));
-    for (const id of kept) this.#dropListing(id);
-    if (kept.length > 0) logger.warn(CHANGED_PATH, { path });
   }
 
   /** Something at or below the path has changed. Resolves when the kernel knows. */
@@ -290,7 +276,6 @@ export class Changes {
   /** The pages of a directory are never locked while a request waits. */
   #dropListing(id: number): void {
     this.#listings.delete(id);
-    this.#kept.delete(id);
     this.#options.channel.send(notifications.dropContent(id));
   }
 }

@@ -17,7 +17,7 @@ import type { NameClient } from './name-search.ts';
 import type { FuseSettings, Counters } from '../settings.ts';
 
 export interface LoadedNamesOptions {
-  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs' | 'write'>;
+  readonly settings: Pick<FuseSettings, 'refreshMs' | 'timeoutMs' | 'write'>;
   readonly table: NodeTable;
   readonly client: NameClient & Pick<RingloadClient, 'stat'>;
   readonly changed: ChangedPaths;

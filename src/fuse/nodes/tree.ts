@@ -12,8 +12,8 @@
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
  * | of a directory in a live store            | not at all: see `live-directories.ts`    |
  *
- * A listing of loaded files is valid like their entries, unless `--refresh` was given, or another listing has
- * shown that the store has changed the names of their loaded path.
+ * The listing of a snapshot is valid until a peer reports a change. Any other is valid for `refreshMs` at most,
+ * because nobody reports the files that are added to the store.
  *
  * Before Linux 6.2 a notification cannot let a name expire, but only remove it, and with the name of a
  * directory go working directories and mounts inside. There the kernel gets such names for a moment only,
@@ -26,7 +26,6 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileStat } from '../../contract/values.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
 import { touchesAny } from './changed-paths.ts';
 import { EmptyObjects, mayBeCovered } from './empty-objects.ts';
@@ -53,8 +52,6 @@ import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 export interface TreeOptions extends LoadedNamesOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly logger: Logger;
-  /** The listings that are kept below this path may not fit a later one. */
-  readonly onStoreChanged?: (path: string) => void;
 }
 
 export type { Entry };
@@ -62,8 +59,7 @@ export type { Entry };
 export interface Page {
   readonly entries: readonly Entry[];
   readonly stamp: AskedAt;
-  /** The store was away, and may have further names. */
-  readonly isCached?: true | undefined;
+  readonly isOfSnapshot: boolean;
   /** Absent on the last page. */
   readonly next: string | undefined;
 }
@@ -108,8 +104,6 @@ export class Tree {
   readonly #directories = new BoundedMap<string, { entry: Entry; stamp: AskedAt }>(
     DIRECTORY_MAX_COUNT,
   );
-  /** Loaded paths whose names the store has changed. */
-  readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
   readonly #walks: WalkAhead<KeptPage>;
   readonly #isKernelOld: boolean;
@@ -136,8 +130,6 @@ export class Tree {
   /** What was asked of the peers before now is not valid at and below the path. */
   changed(path: string): void {
     this.#options.changed.add(path);
-    for (const root of this.#changedPaths.keys())
-      if (isAtOrBelow(path, root)) this.#changedPaths.delete(root);
     if (this.#changes.push(path) > CHANGE_MAX_COUNT) this.#changes.shift();
   }
 
@@ -189,13 +181,8 @@ export class Tree {
   }
 
   /** How much longer the kernel may use a listing with this page. */
-  listingValidMs(directory: Node, { entries, stamp, isCached }: Page): number {
-    const files = entries.filter(({ node }) => !node.isDirectory);
-    const isLoaded = files.length > 0 && files.every((file) => file.isLoaded);
-    const isChanged = [...this.#changedPaths.keys()].some((it) => isAtOrBelow(it, directory.path));
-    const isKept =
-      isLoaded && !isCached && !isChanged && this.#options.settings.refreshesLoaded !== true;
-    return this.#validMs(directory.path, isKept, stamp);
+  listingValidMs(directory: Node, page: Page): number {
+    return this.#validMs(directory.path, page.isOfSnapshot && hasLoadedFiles(page), page.stamp);
   }
 
   /** For the names of a snapshot, which no freshness rule concerns. */
@@ -280,7 +267,7 @@ export class Tree {
     let page = ahead && (await ahead);
     if (page && this.#validMs(directory.path, false, page.stamp) > 0) this.#pages.set(page, page);
     else page = await this.#fetchPage(directory, undefined, deadlineMs);
-    if (!this.#options.settings.write && this.listingValidMs(directory, page) === Infinity)
+    if (!this.#options.settings.write && hasLoadedFiles(page) && !this.isBounded(directory.path))
       this.#walks.listed(directory);
     return page;
   }
@@ -369,11 +356,7 @@ export class Tree {
   async #askForPage(directory: Node, after: string | undefined): Promise<KeptPage> {
     const { table } = this.#options;
     const { listed, stamp } = await this.walked.levelOf(directory.path, after);
-    const { next, isCached, changedPath } = listed;
-    if (changedPath !== undefined && !this.#changedPaths.use(changedPath)) {
-      this.#changedPaths.set(changedPath, true);
-      this.#options.onStoreChanged?.(changedPath);
-    }
+    const { next, walkRoot } = listed;
     const directories = new Set(listed.directories);
     const files: ListedFile[] = [];
     for (const file of listed.files) {
@@ -409,7 +392,8 @@ export class Tree {
     this.live.listed(directory, nodes, stamp, after === undefined);
     this.#options.onListed?.(nodes);
     const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
-    const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
+    const isOfSnapshot = walkRoot !== undefined;
+    const page = { entries, indexes, stamp, next, isOfSnapshot, directoryId: directory.id };
     this.#pages.set(page, page);
     return page;
   }
@@ -455,6 +439,12 @@ export class Tree {
     }
     return { node, name, isLoaded };
   }
+}
+
+/** Whether the page has files, and all of them are loaded. */
+function hasLoadedFiles({ entries }: Page): boolean {
+  const files = entries.filter(({ node }) => !node.isDirectory);
+  return files.length > 0 && files.every((file) => file.isLoaded);
 }
 
 /** The order of a listing. */

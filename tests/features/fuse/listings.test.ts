@@ -74,22 +74,3 @@ withFuse('a rewritten table is whole, or its mixture is reported until it is men
   t.is((await command(...remedy.split(' '))).code, 0);
   t.deepEqual(await findings(), []);
 });
-
-withFuse('a kept listing ends when another one shows that a file has moved', async (t) => {
-  for (const [first, second] of [
-    ['from', 'to'],
-    ['to', 'from'],
-  ]) {
-    const key = `moving-${first}`;
-    for (const name of ['from/a', 'from/b', 'to/a'])
-      await store.put(`${key}/${name}`, Buffer.from('x'));
-    await load(cluster, `${store.root}/${key}`);
-    await using folder = await Folder.mount(peer(), `${store.root}/${key}`);
-    await folder.sh(`ls "$M"/${first}`);
-    await store.delete(`${key}/from/b`);
-    await store.put(`${key}/to/b`, Buffer.from('x'));
-    await folder.sh(`ls "$M"/${second}`);
-    await cluster.waitFor(async () => folder.log().includes('may not fit'), 'the warning');
-    t.is((await folder.sh('cd "$M" && echo */*')).trim(), 'from/a to/a to/b');
-  }
-});

@@ -1,5 +1,5 @@
 /** The parts of a mount that need no kernel. */
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { once } from 'node:events';
 import { closeSync, ftruncateSync, openSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -180,15 +180,13 @@ test('a refusal of fusermount3 names AppArmor where that confines it', (t) => {
   t.is(helperFailure('fusermount3: bad mount point\n', true), 'fusermount3: bad mount point');
 });
 
-test('listings at the same time share their request, unless the directory has changed since', async (t) => {
+async function treeOf(t: ExecutionContext, refreshMs: number, children: () => Promise<unknown>) {
   await using folder = await tempFolder();
   const fd = openSync(join(folder.path, 'table'), 'w+');
   t.teardown(() => closeSync(fd));
   const table = new NodeTable(fd, 's3://b/d', 5);
-  let count = 0;
-  const children = () => Promise.resolve({ files: [], directories: [`s3://b/d/${++count}`] });
   const tree = new Tree({
-    settings: { refreshMs: Infinity, timeoutMs: 1000 },
+    settings: { refreshMs, timeoutMs: 1000 },
     kernel: { minor: 40 },
     changed: new ChangedPaths(),
     isCurrent: () => true,
@@ -197,6 +195,27 @@ test('listings at the same time share their request, unless the directory has ch
     counters: new Counters(),
     logger: silentLogger,
   });
+  return { table, tree };
+}
+
+test('the kernel keeps a listing of loaded files without a limit only in a snapshot', async (t) => {
+  const loaded = { segmented: true, segmentSizeBytes: 1024, replicaCount: 1 };
+  const files = [{ path: 's3://b/d/f', sizeBytes: 1, version: 'v', mtimeMs: 0, loaded }];
+  const validMs = async (more: object) => {
+    const page = { files, directories: [], ...more };
+    const { table, tree } = await treeOf(t, 3_600_000, () => Promise.resolve(page));
+    tree.areChangesReported = true;
+    const listed = await tree.list(table.root, undefined, Infinity);
+    return tree.listingValidMs(table.root, listed.page);
+  };
+  t.true((await validMs({})) <= 3_600_000);
+  t.is(await validMs({ walkRoot: 's3://b/d' }), Infinity);
+});
+
+test('listings at the same time share their request, unless the directory has changed since', async (t) => {
+  let count = 0;
+  const children = () => Promise.resolve({ files: [], directories: [`s3://b/d/${++count}`] });
+  const { table, tree } = await treeOf(t, Infinity, children);
   const list = async () => (await tree.list(table.root, undefined, Infinity)).page.entries[0]?.name;
   const lists = [list(), list()];
   tree.changed('s3://b/other');
