@@ -1,5 +1,5 @@
 /**
- * Finds the segments of versions that have been replaced or deleted, and *retires* them, pinned or not. The
+ * Finds the segments of versions that have been replaced or deleted, and *retires* them. The
  * room of a retired segment counts as free, but open files can read the segment until that room is needed.
  *
  * `version-judge.ts` decides whether a version is dead. This file only chooses what to look at, and when.

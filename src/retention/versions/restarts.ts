@@ -15,6 +15,7 @@ import { hasEndedLoads } from '../../cluster/state/records/loaded-paths.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { DeadVersions } from './dead-versions.ts';
+import type { PinnedVersions } from './pinned-versions.ts';
 import type { NoteFile } from '../../base/model/note-file.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
@@ -39,6 +40,7 @@ export interface RestartsOptions {
   readonly start: Start;
   readonly calls: { readonly versionsSettled: Call<Start> };
   readonly dead: DeadVersions;
+  readonly pinned: Pick<PinnedVersions, 'roots'>;
   readonly state: ReplicatedState;
   readonly changes: Pick<ChangesInForce, 'since'>;
   readonly cache: SegmentCache;
@@ -93,8 +95,8 @@ export class Restarts {
   }
 
   async close(): Promise<void> {
-    const { dead, start, state, file } = this.#options;
-    const roots = dead.close(() => void file?.write(undefined));
+    const { dead, pinned, start, state, file } = this.#options;
+    const roots = [...dead.close(() => void file?.write(undefined)), ...pinned.roots];
     if (!this.#starts) return;
     const [holdsFor, lastChange] = [this.#describe(start[1] + 1), state.current.changes.last];
     await file?.write({

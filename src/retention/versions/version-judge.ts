@@ -6,6 +6,7 @@
  * | belongs to a snapshot, or a home has its record | alive |
  * | is leased only by a pass that has not published its snapshot yet, and that may have replaced its own record since | later |
  * | was replaced by another record at a home, or was stored by an earlier load than the file's record | dead |
+ * | is not proved dead by that, and a pin keeps it until the next load (`pinned-versions.ts`) | alive |
  * | is not proved dead by that, and the file was just deleted through a peer | dead, so that a delete costs no further request to the store |
  * | is not proved dead by that, and a free is about to drop it | alive, so that a free costs no request to the store |
  * | is not proved dead by that: it may be newer than the record, or was only read through | dead if the store has another version or none. The store is asked only about pinned and reported files, and eviction takes care of the rest. |
@@ -31,6 +32,7 @@ import { type SegmentCache, type SegmentKey, segmentKeyOf } from '../../cache/se
 import type { GuestHost } from '../../cluster/membership/guests/guest-host.ts';
 import { isJobActive } from '../../cluster/state/records/job-record.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
+import type { PinnedVersions } from './pinned-versions.ts';
 
 /** A version of which this peer has segments. */
 export interface CachedVersion extends VersionName {
@@ -63,6 +65,7 @@ export interface VersionJudgeOptions {
   readonly state: ReplicatedState;
   readonly changes: ChangesInForce;
   readonly rules: RulesInForce;
+  readonly pinned: Pick<PinnedVersions, 'spares'>;
   readonly cache: SegmentCache & { leasesOf(key: SegmentKey): JobId[] };
   readonly jobOrder: JobOrder;
   /** Undefined: the file does not exist. @throws when the store does not respond */
@@ -120,6 +123,7 @@ export class VersionJudge {
       other !== undefined &&
       (jobOrder(loadedBy) ?? -1) < (loadNumber ?? jobOrder(other) ?? -1);
     if (records.some((record) => cause === 'replaced' || isLater(record))) return 'dead';
+    if (this.#options.pinned.spares(path, cause === 'replaced')) return 'alive';
     if (cause !== 'sweep' && cached.isDeleted) return 'dead';
     if (cause === 'sweep' && !rules.isPinned(path)) return 'alive';
     // A free is about to drop the version here, or it is gone already.

@@ -19,6 +19,7 @@ import { versionsAt } from '../../../stores/store-versions.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import { DeadVersions } from '../../../retention/versions/dead-versions.ts';
 import { VersionJudge } from '../../../retention/versions/version-judge.ts';
+import { PinnedVersions } from '../../../retention/versions/pinned-versions.ts';
 import { Restarts } from '../../../retention/versions/restarts.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
@@ -147,6 +148,7 @@ export function openDeadVersions(context: Context): DeadVersions {
   const { clock, catalog, cache, stores } = local;
   const placement = () => ring.readPlacement();
   const rules = new RulesInForce(() => state.current);
+  const pinned = new PinnedVersions({ state, rules, changes, onLoad: (root) => dead.sweep(root) });
   const judge = new VersionJudge({
     self,
     calls,
@@ -157,11 +159,12 @@ export function openDeadVersions(context: Context): DeadVersions {
     cache,
     catalog,
     rules,
+    pinned,
     reads: local.shared.reads,
     jobOrder: cluster.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });
-  const dead = new DeadVersions({
+  const dead: DeadVersions = new DeadVersions({
     calls,
     judge,
     cache,
@@ -187,6 +190,7 @@ export function openDeadVersions(context: Context): DeadVersions {
     state,
     changes,
     dead,
+    pinned,
     cache,
     start,
     file: local.stopNote,
