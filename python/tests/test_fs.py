@@ -202,16 +202,6 @@ def test_cached_only_lists_what_is_cached(fs: RingloadFileSystem, work: str) -> 
     assert RingloadFileSystem(cached_only=True).find(work, maxdepth=2) == cached[:1]
 
 
-def test_a_mixed_listing_warns(fs: RingloadFileSystem, work: str) -> None:
-    put(f"{work}/a")
-    load(work)
-    for name in ("a", "b"):
-        put(f"{work}/{name}", b"later")
-    for ask in (fs.ls, fs.find):
-        with pytest.warns(RuntimeWarning, match=f"{work}: the listing may mix"):
-            assert len(ask(work)) == 2
-
-
 def test_listings_of_several_pages(fs: RingloadFileSystem) -> None:
     folder = Path(os.environ["TEST_FOLDER"], "many")
     (folder / "0500").mkdir(parents=True)

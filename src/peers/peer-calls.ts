@@ -255,8 +255,6 @@ export const PEER_CALLS = {
   guestReach: call<null, DoctorReport['checks'][number] | undefined>('doctor.guestReach', 5000),
   /** The type of the file system that is mounted at this directory of the host. */
   mountType: call<string, string | null>('mount.typeAt', 5000),
-  /** From a member to its guest: the paths with mixed listings. True: a light run. */
-  guestListings: call<boolean, DoctorReport['checks']>('doctor.guestListings', 5000),
   history: call<{ count: number }, PeerHistory>('history.view', 2000),
   audit: call<null, readonly AuditEntry[]>('audit.entries', 2000),
   supportFiles: call<null, readonly { name: string; text: string }[]>('support.report', 8000),

@@ -22,7 +22,7 @@ const RELEASED_CALLS = `
   cluster.logReport cluster.meet cluster.places cluster.propose cluster.proposeInFormat
   cluster.readIndex cluster.recover cluster.stopping cluster.transfer copy.items copy.sums
   deleted.candidates deleted.remove deleted.retire deleted.search doctor.checks
-  doctor.guestListings doctor.guestReach guest.fill guest.follow guest.join guest.lease
+  doctor.guestReach guest.fill guest.follow guest.join guest.lease
   guest.leave guest.offer guest.state guest.sums guest.turn guest.use guests.list
   guests.load guests.offers guests.read history.view job.list job.status lock.get lock.put
   mount.typeAt
@@ -53,6 +53,7 @@ const TABLES: Record<string, { readonly name: string }>[] = [
 const RETIRED_NAMES = [
   'changes.order',
   'cluster.announceAgain',
+  'doctor.guestListings',
   'raft.snapshot',
   'repair.copy',
   'repair.keep',

@@ -45,17 +45,16 @@ async function find(words: string[], pattern: RegExp, isThere = true, at = stage
   return match();
 }
 
-/** @param choice among several commands of one remedy */
-async function mend(t: ExecutionContext, words: string[], pattern: RegExp, at = stage, choice = 0) {
+async function mend(t: ExecutionContext, words: string[], pattern: RegExp, at = stage) {
   const { text, remedy = '' } = (await find(words, pattern, true, at))!;
   t.log(`${text} → ${remedy}`);
-  await runPrinted(t, remedy, at, choice);
+  await runPrinted(t, remedy, at);
   await find(words, pattern, false, at);
 }
 
 /** The user puts the address of the store in the place of `…`. */
-async function runPrinted(t: ExecutionContext, remedy: string, at = stage, choice = 0) {
-  const command = remedy.match(/(?<=ringload )[^),]*/g)?.[choice]?.replace('…', at.origin.endpoint);
+async function runPrinted(t: ExecutionContext, remedy: string, at = stage) {
+  const command = /(?<=ringload )[^),]*/.exec(remedy)?.[0]?.replace('…', at.origin.endpoint);
   const given = execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' });
   const { exitCode, stderr } = await cli(at, ...given.trimEnd().split('\n'));
   t.is(exitCode, 0, stderr);
@@ -218,31 +217,19 @@ inCampaign(
   },
 );
 
-inCampaign(
-  'remedies: each of those for mixed listings, and a store that does not exist',
-  async (t) => {
-    for (const choice of [0, 1, 2]) {
-      const { path, prefix, keys } = await fresh();
-      stage.calm();
-      await cli(stage, 'load', path);
-      stage.origin.objects.delete(keys[0]!);
-      stage.origin.objects.put(keys[1]!, 2 * KIB);
-      stage.origin.objects.put(`${prefix}dir/new`, KIB);
-      await (await fetch(`${somePeer(stage).s3Url}/origin?list-type=2&prefix=${prefix}`)).text();
-      await mend(t, DOCTOR, /can mix its loaded files/, stage, choice);
-    }
-    await cli(
-      stage,
-      'mount',
-      'add',
-      's3://none',
-      `endpoint=${stage.origin.endpoint}`,
-      'credentials=anonymous',
-      '--force',
-    );
-    await mend(t, DOCTOR, /^s3:\/\/none: cannot/);
-  },
-);
+inCampaign('remedies: a store that does not exist', async (t) => {
+  stage.calm();
+  await cli(
+    stage,
+    'mount',
+    'add',
+    's3://none',
+    `endpoint=${stage.origin.endpoint}`,
+    'credentials=anonymous',
+    '--force',
+  );
+  await mend(t, DOCTOR, /^s3:\/\/none: cannot/);
+});
 
 inCampaign(
   'remedies: zones, and a host that is gone, with a part of a pinned path and of a snapshot',

@@ -25,8 +25,6 @@ ABOVE_MOUNTS = frozenset({"path_not_mounted", "invalid_argument"})
 NO_FILE = ABOVE_MOUNTS | {"not_found", "ufs_not_found", "forbidden", "ufs_forbidden"}
 #: The warning for each field with which a peer marks a listing.
 CAVEATS = {
-    "isMixed": "the listing may mix loaded files with a later state of the store: "
-    "load the path again, or give it a snapshot or a freshness",
     "isUnsure": "some versions are those of the store, "
     "because members that may have loaded ones do not respond",
 }

@@ -1,10 +1,9 @@
-/** Checks that guests reach the data ports of the members, and their listings. Each member asks the guests that follow it. */
+/** Checks that guests reach the data ports of the members. Each member asks the guests that follow it. */
 import { gather } from '../../base/calls/peer-call.ts';
 import type { CheckResult } from '../../contract/values.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { note, wrong } from '../../findings/check.ts';
+import { note } from '../../findings/check.ts';
 import { checkReach, type PortProbe } from './peer-checks.ts';
-import { toRingloadError } from '../../base/errors.ts';
 
 const GUESTS = 'guests';
 const NAMED_MAX_COUNT = 8;
@@ -35,28 +34,4 @@ export async function checkGuestReach({
   if (findings.length <= NAMED_MAX_COUNT) return findings;
   const rest = `${String(findings.length - NAMED_MAX_COUNT)} further guests cannot reach a member`;
   return [...findings.slice(0, NAMED_MAX_COUNT), note(GUESTS, rest, 'fix these, and check again')];
-}
-
-/** At a member: one finding for each path. */
-export async function checkGuestListings(
-  { calls, guests: { host } }: Pick<ClusterParts, 'calls' | 'guests'>,
-  isLight: boolean,
-): Promise<readonly CheckResult[]> {
-  const guests = host?.list() ?? [];
-  const ids = guests.map(({ id }) => id);
-  const { responses } = await gather(ids, (id) =>
-    calls.guestListings.ask(id, isLight).catch(ifLate),
-  );
-  const byPath = new Map<string | undefined, CheckResult>();
-  for (const { id, address } of guests)
-    for (const found of responses.get(id) ?? [])
-      if (byPath.get(found.path)?.level !== 'wrong')
-        byPath.set(found.path, { ...found, text: `at guest ${address}, ${found.text}` });
-  return [...byPath.values()];
-}
-
-/** A guest that has gone, or that does not know the call, has no finding. */
-function ifLate(thrown: unknown): readonly CheckResult[] {
-  if (toRingloadError(thrown).code !== 'deadline_exceeded') return [];
-  return [wrong('listings', 'the check of listings got no response', 'see the log of that guest')];
 }

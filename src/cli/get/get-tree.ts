@@ -12,7 +12,6 @@ import { FileDownloader, type FileDownload } from './file-downloader.ts';
 import { allFiles, isDeleted, knownFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
 import { Target } from './target.ts';
-import { MIXED_LISTING } from '../../client/caveats.ts';
 
 export interface TreeRequest {
   readonly root: string;
@@ -40,9 +39,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
 
   // The listing comes first: the bar needs its sums, and nothing may be deleted before it is whole.
   const missing = new Set<string>();
-  const listing: { isMixed?: true } = {};
   const notes: ListingNotes = {
-    onMixed: () => (listing.isMixed = true),
     gaps: new Gaps(),
     silent: new Set(),
     onMissing(path, reason) {
@@ -133,7 +130,6 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
       failedCount,
       ...synced,
       ...partial,
-      ...listing,
     });
   } else {
     const rest = syncs
@@ -144,7 +140,6 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
       `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}${failures}`,
     );
   }
-  if (listing.isMixed) terminal.message(`warning: ${printable(root)}: ${MIXED_LISTING}`);
   await requireAllMembers(client, unanswered, `files of ${root} may be missing`);
   if (files.length + folders.length + failedCount === 0) {
     const message = syncs

@@ -24,8 +24,6 @@ export interface ListingNotes {
   readonly silent: Set<string>;
   /** Called with a file that belongs to the directory, or may, and is not listed. */
   readonly onMissing: (path: string, reason: string) => void;
-  /** Called for each page that may mix loaded files with a later state of the store. */
-  readonly onMixed: () => void;
 }
 
 /**
@@ -35,7 +33,7 @@ export interface ListingNotes {
 export async function* allFiles(
   client: RingloadClient,
   root: string,
-  { gaps, onMissing, onMixed }: ListingNotes,
+  { gaps, onMissing }: ListingNotes,
 ): AsyncGenerator<ListedFile> {
   const records = cachedFiles(client, root);
   let record = (await records.next()).value;
@@ -46,7 +44,7 @@ export async function* allFiles(
       record = (await records.next()).value;
     }
   };
-  for await (const file of storeFiles(client, root, gaps, onMissing, onMixed)) {
+  for await (const file of storeFiles(client, root, gaps, onMissing, true)) {
     await passUnlisted(file.path);
     if (record?.path !== file.path) {
       yield file;
@@ -113,25 +111,25 @@ async function unfinishedLoadOf(
 
 /**
  * @param onUnlisted is called if only the caches give a page; all of the directory is a gap then
- * @param onMixed absent: only the store's own names are wanted
+ * @param isAsRead false: only the store's own names are wanted
  */
 async function* storeFiles(
   client: RingloadClient,
   path: string,
   gaps: Gaps,
   onUnlisted: ListingNotes['onMissing'],
-  onMixed?: ListingNotes['onMixed'],
+  isAsRead = false,
 ): AsyncGenerator<ListedFile> {
   let failure: RingloadError | undefined;
   const read = async (after?: string): Promise<ChildrenPage> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
     try {
       const shown =
-        onMixed && !failure ? await client.children(request).catch(() => undefined) : undefined;
+        isAsRead && !failure ? await client.children(request).catch(() => undefined) : undefined;
       if (shown && !shown.isCached) return shown;
       // This waits for a slow store, and its response ends the outage at the peer.
       const stored = failure ? undefined : await client.children({ ...request, check: true });
-      if (stored && !onMixed) return stored;
+      if (stored && !isAsRead) return stored;
     } catch (thrown) {
       failure = toRingloadError(thrown);
       if (failure.code === 'cancelled') throw thrown;
@@ -146,7 +144,6 @@ async function* storeFiles(
   };
   for await (const page of pagesOf(read)) {
     gaps.add(page.gaps);
-    if (page.isMixed) onMixed?.();
     yield* page.files;
   }
 }

@@ -138,10 +138,6 @@ export const children = named('Children', {
     flag,
     'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
-  isMixed: optional(
-    flag,
-    'the store has changed the directory since its load, and the listing may mix both states',
-  ),
   isUnsure,
   changedPath: optional(
     text,

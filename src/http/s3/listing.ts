@@ -25,7 +25,6 @@ import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../../contract/s3-xml.ts';
 import { asSeenFrom } from '../../base/model/snapshot-path.ts';
 import { UNSURE_FIELD } from '../../base/http/unsure.ts';
-import { MIXED_FIELD } from '../../base/http/mixed-source.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -52,7 +51,6 @@ const PAGE_MAX_KEYS = 1_000;
 export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
 const CAVEAT_FIELDS: readonly (readonly [keyof Caveats, Field])[] = [
   ['isCached', ['x-ringload-listing', 'cached']],
-  ['isMixed', MIXED_FIELD],
   ['isUnsure', UNSURE_FIELD],
 ];
 

@@ -35,7 +35,6 @@ import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
 import { decide } from '../../versions/decide.ts';
-import type { MixedListings } from './listing/mixed-listings.ts';
 import { type EvictionsAt, withEvictions } from './evicted-segments.ts';
 import { uncachedAmong } from './listing/cached-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
@@ -87,10 +86,6 @@ export class FileReader extends FileFinder implements FileService {
       reads: options.shared.reads,
       explainLoss: (loss) => this.explainLoss(loss),
     });
-  }
-
-  get mixedListings(): MixedListings {
-    return this.#lister.mixed;
   }
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {

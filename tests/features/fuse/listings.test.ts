@@ -1,7 +1,6 @@
 /** What a mount lists in a loaded directory. */
 import { Folder, load, ringload } from '../../fuse/folder.ts';
 import { cluster, outage, peer, store, withFuse } from './cluster.ts';
-import type { ClusterChecks } from '../../../src/contract/values.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
 
@@ -45,32 +44,3 @@ withFuse(
     t.is((await reader.sh(SIZES)).trim(), 'a/kept 1\na/moved 1\na/over 3\nc/f 1\nparts 20000000');
   },
 );
-
-withFuse('a rewritten table is whole, or its mixture is reported until it is mended', async (t) => {
-  const root = `${store.root}/table`;
-  const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
-  const findings = async () => {
-    const { peers } = await cluster.peers[1]!.api.json<ClusterChecks>('POST', '/v1/doctor');
-    return peers.flatMap(({ checks }) => checks).filter(({ path }) => path === root);
-  };
-  for (const name of ['0', '1', 'sub/2']) await store.put(`table/${name}`, Buffer.from('old\n'));
-  await load(cluster, root);
-  await store.put('table/0', Buffer.from('new\n'.repeat(3)));
-  for (const name of ['1', 'sub/2']) await store.delete(`table/${name}`);
-  await using folder = await Folder.mount(peer(), root, ['--refresh', '1s']);
-  t.is(await folder.sh('cat "$M"/sub/* "$M"/?'), 'old\n'.repeat(3));
-  await command('get', '-r', '--sync', root, `${folder.scratch}/copy`);
-  await folder.sh('diff -r "$M" "$T/copy"');
-  t.notRegex(folder.log(), /may mix/);
-
-  await store.put('table/3', Buffer.from('new\n'));
-  await folder.until('[ "$(ls "$M" | xargs)" = "0 3" ]');
-  await cluster.waitFor(async () => folder.log().includes('may mix'), 'the warning');
-  t.regex((await command('get', '-r', '--sync', root, `${folder.scratch}/copy`)).stderr, /may mix/);
-  t.regex(await (await fetch(`${peer()}/metrics`)).text(), /^ringload_mixed_listings_total [1-9]/m);
-  const [finding] = await findings();
-  t.is(finding?.level, 'wrong');
-  const remedy = /\(ringload (cache .*)\)/.exec(finding!.remedy!)![1]!;
-  t.is((await command(...remedy.split(' '))).code, 0);
-  t.deepEqual(await findings(), []);
-});

@@ -131,7 +131,7 @@ export class SimScene extends SimCluster implements Scene {
         objects,
         isUnsure = false,
         isMixed = false,
-      } = (await reader.browse(request)) as NameLevel;
+      } = (await reader.browse(request)) as NameLevel & { isMixed?: true };
       const files = new Map(
         objects.map((each) => [
           keyOf(each.path),

@@ -3,17 +3,11 @@ import type { CheckResult } from '../../../contract/values.ts';
 import { isDiskAilment } from '../../../base/ailments.ts';
 import { wrong } from '../../../findings/check.ts';
 import { checkExposure } from '../../../admin/doctor/peer-checks.ts';
-import {
-  checkGuestListings,
-  checkGuestReach,
-  checkOwnReach,
-} from '../../../admin/doctor/guest-checks.ts';
+import { checkGuestReach, checkOwnReach } from '../../../admin/doctor/guest-checks.ts';
 import { checkMounts, checkSetbacks } from '../../../admin/doctor/mount-checks.ts';
-import { checkListings } from '../../../admin/doctor/read-checks.ts';
 import { DoctorService } from '../../../admin/doctor/doctor-service.ts';
 import type { ScheduleService } from '../../../admin/services/schedule-service.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import type { MixedListings } from '../../../read/engine/listing/mixed-listings.ts';
 import type { ClusterService } from '../../../admin/services/cluster-service.ts';
 import type { HealthService } from '../../../admin/services/health-service.ts';
 import { troublesOf } from '../access-parts.ts';
@@ -21,7 +15,6 @@ import type { UsageService } from '../../../admin/services/usage-service.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly listings: MixedListings;
   readonly services: {
     readonly cluster: ClusterService;
     readonly health: HealthService;
@@ -31,7 +24,7 @@ interface Context {
 }
 
 export function openDoctor(context: Context): DoctorService {
-  const { listings, services } = context;
+  const { services } = context;
   const { platform, settings, local, cluster, access } = context.wiring;
   const { machine, disks, links } = platform;
   const { clock, cache, stores, health, mounted } = local;
@@ -49,7 +42,6 @@ export function openDoctor(context: Context): DoctorService {
     ),
   ];
   cluster.calls.guestReach.handle(() => checkOwnReach(cluster, links.probePort));
-  cluster.calls.guestListings.handle((isLight) => checkListings(listings, isLight));
   return new DoctorService({
     state: cluster.state,
     calls: cluster.calls,
@@ -92,8 +84,6 @@ export function openDoctor(context: Context): DoctorService {
           }),
       ],
       ['mount', () => Promise.resolve(checkSetbacks(stores, health))],
-      ['listings', (isLight) => checkListings(listings, isLight)],
-      ['listings', (isLight) => checkGuestListings(cluster, isLight)],
       ['access', () => Promise.resolve(checkExposure(settings))],
     ],
   });

@@ -130,7 +130,6 @@ export function openServices(context: Context): ServiceParts {
     readers: openReaders(wiring, reads, rules, plans),
     doctor: openDoctor({
       wiring,
-      listings: files.mixedListings,
       services: { cluster: status.cluster, health: status.health, schedules, usage },
     }),
     bench: openBench(wiring, files, (path) => rules.freshnessOf(path) === 'skip'),

@@ -14,8 +14,7 @@ import type { KnownNames } from './known-names.ts';
 import type { ListRecords } from './page-records.ts';
 import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
-import { MixedListings, type Mixture } from './mixed-listings.ts';
-import { StoreChanges, type Scope } from './store-changes.ts';
+import { StoreChanges } from './store-changes.ts';
 import { AbsentNames } from './absent-names.ts';
 import { directoryError } from '../records/store-lookups.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
@@ -40,7 +39,6 @@ interface ListerOptions
 }
 
 export class Lister {
-  readonly mixed: MixedListings;
   readonly absent: AbsentNames;
   readonly #options: ListerOptions;
   readonly #limit: WorkLimit;
@@ -53,10 +51,7 @@ export class Lister {
     const browse: WalksOptions['browse'] = (mount, request) =>
       browseStore(options.stores.storeOf(mount), request);
     const changes = new StoreChanges({ ...options, browse });
-    const mixtureOf = async (listing: Scope & BrowseRequest): Promise<Mixture | undefined> =>
-      (await this.#served.of(await browse(listing.mount, listing), listing)).mixture;
     this.#served = new ServedLevels(options, changes);
-    this.mixed = new MixedListings({ ...options, mixtureOf }, changes);
     this.absent = new AbsentNames({ ...options, browse });
     this.#walks = new Walks({ ...options, browse });
   }
@@ -96,15 +91,13 @@ export class Lister {
         (page.isCached ?? (page.objects.length === 0 && !this.#served.mayHaveDropped(directory)));
       if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
       const listing = { ...request, mount };
-      return this.#noted(await this.#served.of(parsedLevel(page), listing), listing);
+      return this.#noted(await this.#served.of(parsedLevel(page), listing));
     }, by);
   }
 
-  #noted({ mixture, ...level }: ServedLevel, listing: Scope & BrowseRequest): NameLevel {
+  #noted({ mixture, ...level }: ServedLevel): NameLevel {
     if (level.isUnsure) this.#options.onUnsure();
-    if (!mixture) return level;
-    this.mixed.note(listing, mixture);
-    this.#options.onMixed();
+    if (mixture) this.#options.onMixed();
     return level;
   }
 

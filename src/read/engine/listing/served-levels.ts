@@ -33,7 +33,6 @@ import { Rewrites, type RewritesOptions } from './rewrites.ts';
 import { hasSameBytes, type Scope, type StoreChanges } from './store-changes.ts';
 import type { Decision, FileFacts } from '../../../versions/decide.ts';
 import { isInOrder } from '../permitted-files.ts';
-import type { Mixture } from './mixed-listings.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
@@ -51,8 +50,8 @@ export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchO
 }
 
 export interface ServedLevel extends NameLevel {
-  /** With `isMixed`. */
-  readonly mixture?: Mixture;
+  readonly isMixed?: true;
+  readonly mixture?: object;
 }
 
 export class ServedLevels {
@@ -104,7 +103,7 @@ export class ServedLevels {
     const older = this.#changes.replacedIn(page, found);
     const [replaced] = older;
     const [dropped] = found.dropped.values();
-    const asStored = (): NameLevel => {
+    const asStored = (): ServedLevel => {
       const changedPath = this.#changes.changedPathOf(page, found, dropped?.path);
       return changedPath === undefined ? level : { ...level, changedPath };
     };
@@ -204,7 +203,7 @@ export class ServedLevels {
     level: NameLevel,
     { dropped }: PageRecords,
     request: BrowseRequest,
-  ): Promise<NameLevel> {
+  ): Promise<ServedLevel> {
     if (dropped.size === 0) return level;
     const stored = [...level.objects.map(({ path }) => path), ...level.groups];
     const names = [...stored, ...dropped.keys()].sort(comparePaths);

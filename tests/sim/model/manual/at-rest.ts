@@ -361,14 +361,7 @@ function checkFindings(model: Model, seen: AtRest): void {
           ? seen.schedules.some(
               (it) => it.spec.path === path && (it.failure ?? it.spec.when ?? isFrozen(model, it)),
             )
-          : subject === 'listings'
-            ? [...model.files.values()].some(
-                (it) =>
-                  !it.versions.has(model.bucket.has(it.path)) ||
-                  it.versions.size > 1 ||
-                  it.mayBeLost,
-              )
-            : seen.states.some((it) => it.paths[0] === path && it.pathState === 'short');
+          : seen.states.some((it) => it.paths[0] === path && it.pathState === 'short');
     model.require(isTrue, `4 a finding of ${subject} is true`, path, text);
   }
 }
