@@ -98,29 +98,6 @@ def test_a_job_starts_on_the_snapshot_that_the_cluster_has(work: str) -> None:
         ringload.remove_snapshots(work, all=True)
 
 
-@pytest.mark.parametrize("files", ["ab", "aa"])
-def test_a_start_asks_again_once_for_each_spared_file(
-    monkeypatch: pytest.MonkeyPatch, files: str
-) -> None:
-    causes = iter(files)
-
-    def call(_: Peers, method: str, target: str, *_args: object, **_named: object) -> object:
-        if method == "POST":
-            cause = next(causes, None)
-            return {"jobId": cause or "old", "outcome": "created" if cause else "present"}
-        failure = {"code": "pending", "message": target}
-        counters = {"failedFiles": 0}
-        return {"state": "FAILED", "failure": failure, "spec": {"path": "d"}, "counters": counters}
-
-    monkeypatch.setattr(Peers, "call", call)
-    job = ringload.load("s3://b/d", if_missing=True, peer="127.0.0.1:1")
-    if files == "ab":
-        assert job.wait(timeout=60, progress=False) == {"id": "old", "state": "SUCCEEDED"}
-    else:
-        with pytest.raises(ringload.LoadError):
-            job.wait(timeout=60, progress=False)
-
-
 def test_snapshots_are_made_read_rolled_back_and_removed(work: str, fs: RingloadFileSystem) -> None:
     put(f"{work}/_SUCCESS")
     for text, every in [(b"one", None), (b"second", None), (b"the third", "1h")]:

@@ -10,6 +10,7 @@ import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { CheckList } from '../retention/cache-report.ts';
 import type { LinkLimit } from '../stores/under-store.ts';
 import type * as schemas from './schemas/cluster.ts';
+import type { LastingFilters } from '../base/model/load-filters.ts';
 import type { written } from './schemas/files.ts';
 import type { ValueOf } from '../base/model/json-schema.ts';
 import type { schedule, setup, setupApplied } from './schemas/setup.ts';
@@ -24,6 +25,8 @@ export interface Submitted extends Omit<SubmitResult, 'outcome'> {
   readonly outcome: SubmitOutcome;
   /** With `present`: the id of the snapshot that has the path. */
   readonly snapshot?: string;
+  /** With `present`, if the path follows the store: the fields of a load that brings it up to date. */
+  readonly update?: LastingFilters & Partial<Pick<JobSpec, 'segmentSizeBytes' | 'segmented'>>;
   /** What the active job that was joined does not do of this load. */
   readonly shortfall?: string;
   readonly warnings?: readonly string[];

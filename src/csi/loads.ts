@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { formatSize } from '../base/units.ts';
-import { hasSparedCached, isActive, type JobStatus } from '../load/job/report/job-status.ts';
+import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
 import { ASK_MIN_MS, submit, type LoadCall } from './submit.ts';
 import type { SubmitAnswer } from '../client/responses.ts';
 
@@ -92,7 +92,7 @@ export class Loads {
     return answer && { path, jobId: answer.followUpJobId ?? answer.jobId, answer, askedAtMs: 0 };
   }
 
-  /** Undefined: the job has left the list, has ended to spare a cached file, or has failed long ago. */
+  /** Undefined: the job has left the list, or has failed long ago. */
   async #job(
     { target, load: { path }, client }: LoadCall,
     wait: Wait,
@@ -102,7 +102,6 @@ export class Loads {
     this.#waits.set(target, wait);
     try {
       let job = await client.job(wait.jobId, { waitMs: Math.min(waitMs, PROGRESS_MS) });
-      if (hasSparedCached(job)) return undefined;
       if (job.state === 'FAILED' || job.state === 'STOPPED') wait.answer = undefined;
       // Somebody may have loaded the path since.
       if (!isActive(job.state) && job.state !== 'SUCCEEDED') job = await client.jobOf({ path });

@@ -191,38 +191,6 @@ test('loaded paths: a volume that loads what is missing follows the peers, and s
   t.deepEqual(world.submitted, []);
 });
 
-test('loaded paths: a start asks again after a load that has spared a cached file, once for each file', async (t) => {
-  const ofCommand = (words: string[]) => async (peer: TestPeer) =>
-    (await runInside([...words, PATH, '--if-missing', '--peer', peer.address])).exitCode === 0;
-  const ofVolume = async (peer: TestPeer) => {
-    await using client = new RingloadClient({
-      peers: [`http://${peer.address}`],
-      timeoutMs: 60_000,
-    });
-    const call = { target: 't', load: { path: PATH }, client, report: () => undefined };
-    await new Loads().wait({ ...call, ifMissing: true, untilMs: performance.now() + 60_000 });
-    return true;
-  };
-  const [own, alluxio] = [ofCommand(['load']), ofCommand(['job', 'load', '--wait'])];
-  for (const [start, files] of [
-    [own, 'ab'],
-    [alluxio, 'ab'],
-    [ofVolume, 'ab'],
-    [own, 'aa'],
-  ] as const) {
-    const world = new World();
-    await using peer = await TestPeer.start(world);
-    const present = { jobId: LOAD.jobId, outcome: 'present' } as const;
-    world.ifMissing = () => (world.jobs.length < 2 ? undefined : present);
-    const started = start(peer);
-    for (const [at, message] of files.split('').entries()) {
-      await waitFor(() => world.jobs.length > at, { what: 'its job' });
-      world.update(world.jobs[0]!.id, { state: 'FAILED', failure: { code: 'pending', message } });
-    }
-    t.is(await started, files === 'ab');
-  }
-});
-
 test('loaded paths: load --if-missing waits, and prints nothing but the id of the snapshot', async (t) => {
   const world = new World();
   await using peer = await TestPeer.start(world);

@@ -167,24 +167,15 @@ further('run --cluster: hosts with a lock file get its files, or fail', async (t
   t.notRegex(gone.logs(), /has trained/);
 });
 
-further('run --cluster: it loads what is missing, and publishes over nothing', async (t) => {
+further('run --cluster: a reader needs no load, and a job chooses its snapshot', async (t) => {
   t.timeout(300_000);
   await using world = await open();
   const { site, path, access } = world;
   const writer = { RINGLOAD_TOKEN: 'writer' };
   await world.put('one');
-  const refused = await world.run('a', []);
-  t.like(refused, { code: 5, saw: undefined });
-  t.regex(refused.logs, /needs the role load/);
-
-  await world.admin('load', path);
+  t.like(await world.run('a', [], SEE, { RINGLOAD_SNAPSHOT: 'outer' }), { code: 0, saw: '[] one' });
   await world.put('two');
-  const plain = await world.run('a', [], SEE, { RINGLOAD_SNAPSHOT: 'outer' });
-  t.like(plain, { code: 0, saw: '[] one' });
-  t.regex(plain.logs, /warning: the path gets no snapshot/);
-  await world.admin('cache', 'free', path);
-
-  const made = await world.run('a', [], SEE, writer);
+  const made = await world.run('a', ['--snapshot'], SEE, writer);
   const [{ id } = { id: '' }] = await world.snapshots();
   t.like(made, { code: 0, saw: `[${id}] two` });
   t.notRegex(made.logs, /warning/);
@@ -233,6 +224,22 @@ further('run --cluster: it loads what is missing, and publishes over nothing', a
   t.regex((await world.run('b', [])).saw ?? '', / three$/);
   process.kill(job.pid, 'SIGKILL');
   await world.untilClean();
+});
+
+test('run --cluster: a job publishes nothing, gets the newest files, and starts without the store', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const run = () => world.run('a', [], SEE, { RINGLOAD_TOKEN: 'writer' });
+  for (const version of ['one', 'two']) {
+    await world.put(version);
+    const job = await run();
+    t.like(job, { code: 0, saw: `[] ${version}` });
+    t.regex(job.logs, /its files follow the store/);
+  }
+  t.deepEqual(await world.snapshots(), []);
+  await world.site.store[Symbol.asyncDispose]();
+  const job = await world.run('a', ['--max-wait', '2s'], SEE, { RINGLOAD_TOKEN: 'writer' });
+  t.like(job, { code: 0, saw: '[] two' });
 });
 
 test('run --cluster: in a live store the job reads the store, and chooses once there is a snapshot', async (t) => {

@@ -81,8 +81,6 @@ class _Start(Job):
         self._request = request
         # What stands for the status while there is no job.
         self._standing: dict[str, Any] | None = None
-        # Why its loads have ended to spare a cached file.
-        self._causes: set[str] = set()
         self._ask(stacklevel=3)
 
     def _ask(self, stacklevel: int = 2) -> None:
@@ -104,32 +102,16 @@ class _Start(Job):
             self._ask()
         if self._standing:
             return self._standing
-        status = super().status(wait_ms)
-        if not self._asks_again(status):
-            return status
-        self._ask()
-        return self.status()
-
-    def _asks_again(self, status: Mapping[str, Any]) -> bool:
-        """Whether the load has ended to spare a cached file that has ended no load before."""
-        failure = status.get("failure") or {}
-        if failure.get("code") != "pending" or failure["message"] in self._causes:
-            return False
-        self._causes.add(failure["message"])
-        return True
+        return super().status(wait_ms)
 
     def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
         deadline = None if timeout is None else time.monotonic() + timeout
         while self._standing is None or self._standing["state"] == "WAITING":
             left = None if deadline is None else deadline - time.monotonic()
             if self._standing is None:
-                try:
-                    status = Job(self._peers, self.id).wait(left, progress)
-                    if not status["spec"].get("snapshot"):
-                        return status
-                except LoadError as error:
-                    if not self._asks_again(error.status):
-                        raise
+                status = Job(self._peers, self.id).wait(left, progress)
+                if not status["spec"].get("snapshot"):
+                    return status
             elif left is not None and left <= 0:
                 raise TimeoutError(f"after {timeout} s: {self._standing['warning']}")
             else:
@@ -189,8 +171,8 @@ def load(
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2, or the higher number
         of the caller's last snapshot
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
-    :param if_missing: loads only if the cluster does not have the path, and changes nothing for
-        other readers. A status without a job has no counters. See :attr:`Job.snapshot`
+    :param if_missing: loads only if the cluster does not have the path, and makes only a first
+        snapshot. A status without a job has no counters. See :attr:`Job.snapshot`
     :param ignore_new: with ``snapshot``: it may lack files that appear after the start, so a
         directory that keeps gaining files gets one
     :param lock_file: what :func:`export` has written, local or as a URL in a store: exactly its

@@ -2,19 +2,19 @@
  * Loads with `ifMissing`. `cluster/state/presence.ts` has their rule. This adds what the state does not know:
  * whether the caches still have the bytes, and a file at the path. It asks the store only before a load.
  *
- * A plain load replaces the versions that others read. So where the store has changed a fully cached file, the load
- * names only what is missing. `load/job/leader/cached-versions.ts` has the rule for changes after that comparison.
+ * A plain request waits for a publisher's load, and without filters of its own takes those of the path's last load.
  *
- * If the leader cannot count the bytes within a few seconds, the path counts as loaded, because a load could
- * change versions under its readers. A full load still counts after a load with `fit` or of metadata has only
- * added files.
+ * If the leader cannot count the bytes within a few seconds, the path counts as loaded. A full load still counts
+ * after a load with `fit` or of metadata has only added files.
  */
+import { within } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { JobId } from '../../base/ids.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { membersHolding, TEAMS_FORMAT } from '../../cluster/state/cluster-format.ts';
 import { rivalOf } from '../../cluster/state/apply/apply-submit.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
@@ -22,22 +22,28 @@ import { markerOf, markersAround, whyAwaited } from '../../cluster/state/markers
 import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';
 import {
   brings,
+  isUnfreedAt,
   presenceOf,
   type Presence,
   type PresenceRule,
+  type Terms,
 } from '../../cluster/state/presence.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import { kindOf } from '../../stores/table.ts';
 import {
+  activeJobsIn,
+  isActiveState,
   isSameLoad,
   rootsOf,
   withCopies,
   type JobRecord,
   type SnapshotSettings,
 } from '../../cluster/state/records/job-record.ts';
-import { missedBy } from '../../cluster/state/records/holdings.ts';
 import {
   recordsAround,
   recordsThatMayCover,
-  touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
@@ -49,14 +55,13 @@ import { filtersText } from '../../load/job/report/warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
 import { untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
-import {
-  MissingFiles,
-  pathsOfOneJob,
-  type Comparison,
-  type MissingFilesOptions,
-} from './missing-files.ts';
+import type { CacheService } from './cache-service.ts';
 
-export interface IfMissingOptions extends CatchUpOptions, MissingFilesOptions {
+export interface IfMissingOptions extends CatchUpOptions {
+  readonly self: PeerId;
+  readonly state: () => ClusterState;
+  readonly cache: Pick<CacheService, 'check'>;
+  readonly rules: KnowsLive & Pick<RulesInForce, 'explicitFreshnessOf'>;
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
 }
@@ -69,8 +74,8 @@ type Source = Submitted | Lack;
 
 type Lack = Extract<Presence, { readonly kind: 'missing' }> & {
   readonly path: string;
-  /** Present if a plain load would meet cached files. */
-  readonly compared?: Comparison | undefined;
+  /** With the filters that it has taken over. */
+  readonly asked: JobSpec;
   /** Says that the load may take in half an upload. */
   readonly caution?: string | undefined;
 };
@@ -78,7 +83,9 @@ type Lack = Extract<Presence, { readonly kind: 'missing' }> & {
 interface Look {
   readonly state: ClusterState;
   readonly asked: JobSpec;
-  readonly rule: Pick<PresenceRule, 'followsRemoval'>;
+  readonly rule: Omit<Terms, 'lackingUpTo'>;
+  /** A leader has confirmed the state. */
+  readonly isCurrent: boolean;
   /** Of the loads or snapshots of these jobs. Empty if no leader tells. */
   readonly conditionsOf: (jobIds: readonly JobId[]) => Promise<readonly PathCondition[]>;
 }
@@ -87,15 +94,14 @@ interface Look {
 const LOOK_MAX_COUNT = 3;
 /** The leader counts for a second at each question. */
 const QUESTION_MAX_COUNT = 4;
+const BYTES_CHECK_MAX_MS = 3000;
 const STALE_WARNING = 'no leader has confirmed that this answer is current';
 
 export class IfMissing {
   readonly #options: IfMissingOptions;
-  readonly #files: MissingFiles;
 
   constructor(options: IfMissingOptions) {
     this.#options = options;
-    this.#files = new MissingFiles(options);
   }
 
   /** @throws pending; not_found or snapshot_lost if the path's snapshot lacks it; as `load` */
@@ -109,78 +115,82 @@ export class IfMissing {
       // The submit gives the first result again, or refuses the versioned path.
       if (attempt.isDecided || rootsOf(asked).some((path) => snapshotPlaceOf(path)))
         return load(asked, { lackingUpTo: state.changes.last });
-      const rule = asked.snapshot ? { followsRemoval: true as const } : {};
-      const look = { state, asked, rule, conditionsOf: this.#conditions(isCurrent) };
-      const sources = await Promise.all(rootsOf(asked).map((path) => this.#sourceOf(look, path)));
+      // The submit raises the format, unless the first attempt has shown that a guest prevents it.
+      const isOverPlain =
+        state.format >= TEAMS_FORMAT ||
+        (count === 1 && membersHolding(state, TEAMS_FORMAT).length === 0);
+      const ofRemoval = asked.snapshot && { followsRemoval: true as const };
+      const rule = { ...ofRemoval, isOverPlain };
+      const conditionsOf = this.#conditions(isCurrent);
+      const sources = await Promise.all(
+        rootsOf(asked).map((path) =>
+          this.#sourceOf(
+            { state, asked: withEarlierFilters(state, asked, path), rule, isCurrent, conditionsOf },
+            path,
+          ),
+        ),
+      );
       const lacks = sources.filter((it) => 'kind' in it);
       const warnings = [...sources.flatMap(warningsOf), ...(isCurrent ? [] : [STALE_WARNING])];
-      const withoutLoad = (): Submitted => {
+      if (lacks.length === 0) {
         const pin = asked.keepMs === undefined ? [] : ['it starts no load, so it pins nothing'];
-        const answers = sources.map((it) => ('kind' in it ? presentAt(state, it.path) : it));
+        const answers = sources.flatMap((it) => ('kind' in it ? [] : it));
         return withWarnings(commonAnswer(answers), [...warnings, ...pin]);
-      };
-      const wanted = lacks.flatMap(pathsToLoad);
-      if (wanted.length === 0) return withoutLoad();
-      const spec = loadOf(asked, pathsOfOneJob(wanted), lacks);
-      const rival = asked.snapshot && rivalOf(state, spec);
+      }
+      const spec = loadOf(asked, lacks);
+      const rival = rivalOf(state, spec);
       if (rival) {
         const message = `job ${rival.id} is loading ${rival.spec.path}, and has to end first, because it places files in another way`;
         throw new RingloadError('pending', message);
       }
       try {
-        const isAfterRemoval = recordsAround(state, spec.path).some((it) => it.wasSnapshot);
-        const spares = lacks.some((it) => it.compared) && { sparesCached: true };
-        const answer = await load(
-          { ...spec, ...spares },
-          {
-            lackingUpTo: state.changes.last,
-            ...(spec.snapshot && isAfterRemoval && rule),
-          },
-        );
-        const own = [...ownLoadWarnings(spec, asked, wanted), ...(answer.warnings ?? [])];
+        const answer = await load(spec, { lackingUpTo: state.changes.last, ...ofRemoval });
+        const own = [...ownLoadWarnings(spec, asked), ...(answer.warnings ?? [])];
         return withWarnings(answer, [...warnings, ...own]);
       } catch (thrown) {
-        const error = toRingloadError(thrown);
-        // Such a load would only renew the proof that the path is complete.
-        if (error.code === 'forbidden' && lacks.every((it) => it.compared?.missingCount === 0))
-          return withoutLoad();
-        if (error.code !== 'pending' || count >= LOOK_MAX_COUNT) throw thrown;
+        if (toRingloadError(thrown).code !== 'pending' || count >= LOOK_MAX_COUNT) throw thrown;
       }
     }
   }
 
   async #sourceOf(look: Look, path: string, lackingUpTo = -1): Promise<Source> {
     const { state, asked, rule } = look;
+    const { live } = this.#options.rules;
     const found = presenceOf(state, asked, path, { ...rule, lackingUpTo });
+    if (found.kind === 'snapshot') return this.#inSnapshot(look, found.set, path);
+    // The ordinary path of a live store shows no snapshot.
+    const heedsPublisher = !asked.snapshot && !live.has(path);
+    const publishing = heedsPublisher ? publisherOf(state, path) : undefined;
+    if (publishing) return inJob(publishing, asked, path);
+    const caution = heedsPublisher ? cautionOfPlain(state, asked, path) : undefined;
     switch (found.kind) {
-      case 'snapshot':
-        return this.#inSnapshot(look, found.set, path);
-      case 'loaded':
-        return (
-          (await this.#inLoads(look, found.loads, path)) ??
-          this.#sourceOf(look, path, state.changes.last)
-        );
+      case 'loaded': {
+        const answer = await this.#inLoads(look, found.loads, path);
+        if (!answer) return this.#sourceOf(look, path, state.changes.last);
+        return withWarnings(answer, [answer.warnings ?? [], caution ?? []].flat());
+      }
       case 'loading':
-        return inJob(found.job, asked, path);
+        return inJob(found.job, asked, path, rule.isOverPlain);
       case 'planned':
         throw awaited(found.schedule, asked, path);
       case 'missing': {
-        const isOfJob = asked.snapshot ?? (this.#options.rules.live.has(path) && !asked.fit);
-        const fitted = isOfJob ? fittedAt(state, asked, path) : undefined;
-        if (fitted) return fitted;
-        const live = asked.snapshot && this.#options.rules.live.inside(path);
-        const whyPlain = live ? `it contains the live store ${live}` : found.whyPlain;
-        const missing = { ...found, path, whyPlain };
-        const lack = asked.snapshot ? withMarkers(look, missing) : missing;
-        const isPlain = !asked.snapshot || whyPlain;
-        const mayReplace = isPlain && recordsAround(state, path).length > 0;
-        const compared = mayReplace ? await this.#files.compare(asked, path) : undefined;
-        return { ...lack, compared };
+        const part = asked.fit ? undefined : partAt(state, asked, path);
+        if (part) return part;
+        const inside = asked.snapshot && live.inside(path);
+        const whyPlain = inside ? `it contains the live store ${inside}` : found.whyPlain;
+        const lack = { ...found, path, asked, whyPlain, caution };
+        return asked.snapshot ? withMarkers(look, lack) : lack;
       }
     }
   }
 
   async #inSnapshot(look: Look, set: SnapshotSet, path: string): Promise<Submitted> {
+    // It may have missed a rollback. A guest is there to serve what it has.
+    if (!look.isCurrent && look.state.members.has(this.#options.self))
+      throw new RingloadError(
+        'pending',
+        `the cluster has no leader, which has to confirm the current snapshot of ${set.root}`,
+      );
     const [{ root }, snapshot] = [set, currentOf(set)];
     const { id, jobId } = snapshot;
     const remedy = (): string => nextSnapshotText(look.state, set);
@@ -189,7 +199,7 @@ export class IfMissing {
     const [condition] = await look.conditionsOf([jobId]);
     const versioned = snapshotPathOf(root, id) + path.slice(root.length);
     const isLacking = condition && !condition.hasAllBytes && condition.pathState !== 'unproved';
-    if (isLacking && (path === root || !(await this.#haveAllBytes(look.asked, versioned)))) {
+    if (isLacking && (path === root || !(await this.#haveAllBytes(versioned)))) {
       const text = pathStateText({ ...condition, path: root, snapshot: id });
       throw condition.pathState === 'restoring'
         ? new RingloadError('pending', text)
@@ -204,7 +214,7 @@ export class IfMissing {
     return { jobId, outcome: 'present', snapshot: id, warnings };
   }
 
-  /** A load would change versions under the readers, so a path that cannot be counted is not missing. */
+  /** A path that cannot be counted is not missing. */
   async #inLoads(
     { state, asked, conditionsOf }: Look,
     loads: readonly PathRecord[],
@@ -217,30 +227,58 @@ export class IfMissing {
     const wholeAt = conditions.findIndex(({ hasAllBytes }) => hasAllBytes);
     const load = loads[Math.max(0, wholeAt)] as PathRecord;
     let [doubt] = wholeAt < 0 ? conditions : [];
-    const isLacking = doubt?.pathState === 'short' || doubt?.pathState === 'restoring';
-    if (
-      isLacking &&
-      mayLackOnlyElsewhere(state, load, path) &&
-      (await this.#haveAllBytes(asked, path))
-    )
+    if (doubt && doubt.pathState !== 'unproved' && !doubt.hasAllBytes) {
+      const hasOthers = load.paths.some((it) => it !== path);
+      if (!hasOthers || !(await this.#haveAllBytes(path))) return undefined;
       doubt = undefined;
-    if (doubt?.pathState === 'short') return undefined;
-    if (doubt?.pathState === 'restoring')
-      throw new RingloadError('pending', pathStateText({ ...doubt, path }));
+    }
     const warnings = [
       ...(doubt ? [pathStateText({ ...doubt, path })] : []),
       ...(asked.snapshot ? [plainWarning('its files are loaded without snapshots')] : []),
       ...lessOf(`the load of ${path}`, gapsOfEnded(load, load.filters, asked)),
     ];
-    return { jobId: load.jobId, outcome: 'present', warnings };
+    const update = this.#updateOf(state, load, path);
+    return { jobId: load.jobId, outcome: 'present', warnings, ...(update && { update }) };
   }
 
-  /** False also if its names are lost. @throws pending */
-  #haveAllBytes(asked: JobSpec, path: string): Promise<boolean> {
-    return this.#files.haveAllBytes(asked, path).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code === 'pending') throw thrown;
-      return false;
-    });
+  /** Undefined: the path is meant to stay as it was loaded. */
+  #updateOf({ jobs }: ClusterState, load: PathRecord, path: string): Submitted['update'] {
+    const spec = jobs.get(load.jobId)?.spec;
+    const isFixed =
+      this.#options.rules.explicitFreshnessOf(path) === 'immutable' ||
+      kindOf(path)?.revisionOf !== undefined;
+    if (isFixed || spec?.keepDeleted) return undefined;
+    const { segmentSizeBytes, segmented } = spec ?? {};
+    return {
+      ...load.filters,
+      ...(segmentSizeBytes && { segmentSizeBytes, segmented: segmented !== false }),
+    };
+  }
+
+  /** Whether the files that the caches know there have all their bytes. False also if that takes long to tell. */
+  async #haveAllBytes(path: string): Promise<boolean> {
+    const { cache, clock } = this.#options;
+    const stop = new AbortController();
+    const look = async (): Promise<boolean> => {
+      let count = 0;
+      for await (const event of cache.check(
+        { path, asksStore: false, list: 'files' },
+        stop.signal,
+      )) {
+        if ('report' in event && event.report.unanswered.length > 0) return false;
+        if (!('file' in event)) continue;
+        if (event.file.replicaBytes[0] !== event.file.sizeBytes) return false;
+        count++;
+      }
+      return count > 0;
+    };
+    const hasAll = await within(
+      clock,
+      BYTES_CHECK_MAX_MS,
+      look().catch(() => false),
+    );
+    stop.abort();
+    return hasAll === true;
   }
 
   /** True also if members do not tell. */
@@ -270,22 +308,52 @@ export class IfMissing {
   }
 }
 
-/** Whoever has loaded a part on purpose has decided what is cached, and a full load would have no room. */
-function fittedAt(state: ClusterState, asked: JobSpec, path: string): Submitted | undefined {
-  const last = recordsThatMayCover(state, path).findLast(
+function lastLoadOver(state: ClusterState, path: string): PathRecord | undefined {
+  return recordsThatMayCover(state, path).findLast(
     (it) =>
       it.state === 'SUCCEEDED' &&
       !it.isScattered &&
       !it.metadataOnly &&
       RootSet.of(it.paths).covers(path),
   );
-  if (last?.part === undefined) return undefined;
+}
+
+/** Whoever has left files out has decided what is cached. */
+function withEarlierFilters(state: ClusterState, asked: JobSpec, path: string): JobSpec {
+  if (asked.snapshot || asked.paths || !hasAllFiles(asked, {})) return asked;
+  return { ...asked, ...lastLoadOver(state, path)?.filters };
+}
+
+/** The same holds for a part that no later load can choose again. After `fit`, a full load would have no room. */
+function partAt(state: ClusterState, asked: JobSpec, path: string): Submitted | undefined {
+  const last = lastLoadOver(state, path);
+  if (!last || last.filters) return undefined;
+  const isOpen = asked.snapshot ?? (!hasAllFiles(asked, {}) || !isUnfreedAt(state, last, path));
+  if (last.part === undefined && isOpen) return undefined;
   const reason = 'it is loaded with --fit: what is not cached comes from the store';
   return {
     jobId: last.jobId,
     outcome: 'present',
     warnings: asked.snapshot ? [plainWarning(reason)] : [],
   };
+}
+
+/** The active load that is to make the first snapshot of the path. */
+function publisherOf({ jobs }: ClusterState, path: string): JobRecord | undefined {
+  return activeJobsIn(jobs).find(
+    ({ spec }) =>
+      spec.snapshot && (!spec.from || spec.from.mayPublish) && isAtOrBelow(spec.path, path),
+  );
+}
+
+/** @throws pending while a publisher waits for its marker */
+function cautionOfPlain(state: ClusterState, asked: JobSpec, path: string): string | undefined {
+  const { jobs, schedules } = markersAround(state, path);
+  if (schedules[0]) throw awaited(schedules[0], asked, schedules[0].spec.path);
+  const active = jobs.filter((it) => isActiveState(it.state));
+  const reason = whyAwaited({ jobs: active, schedules }, path, false);
+  if (reason !== undefined) throw new RingloadError('pending', reason);
+  return whyAwaited({ jobs, schedules }, path, false);
 }
 
 /** A snapshot takes the marker of the path's last load. @throws pending while an upload around it may be incomplete */
@@ -309,30 +377,19 @@ function withMarkers({ state, asked }: Look, lack: Lack): Lack {
   return { ...lack, caution };
 }
 
-/** Whether the load has files beside the path, and the path has all its names. */
-function mayLackOnlyElsewhere(state: ClusterState, load: PathRecord, path: string): boolean {
-  const givenUp = load.held?.givenUp.map((it) => it.path.replace(/\/$/, '')) ?? [];
-  if (missedBy(load, state).length > 0 || touches(givenUp, path)) return false;
-  return load.paths.some((it) => it !== path);
-}
-
-/** For a path whose files several loads have brought. */
-function presentAt(state: ClusterState, path: string): Submitted {
-  return { jobId: (recordsAround(state, path).at(-1) as PathRecord).jobId, outcome: 'present' };
-}
-
-function pathsToLoad({ path, compared }: Lack): readonly string[] {
-  return compared?.endangeredCount ? compared.paths : [path];
-}
-
 /** Only a job whose end settles the request is named in a response. */
-function inJob({ id, spec }: JobRecord, asked: JobSpec, path: string): Submitted {
-  if (!isSameLoad(spec, asked) || !brings(spec, asked))
+function inJob(
+  { id, spec }: JobRecord,
+  asked: JobSpec,
+  path: string,
+  isOverPlain = false,
+): Submitted {
+  const plain = asked.snapshot && !spec.snapshot;
+  if (!isSameLoad(spec, asked) || !brings(spec, asked) || (plain && isOverPlain))
     throw new RingloadError(
       'pending',
       `job ${id} is loading ${path}${although(gapsOf(spec, asked))}`,
     );
-  const plain = asked.snapshot && !spec.snapshot;
   // To wait for the publisher's marker is what the request is for.
   const { when: _when, ...unmarked } = spec;
   const warnings = [
@@ -376,15 +433,8 @@ function lessOf(name: string, gaps: readonly Gap[]): string[] {
 }
 
 /** Of the load that the request itself starts. */
-function ownLoadWarnings(spec: JobSpec, asked: JobSpec, wanted: readonly string[]): string[] {
-  if (!spec.snapshot) {
-    const { length } = rootsOf(spec);
-    const rest = `the load takes only ${String(length)} of the missing paths: the others are fetched when they are read, or by the next start`;
-    return [
-      ...lessOf('a plain load', gapsOf(spec, asked)),
-      ...(length < wanted.length ? [rest] : []),
-    ];
-  }
+function ownLoadWarnings(spec: JobSpec, asked: JobSpec): string[] {
+  if (!spec.snapshot) return asked.snapshot ? lessOf('a plain load', gapsOf(spec, asked)) : [];
   if (hasAllFiles(spec, {})) return [];
   return [
     `this load makes the first snapshot of ${spec.path}, so all its readers get only the files that pass ${filtersText(spec)}`,
@@ -397,13 +447,10 @@ function plainWarning(reason: string): string {
 
 function warningsOf(source: Source): readonly string[] {
   if (!('kind' in source)) return source.warnings ?? [];
-  const { whyPlain, unfinished, path, compared, caution } = source;
+  const { whyPlain, unfinished, caution } = source;
   if (!unfinished) {
-    const count = compared?.endangeredCount ?? 0;
-    const kept = `the store has changed ${String(count)} of the cached files of ${path}, which stay as they were loaded`;
     return [
       ...(whyPlain === undefined ? [] : [plainWarning(whyPlain)]),
-      ...(count > 0 ? [kept] : []),
       ...(caution === undefined ? [] : [caution]),
     ];
   }
@@ -423,7 +470,9 @@ function withWarnings({ warnings: _, ...answer }: Submitted, all: readonly strin
   return { ...answer, ...(all.length > 0 && { warnings: [...new Set(all)] }) };
 }
 
-function loadOf(asked: JobSpec, missing: readonly string[], lacking: readonly Lack[]): JobSpec {
+function loadOf(request: JobSpec, lacking: readonly Lack[]): JobSpec {
+  const asked = lacking[0]?.asked ?? request;
+  const missing = lacking.map(({ path }) => path);
   const isPlain = lacking.some(({ whyPlain }) => whyPlain);
   // Only a load of one path makes a snapshot.
   const when = lacking[0]?.unfinished?.spec.when;

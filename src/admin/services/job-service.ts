@@ -49,6 +49,7 @@ export interface JobServiceOptions
     Pick<IfMissingOptions, 'cache'>,
     Pick<ImportsOptions, 'risks' | 'defaultSegmentBytes'>,
     Pick<ClusterParts, 'self' | 'calls' | 'consensus' | 'proposer' | 'leader'> {
+  readonly rules: IfMissingOptions['rules'];
   readonly coordinator: Coordinator;
   readonly lockFiles: Pick<LockFiles, 'pin' | 'digest' | 'receive'>;
   readonly verifier: Pick<VerifyService, 'verify'>;

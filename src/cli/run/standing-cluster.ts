@@ -7,11 +7,13 @@ import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
-import { untilPresent } from '../commands/loads/load-missing.ts';
+import { type Start, untilPresent } from '../commands/loads/load-missing.ts';
 import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
+import { printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.ts';
 import { JobHold } from './job-hold.ts';
+import { startPlainly } from './plain-start.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
 import { untilImported } from '../commands/loads/load-from.ts';
 
@@ -126,7 +128,7 @@ export class StandingCluster implements Peers {
     if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#unlessPublished(path);
-    const current = await (isLive ? this.#idOf(path, 'current') : this.#loadIfMissing(path, true));
+    const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
     if (current === undefined || isAlone) return current;
     return this.#jobHold.join(path, current);
   }
@@ -157,11 +159,31 @@ export class StandingCluster implements Peers {
   /** The job reads the store's files, so it does not matter what a snapshot of a live store lacks. */
   async #prefetch(path: string): Promise<undefined> {
     const { snapshots } = await this.#client.snapshots.list(path);
-    if (snapshots.length === 0) await this.#loadIfMissing(path, false);
+    if (snapshots.length === 0)
+      await startPlainly(this.#context, this.#client, this.#startOf(path));
   }
 
-  #loadIfMissing(path: string, snapshot: boolean): Promise<string | undefined> {
-    return this.#load(path, { ...(snapshot && { snapshot }), ifMissing: true }, untilPresent);
+  /** Only `--snapshot` lets a job publish. @returns undefined: the path stays plain */
+  async #currentOf(path: string, named: 'current' | undefined): Promise<string | undefined> {
+    const id = this.#options.plan.load.snapshot
+      ? await this.#load(path, { snapshot: true, ifMissing: true }, untilPresent)
+      : await startPlainly(this.#context, this.#client, this.#startOf(path));
+    if (id !== undefined) return id;
+    if (named)
+      throw new RingloadError(
+        'not_found',
+        `${path} has no snapshot: publish it, or leave out snapshot=${named}`,
+      );
+    this.#context.terminal.message(
+      `${printable(path)} is not published, so its files follow the store`,
+    );
+    return undefined;
+  }
+
+  #startOf(path: string, fields?: SubmitRequest): Start {
+    const { path: _, paths: _paths, snapshot: _snapshot, ...options } = this.#options.plan.load;
+    const submit = { ...options, path, ...fields };
+    return { path, submit, wait: true, waitMaxMs: this.#cluster.waitMaxMs };
   }
 
   async #load(
@@ -169,14 +191,9 @@ export class StandingCluster implements Peers {
     fields: SubmitRequest,
     until: typeof untilImported,
   ): Promise<string | undefined> {
-    const { path: _, paths: _paths, snapshot: _snapshot, ...options } = this.#options.plan.load;
-    const replicas = options.replicas ?? (await this.#copyCount());
-    const { answer, failed } = await until(this.#context, this.#client, {
-      path,
-      submit: { ...options, path, replicas, ...fields },
-      wait: true,
-      waitMaxMs: this.#cluster.waitMaxMs,
-    });
+    const replicas = this.#options.plan.load.replicas ?? (await this.#copyCount());
+    const start = this.#startOf(path, { replicas, ...fields });
+    const { answer, failed } = await until(this.#context, this.#client, start);
     if (failed) throw loadFailure(failed);
     return answer.snapshot;
   }

@@ -20,7 +20,7 @@ export const run: CommandSpec = {
     {
       flags: '--cluster',
       description:
-        'start no peer: use the cluster of --peer, load only what it lacks, and hold one snapshot, which --mount and the path in RINGLOAD_SNAPSHOT_PATH show',
+        'start no peer: use the cluster of --peer, hold the snapshot of a published path, which --mount and the path in RINGLOAD_SNAPSHOT_PATH show, and load any other path',
     },
     {
       flags: '--load <path>',
@@ -36,7 +36,8 @@ export const run: CommandSpec = {
     },
     {
       flags: '--snapshot',
-      description: 'the command sees the paths as they were loaded, whatever the store does later',
+      description:
+        'the command sees the paths as they were loaded, whatever the store does later; with --cluster it publishes a path that has no snapshot yet',
     },
     {
       flags: '--write <path>',

@@ -228,7 +228,7 @@ const ROWS = {
   asOwner: NO_OPTION,
   // Such a request changes no job, and gets no follow-up: see `presence.ts`.
   ifMissing: NO_OPTION,
-  // A job that serves another request has to load the store's versions.
+  // Only earlier releases set it.
   sparesCached: {
     ...NO_OPTION,
     taken: (job, asked) => (job.sparesCached && !asked.sparesCached ? { sparesCached: false } : {}),

@@ -1,12 +1,13 @@
 /**
  * The rule of a load with `ifMissing`: what the cluster has of a path, and what such a load may do about it. Pure.
  *
- * Such a load changes nothing for other readers. So it publishes only where nobody has loaded or planned anything,
- * and it never waits in the line of another job. The peer that takes the request asks here, and so does `apply`,
- * so that of many requests at once only the first makes a job.
+ * Such a load publishes only if it has `snapshot`, and then only the first snapshot. It never waits in the line of
+ * another job. The peer that takes the request asks here, and so does `apply`, so that of many requests at once only
+ * the first makes a job.
  */
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { mayLackFreesAfter } from './apply/apply-free.ts';
+import { TEAMS_FORMAT } from './cluster-format.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
 import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
@@ -35,6 +36,11 @@ export interface PresenceRule {
   readonly followsRemoval?: true;
 }
 
+export interface Terms extends PresenceRule {
+  /** Plain loads keep no path from its first snapshot. From format 12 on. */
+  readonly isOverPlain: boolean;
+}
+
 /**
  * @param path one of the request's
  * @param isUnfreed whether no free has taken files of the load at the path
@@ -43,7 +49,7 @@ export function presenceOf(
   state: ClusterState,
   asked: RecordedSpec,
   path: string,
-  { lackingUpTo, followsRemoval }: PresenceRule,
+  terms: Terms,
   isUnfreed = (load: PathRecord): boolean => isUnfreedAt(state, load, path),
 ): Presence {
   const set = snapshotSetAt(state, path);
@@ -57,16 +63,17 @@ export function presenceOf(
     const schedule = [...state.schedules.values()].find((it) => it.spec.when && covers(it));
     if (schedule) return { kind: 'planned', schedule };
   }
-  const loads = loadedPathsOf(state).filter(
-    (it) => it.number > lackingUpTo && hasLoaded(it, asked, path) && isUnfreed(it),
+  const reason = asked.snapshot && whyPlain(state, path, terms);
+  const publishes = asked.snapshot && !reason && terms.isOverPlain;
+  const loads = (publishes ? [] : loadedPathsOf(state)).filter(
+    (it) => it.number > terms.lackingUpTo && hasLoaded(it, asked, path) && isUnfreed(it),
   );
   if (loads.length > 0) return { kind: 'loaded', loads: loads.reverse() };
   // A plain load need not wait for the marker of a directory above it.
   const job = jobs.find(
-    ({ spec }) => rootsOf(spec).includes(path) || (brings(spec, asked) && !spec.when),
+    ({ spec }) => rootsOf(spec).includes(path) || (!publishes && brings(spec, asked) && !spec.when),
   );
   if (job) return { kind: 'loading', job };
-  const reason = asked.snapshot && whyPlain(state, path, followsRemoval);
   const last = asked.snapshot && !asked.when && !reason ? newestJobOf(state, { path }) : undefined;
   const unfinished = last?.spec.when && last.state !== 'SUCCEEDED' ? last : undefined;
   return { kind: 'missing', whyPlain: reason, unfinished };
@@ -74,8 +81,9 @@ export function presenceOf(
 
 /** Whether the load may start just as it is. The peer that asks has judged the loads of which a part was freed. */
 export function isMissing(state: ClusterState, spec: RecordedSpec, rule: PresenceRule): boolean {
+  const terms = { ...rule, isOverPlain: state.format >= TEAMS_FORMAT };
   return rootsOf(spec).every((path) => {
-    const found = presenceOf(state, spec, path, rule, ({ proof }) => proof?.lastFree === 0);
+    const found = presenceOf(state, spec, path, terms, ({ proof }) => proof?.lastFree === 0);
     return found.kind === 'missing' && !found.whyPlain && !found.unfinished;
   });
 }
@@ -94,7 +102,7 @@ function hasLoaded(load: PathRecord, asked: RecordedSpec, path: string): boolean
 }
 
 /** A load loses its proof when one of its paths is freed. */
-function isUnfreedAt(state: ClusterState, load: PathRecord, path: string): boolean {
+export function isUnfreedAt(state: ClusterState, load: PathRecord, path: string): boolean {
   const { proof, number, isScattered } = load;
   if (proof?.lastFree === 0) return true;
   if (load.state !== 'SUCCEEDED' || isScattered || mayLackFreesAfter(state.frees, number))
@@ -102,11 +110,11 @@ function isUnfreedAt(state: ClusterState, load: PathRecord, path: string): boole
   return state.frees.every((free) => free.number <= number || freedShareOf(path, free) === 'none');
 }
 
-/** A snapshot would freeze the readers of a plain load, and stand in the way of another's snapshots. */
+/** A snapshot would end a plain schedule, and stand in the way of another's snapshots. */
 export function whyPlain(
   state: ClusterState,
   path: string,
-  followsRemoval = false,
+  { followsRemoval, isOverPlain }: Partial<Terms> = {},
 ): string | undefined {
   if (setsAround(state, path).length > 0) return 'a directory below it has snapshots';
   // The publisher of a directory above may try again after a failure.
@@ -117,6 +125,10 @@ export function whyPlain(
     .filter((spec) => spec.index === undefined && touches(rootsOf(spec), path));
   if (others.some(({ snapshot }) => snapshot))
     return 'another load is to make the snapshots of its files';
+  if (isOverPlain) {
+    const plain = [...state.schedules.values()].find(({ spec }) => others.includes(spec));
+    return plain && `schedule ${plain.id} loads its files without snapshots`;
+  }
   // The files of a scattered load may lie anywhere within its paths, unless it knows no paths at all.
   // A run whose filters have taken no file leaves those of earlier runs loaded.
   const hasFilesIn = ({ paths, fileCount, state: end, wasSnapshot }: PathRecord): boolean =>

@@ -70,6 +70,18 @@ export const jobAccepted = named('JobAccepted', {
     '`present`, only with `ifMissing` or `from`: there is no job to wait for. `jobId` has loaded the path, and may have left the list',
   ),
   snapshot: optional(text, 'with `present`: the id of the snapshot that has the path'),
+  update: optional(
+    object({
+      fileFilterRegex: optional(text),
+      include: optional(listOf(text)),
+      exclude: optional(listOf(text)),
+      minSizeBytes: optional(count),
+      maxSizeBytes: optional(count),
+      segmentSizeBytes: optional(count),
+      segmented: optional(flag),
+    }),
+    'with `present`, if the path follows the store: the fields of a load that brings it up to date',
+  ),
   shortfall,
   followUpJobId,
   warnings: loadWarnings,

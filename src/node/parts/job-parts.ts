@@ -1,7 +1,5 @@
 /** Opens load jobs on this peer: its part as an owner, and the coordinator for when it is the leader. */
 import { jobCommits } from '../../peers/job-commits.ts';
-import { RulesInForce } from '../../cluster/state/rule-book.ts';
-import { spareCached } from '../../load/job/leader/cached-versions.ts';
 import { sharesOfPass } from '../../retention/usage/snapshot-parts.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { DeletedWaits } from '../../load/job/owner/deleted-waits.ts';
@@ -95,20 +93,11 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   });
   calls.taskCompare.handle((request) => comparer.compare(request));
   const lockFiles = openLockFiles(context);
-  const versions = {
-    calls,
-    placement: () => cluster.ring.readPlacement(),
-    changes: cluster.changes,
-    jobOrder: cluster.jobOrder,
-    state: () => state.current,
-    rules: new RulesInForce(() => state.current),
-  };
   const coordinator = new Coordinator({
     lockFiles,
     stores: local.stores,
     cached: reads.names,
     caches,
-    spareCached: (jobId, changes) => spareCached(versions, jobId, changes),
     isPublished: (path) => reads.files.isPublished(path),
     numberWrites: (spec) => order.writes.untilNumbered(spec).then(() => state.current.changes.last),
     owners: link,

@@ -1,11 +1,8 @@
 /** Loads with `ifMissing`, among peers with real consensus and repair, on virtual time. */
 import { Readable } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
-import { errorText, RingloadError } from '../../../src/base/errors.ts';
-import { unfinishedLoadOf } from '../../../src/cluster/state/records/loaded-paths.ts';
+import { errorText } from '../../../src/base/errors.ts';
 import type { Submitted } from '../../../src/contract/values.ts';
-import { checkSchedules } from '../../../src/findings/schedule-checks.ts';
-import { hasSparedCached } from '../../../src/load/job/report/job-status.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
 
@@ -75,17 +72,15 @@ test('if missing: twenty starts make one job, and later ones get its snapshot, a
   await story.expect(t, versions);
 
   for (const peer of [story.leader, story.third]) peer.powerOff();
-  t.like(await start(), {
-    snapshot: good,
-    warnings: ['no leader has confirmed that this answer is current'],
-  });
+  t.regex(await refusal(), /^pending: the cluster has no leader/);
 });
 
 test('if missing: nothing is published while the marker of a schedule is absent', async (t) => {
   const { story, fleet, start, refusal, schedule, current } = await open(t);
   const awaiting = { ...SNAPSHOT, when: '_SUCCESS', include: ['*.bin'] };
   const { jobId } = await schedule(awaiting);
-  t.like(await start(), { outcome: 'already-running', jobId });
+  for (const asked of [SNAPSHOT, {}])
+    t.like(await start(asked), { outcome: 'already-running', jobId });
   t.is(
     await refusal({ ...SNAPSHOT, path: SUB }),
     `pending: job ${jobId} is loading ${SUB}, although its filters leave out other files, and it waits for _SUCCESS`,
@@ -93,8 +88,7 @@ test('if missing: nothing is published while the marker of a schedule is absent'
   await fleet.settle('a stop', story.leader.services!.jobs.stop({ id: jobId }));
   t.regex(await refusal(), /^pending: .* first snapshot from the next run of schedule .*stopped/);
   t.is(story.state.jobs.size, 1);
-  // A volume asks for no snapshot, and starts without the marker.
-  await story.succeeded((await start({ path: SUB })).jobId);
+  t.regex(await refusal({ path: SUB }), /^pending: .* next run of schedule/);
   t.regex(await refusal({ ...SNAPSHOT, path: SUB }), /^pending/);
   t.is(current(), undefined);
 
@@ -108,36 +102,27 @@ test('if missing: nothing is published while the marker of a schedule is absent'
   });
 });
 
-test('if missing: a plain path stays plain, and only paths that lack bytes are loaded', async (t) => {
-  const { story, fleet, start, schedule, schedules, current } = await open(t);
+test('if missing: a path with a plain schedule stays plain, and only paths that lack bytes are loaded', async (t) => {
+  const { story, fleet, start, schedule, current } = await open(t);
   const warnings = ['the path gets no snapshot, because its files are loaded without snapshots'];
   const { jobId } = await schedule({});
   await story.succeeded(jobId);
   await fleet.pass(3000);
-  const versions = story.stored;
-  story.change();
   for (const path of [ROOT, SUB])
-    t.deepEqual(await start({ ...SNAPSHOT, path }), { jobId, outcome: 'present', warnings });
+    t.like(await start({ ...SNAPSHOT, path }), { jobId, outcome: 'present', warnings });
   const added = `${ROOT}/added`;
   story.ufs.put(`${added}/file`, Buffer.from('new'));
   const partial = await start({ path: added, paths: [added, SUB] });
   t.like(story.state.jobs.get(partial.jobId)?.spec, { path: added, paths: undefined });
   await story.succeeded(partial.jobId);
-  await story.expect(t, versions);
 
   for await (const { key } of story.third.cache.segments()) await story.third.cache.drop(key);
   await fleet.pass(60_000);
   const again = await start();
-  t.like(again, { outcome: 'created', warnings });
+  t.like(again, { outcome: 'created' });
+  t.regex(String(again.warnings), /gets no snapshot, because schedule /);
   await story.succeeded(again.jobId);
   t.is(current(), undefined);
-
-  const findings = () => checkSchedules(schedules.known()).map(({ level }) => level);
-  t.deepEqual(findings(), ['ok']);
-  await story.load({ ...SNAPSHOT, path: SUB });
-  t.deepEqual(findings(), ['note']);
-  await schedule({ path: SUB });
-  t.deepEqual(findings(), ['note', 'wrong']);
 });
 
 test('if missing: a part does not count, and a snapshot that is short is not replaced', async (t) => {
@@ -188,14 +173,9 @@ for (const [name, spec] of Object.entries({
   paths: { path: MODELS[1], paths: [MODELS[1], MODELS[0], SUB] },
 })) {
   test(`if missing: a free beside the path starts no load, after a load of ${name}`, async (t) => {
-    const { story, start, free } = await openModels(t, spec);
+    const { start, free } = await openModels(t, spec);
     await free(MODELS[0]);
-    const versions = story.stored;
-    story.change();
-    const { requestCount } = story;
-    t.like(await start({ ...SNAPSHOT, path: SUB }), { outcome: 'present', snapshot: undefined });
-    t.is(story.requestCount, requestCount);
-    await story.expect(t, versions);
+    t.like(await start({ path: SUB }), { outcome: 'present', snapshot: undefined });
     t.like(await start({ path: MODELS[0] }), { outcome: 'created' });
   });
 }
@@ -203,163 +183,31 @@ for (const [name, spec] of Object.entries({
 test('if missing: an eviction beside the path starts no load', async (t) => {
   const { story, start, evict } = await openModels(t);
   await evict([`${MODELS[0]}/b`]);
-  const { requestCount } = story;
   t.like(await start({ path: SUB }), { outcome: 'present', warnings: undefined });
-  t.is(story.requestCount, requestCount);
+  t.is(story.state.jobs.size, 1);
   t.like(await start({ path: MODELS[0] }), { outcome: 'created' });
 });
 
-test('if missing: it fetches what is missing, and replaces no cached version', async (t) => {
-  const { story, start, free, evict } = await openModels(t);
-  await evict([`${MODELS[1]}/b`, PATHS[0]!]);
-  await free(MODELS[0]);
-  const versions = story.stored;
-  story.change();
-  story.ufs.delete(PATHS[1]!);
-  const { jobId, warnings } = await start();
-  t.deepEqual(story.state.jobs.get(jobId)?.spec.paths, [MODELS[1], MODELS[0], PATHS[0]]);
-  t.regex(String(warnings), /the store has changed 11 of the cached files of /);
+test('if missing: a start takes the filters of the last load, and says how to update the path', async (t) => {
+  const exclude = [`${MODELS[0].split('/').at(-1)}/`];
+  const { story, fleet, start, evict } = await openModels(t, { exclude, segmentSizeBytes: 4096 });
+  t.like(await start({}), { outcome: 'present', update: { exclude, segmentSizeBytes: 4096 } });
+  await evict([PATHS[0]!]);
+  const { jobId } = await start({});
+  t.like(story.state.jobs.get(jobId)?.spec, { exclude, snapshot: undefined });
   await story.succeeded(jobId);
-  await story.expect(t, versions.with(0, story.stored[0]!));
-  t.like(await start(), { outcome: 'present' });
+  const { cache } = story.leader.services!;
+  await fleet.settle('a rule', cache.setRule(ROOT, { freshness: 'immutable' }));
+  await fleet.pass(3000);
+  t.like(await start({}), { outcome: 'present', update: undefined });
 });
 
-type Opened = Awaited<ReturnType<typeof openModels>>;
-
-/** Asks again as the clients do. @returns how its jobs have ended */
-async function startAndWait({ story, fleet, start }: Opened, spec: Partial<JobSpec> = {}) {
-  const ends: string[] = [];
-  while (ends.length < 4) {
-    const { jobId, outcome } = await start(spec);
-    if (outcome === 'present') return [...ends, outcome];
-    const job = () => story.state.jobs.get(jobId);
-    await fleet.until('its end', () => job()?.endedAtMs !== undefined);
-    ends.push(job()!.failure?.code ?? job()!.state);
-    if (!hasSparedCached(job()!)) break;
-  }
-  return ends;
-}
-
-/** Changes the store once, just before or after the first listing of a job. */
-function changeAt({ story }: Opened, moment: 'before' | 'after', change: () => void): void {
-  const known = new Set(story.state.jobs.keys());
-  story.aroundPage = async (_root, list, isEarly) => {
-    if (!isEarly && [...story.state.jobs.keys()].every((id) => known.has(id))) return list();
-    story.aroundPage = (_same, next) => next();
-    if (moment === 'before') change();
-    const page = await list();
-    if (moment === 'after') change();
-    return page;
-  };
-}
-
-const overwrite = (story: Story) => void story.ufs.put(PATHS[2]!, Buffer.from('half an upload'));
-const remove = (story: Story) => story.ufs.delete(PATHS[1]!);
-
-for (const [name, changes] of [
-  ['overwrites and deletes before the listing', [overwrite, remove]],
-  ['deletes before the listing', [remove]],
-] as const) {
-  test(`if missing: readers keep their versions if the store ${name}`, async (t) => {
-    const opened = await openModels(t);
-    const { story, fleet, evict, start } = opened;
-    await evict([PATHS[0]!]);
-    const versions = story.stored;
-    changeAt(opened, 'before', () => {
-      for (const change of changes) change(story);
-    });
-    const ends = await startAndWait(opened);
-    t.is(ends[0], 'pending');
-    t.not(ends.at(-1), 'pending');
-    await fleet.pass(10_000);
-    await story.expect(t, versions);
-    // The comparison would name a file that is still missing.
-    t.like(await start(), { outcome: 'present' });
-    t.is(unfinishedLoadOf(story.state, ROOT), undefined);
-  });
-}
-
-test('if missing: a file that changes between its listing and its fetch keeps its version', async (t) => {
-  const opened = await openModels(t);
-  const { story, evict } = opened;
-  await evict([PATHS[0]!]);
-  const versions = story.stored;
-  changeAt(opened, 'after', () => overwrite(story));
-  // With other segments, the load fetches cached files too.
-  t.is((await startAndWait(opened, { segmentSizeBytes: 4096 }))[0], 'pending');
-  await story.expect(t, versions);
-});
-
-test('if missing: a second listing replaces no cached version', async (t) => {
-  const opened = await openModels(t);
-  const { story, fleet, evict, start } = opened;
-  await evict([PATHS[0]!]);
-  const versions = story.stored;
-  changeAt(opened, 'after', () => {
-    overwrite(story);
-    remove(story);
-  });
-  story.ufs.put(`${ROOT}/tail`, Buffer.alloc(8000));
-  const { jobId } = await start({ bandwidthBps: 1000 });
-  await fleet.until('the upload', () => !story.ufs.current(PATHS[1]!));
-  await fleet.until('its checkpoint', () => !!story.state.jobs.get(jobId)?.checkpoint?.cursor);
-  // A load that is resumed lists its settled files once more.
-  const { jobs } = story.leader.services!;
-  await fleet.settle('a stop', jobs.stop({ id: jobId }));
-  await fleet.settle('a retry', jobs.retry({ id: jobId }));
-  await fleet.until('its end', () => story.state.jobs.get(jobId)?.endedAtMs !== undefined);
-  t.like(story.state.jobs.get(jobId), { failure: { code: 'pending' } });
-  t.regex(String(story.state.jobs.get(jobId)?.failure?.message), /changed \S+\/2\.txt/);
-  t.not((await startAndWait(opened)).at(-1), 'pending');
-  await fleet.pass(10_000);
-  await story.expect(t, versions);
-  t.like(await start(), { outcome: 'present' });
-});
-
-test('if missing: a change of an evicted file or below a snapshot ends no load', async (t) => {
-  const opened = await openModels(t);
-  const { story, evict } = opened;
-  await story.load({ ...SNAPSHOT, path: MODELS[0] });
-  await evict([PATHS[2]!]);
-  changeAt(opened, 'before', () => {
-    overwrite(story);
-    story.ufs.put(`${MODELS[0]}/b`, Buffer.from('next'));
-  });
-  t.deepEqual(await startAndWait(opened), ['SUCCEEDED']);
-  await story.expect(t);
-});
-
-test('if missing: a plain load that joins a start gets the versions of the store', async (t) => {
-  for (const joinsOnly of [true, undefined] as const) {
-    const { story, fleet, evict, start } = await openModels(t);
-    await evict([PATHS[0]!]);
-    const { promise: joined, resolve: release } = Promise.withResolvers<void>();
-    story.aroundPage = async (_root, list, isEarly) => {
-      if (isEarly || story.state.jobs.size > 1) await joined;
-      return list();
-    };
-    const first = await start({});
-    await fleet.until('its run', () => story.state.jobs.get(first.jobId)?.state === 'RUNNING');
-    story.change();
-    const spec = { ...JOB_DEFAULTS, path: ROOT, ...(joinsOnly && { joinsOnly }) };
-    const answer = await fleet.settle('a load', story.leader.services!.jobs.submit(spec));
-    t.is(answer.jobId, first.jobId);
-    release();
-    await story.succeeded(answer.followUpJobId ?? answer.jobId);
-    await story.expect(t);
-  }
-});
-
-test('if missing: the role read starts on a path whose files several loads have brought', async (t) => {
-  const { story, fleet } = await open(t);
-  await story.load({ path: SUB });
-  const asReader = () =>
-    story.second.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ifMissing: true }, () => {
-      throw new RingloadError('forbidden', 'the role read');
-    });
-  t.like(await fleet.settle('a start', asReader()), { outcome: 'present' });
-  story.ufs.put(`${ROOT}/more`, Buffer.from('more'));
-  await t.throwsAsync(fleet.settle('a start', asReader()), { code: 'forbidden' });
+test('if missing: only a start with snapshot publishes a plainly loaded path', async (t) => {
+  const { story, start, current } = await open(t);
+  await story.succeeded((await start({})).jobId);
+  t.is(current(), undefined);
+  await story.succeeded((await start()).jobId);
+  t.like(await start({}), { outcome: 'present', snapshot: current() ?? 'none' });
 });
 
 test('if missing: after the removal of all snapshots, a start makes one again', async (t) => {
@@ -383,9 +231,9 @@ test('if missing: no start around a stopped publisher skips its marker', async (
   await fleet.settle('a stop', jobs.stop({ id: jobId }));
   const waits = new RegExp(`^pending: .*sub/_SUCCESS.*ringload job retry ${jobId}`);
   for (const path of [`${SUB}/val`, ROOT]) t.regex(await refusal({ ...SNAPSHOT, path }), waits);
-  // A volume asks for no snapshot.
-  await story.succeeded((await start({ path: `${SUB}/val` })).jobId);
-  t.regex(await refusal({ ...SNAPSHOT, path: SUB }), waits);
+  const plain = await start({ path: `${SUB}/val` });
+  t.regex(String(plain.warnings), /the upload may be incomplete/);
+  await story.succeeded(plain.jobId);
   t.like(story.state.jobs.get(jobId), { state: 'STOPPED', spec: MARKED });
 
   story.ufs.put(`${SUB}/_SUCCESS`, Buffer.from('done'));
@@ -394,12 +242,11 @@ test('if missing: no start around a stopped publisher skips its marker', async (
 });
 
 test('if missing: a start waits for a load that places its files in another way', async (t) => {
-  const { story, start, refusal } = await open(t);
+  const { story, refusal } = await open(t);
   await story.load({ ...SNAPSHOT, path: SUB });
   const spec = { ...JOB_DEFAULTS, ...MARKED, path: SUB, segmented: false };
   await story.fleet.settle('a load', story.leader.services!.jobs.submit(spec));
   t.regex(await refusal(), /^pending: job \S+ is loading .*sub, and has to end first/);
-  await t.throwsAsync(start({}), { code: 'conflict' });
 });
 
 test('if missing: to wait for the marker of the publisher is worth no warning', async (t) => {

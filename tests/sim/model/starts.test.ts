@@ -138,6 +138,6 @@ test.serial(
       t.like(answer, { jobId, outcome: 'present', snapshot: undefined });
       t.regex(String(answer.warnings), /gets no snapshot, because it is loaded with --fit/);
     }
-    t.like(await start(scene, { snapshot: false }), { outcome: 'created' });
+    t.like(await start(scene, { snapshot: false }), { outcome: 'present', warnings: undefined });
   }),
 );

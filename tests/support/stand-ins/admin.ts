@@ -22,6 +22,7 @@ export const HEALTH_STAND_INS = {
 
 export const JOB_SERVICE_STAND_INS = {
   ...PREFLIGHT_STAND_INS,
+  rules: { ...PREFLIGHT_STAND_INS.rules, explicitFreshnessOf: ignore },
   cache: { check: () => Readable.from([]) },
   expectLoad: ignore,
   expectFetches: ignore,

@@ -61,7 +61,7 @@ export const LOAD_FLAGS: Flags<
   ifMissing: {
     flags: '--if-missing',
     description:
-      "load only if the cluster does not have the path, and change nothing for other readers; 'ringload load' prints the id of the path's snapshot",
+      "load only if the cluster does not have the path, and with --snapshot make only the first snapshot; 'ringload load' prints the id of the path's snapshot",
   },
   reload: {
     flags: '--reload',

@@ -6,7 +6,7 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { SubmitAnswer } from '../../../client/responses.ts';
-import { hasSparedCached, type JobStatus } from '../../../load/job/report/job-status.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import type { CliContext } from '../../context.ts';
 import { printable } from '../../text/format.ts';
 import { printWarnings } from '../../text/warn.ts';
@@ -23,7 +23,7 @@ import type { LoadRequest } from './load-request.ts';
 
 const PENDING_PAUSE_MS = 1000;
 
-type Start = Pick<LoadRequest, 'path' | 'submit' | 'wait' | 'waitMaxMs'>;
+export type Start = Pick<LoadRequest, 'path' | 'submit' | 'wait' | 'waitMaxMs'>;
 
 export async function loadIfMissing(
   context: CliContext,
@@ -56,7 +56,6 @@ export async function untilPresent(
     printWarnings(terminal, unsaid);
     said.push(...unsaid);
   };
-  const asksAgain = repeatRule();
   for (;;) {
     const left = { ...request, waitMaxMs: untilMs - performance.now() };
     const answer = await submitIfMissing(context, client, left);
@@ -70,23 +69,12 @@ export async function untilPresent(
         said,
         isJoined: hasJoined(answer),
       });
-      if (asksAgain(status)) continue;
       if (status.state !== 'SUCCEEDED') return { answer, failed: status };
       warn(status.warning);
       if (status.spec.snapshot) continue;
     }
     return { answer };
   }
-}
-
-/** Says whether a start asks again after the end of its job. It does not if the same file has ended two loads. */
-export function repeatRule(): (job: JobStatus) => boolean {
-  const causes = new Set<string | undefined>();
-  return (job) => {
-    const isNew = hasSparedCached(job) && !causes.has(job.failure?.message);
-    causes.add(job.failure?.message);
-    return isNew;
-  };
 }
 
 /**

@@ -21,7 +21,7 @@ import { printable } from '../../text/format.ts';
 import { planReportLines } from '../../text/plan-report.ts';
 import { printWarnings } from '../../text/warn.ts';
 import { follow, hasJoined, OUTCOME_WORDS, waitAndReport, WaitEnded } from './job-end.ts';
-import { loadIfMissing, repeatRule, submitIfMissing } from './load-missing.ts';
+import { loadIfMissing, submitIfMissing } from './load-missing.ts';
 import type { LoadOperation, LoadRequest } from './load-request.ts';
 import type { ScheduleStatus } from '../../../contract/values.ts';
 
@@ -163,7 +163,6 @@ async function submit(
   context: CliContext,
   client: RingloadClient,
   request: LoadRequest,
-  asksAgain = repeatRule(),
 ): Promise<number> {
   const send = (): Promise<SubmitAnswer> =>
     request.submit.ifMissing
@@ -190,11 +189,6 @@ async function submit(
   if (!waits) return 0;
   const jobId = response.followUpJobId ?? response.jobId;
   const options = { waitMaxMs, isJoined: hasJoined(response), said: response.warnings };
-  const sinceMs = performance.now();
-  if (request.submit.ifMissing && asksAgain(await follow(context, client, jobId, options))) {
-    const leftMs = (waitMaxMs ?? Infinity) - (performance.now() - sinceMs);
-    return submit(context, client, { ...request, waitMaxMs: leftMs }, asksAgain);
-  }
   const exitCode = await waitAndReport(context, client, jobId, options);
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
 }

@@ -14,7 +14,6 @@ import {
 } from '../../../cluster/state/records/job-record.ts';
 import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
 import { advisesFit } from '../report/partial-warnings.ts';
-import type { FileChange } from './cached-versions.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
@@ -37,9 +36,8 @@ import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed' | 'spareCached'
+  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed'
 > {
-  readonly spareCached?: (jobId: JobId, changes: readonly FileChange[]) => Promise<void>;
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
   readonly limitsOf: LimitsOf;
@@ -231,7 +229,7 @@ export class Coordinator {
     const placement = this.#placement;
     if (term === undefined || !placement) return;
     const spec = job.spec as JobSpec;
-    const { limits, limitsOf, spareCached } = this.#options;
+    const { limits, limitsOf } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: job.id });
     const checked = this.#options.checkedOf(job);
@@ -242,7 +240,6 @@ export class Coordinator {
         logger,
         compare: comparesRanges(job) ? this.#options.compare : undefined,
         keepsCopies: job.keepsCopies,
-        spareCached: spec.sparesCached ? spareCached?.bind(undefined, job.id) : undefined,
         isFirstLoad: isFirstLoad(state, spec),
         checked: () => checked && this.#state && checked.pagesFor(job, this.#state),
         earlyPage: () => this.#state && this.#earlyPages.take(job, this.#state),

@@ -37,7 +37,6 @@ import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
-import type { SpareCached } from './cached-versions.ts';
 import type { PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { UpdatedHolders } from '../../../versions/loads/other-holders.ts';
 import type { Reload } from '../../../versions/loads/reloaded-bytes.ts';
@@ -90,8 +89,6 @@ export interface DeletedFilesOptions {
   readonly onRemoved: (count: number) => void;
   /** Called with a file of the load that is missing, and may not be deleted. Its failure ends the work. */
   readonly onUnproved?: (path: string) => Promise<void>;
-  /** Is asked before files lose their names or their room. Its failure ends the work. */
-  readonly spareCached?: SpareCached | undefined;
   readonly attempts: Attempts;
   /** Their abort ends the work. */
   readonly signals: TaskSignals;
@@ -218,7 +215,7 @@ export class DeletedFiles {
   }
 
   async #settleBatch(): Promise<void> {
-    const { caches, holder, onRemoved, roots, signals, isEarly, spareCached } = this.#options;
+    const { caches, holder, onRemoved, roots, signals, isEarly } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
     this.#found.clear();
@@ -247,7 +244,6 @@ export class DeletedFiles {
     signals.throwIfAborted();
     for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
-    if (spareCached) await spareCached(deleted.map(({ path }) => ({ path })));
     if (isEarly) await caches.retire(deleted.flatMap(versionsOf));
     else if (holder !== undefined)
       await caches.remove(deleted.flatMap(versionsOf), this.#unreached);

@@ -267,8 +267,3 @@ export type FailedFile = ValueOf<typeof failedFile>;
 export type TaskIncident = ValueOf<typeof incidents>[number];
 /** Committed with the verdict. Its sums count every copy, so they do not depend on the ring. */
 export type Certificate = NonNullable<JobStatus['certificate']>;
-
-/** Whether the load of a start with `ifMissing` has ended to spare a cached file, so that the start has to ask again. */
-export function hasSparedCached({ state, failure }: Pick<JobStatus, 'state' | 'failure'>): boolean {
-  return state === 'FAILED' && failure?.code === 'pending';
-}

@@ -192,7 +192,7 @@ export const every = z
   .describe('from the end of a run to the start of the next one: 1s to 366d');
 
 const ifMissing = mode.describe(
-  'loads only if the cluster does not have the path, and changes nothing for other readers; not with `index` or `reload`',
+  'loads only if the cluster does not have the path, and publishes only with `snapshot`, and only a first one; not with `index` or `reload`',
 );
 
 const from = pathText

@@ -83,7 +83,7 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly linksWithin?: readonly string[] | undefined;
   /** The request has asked for one copy, so it inherits no count. Clients do not see it. */
   readonly hasOneCopy?: true;
-  /** See `leader/cached-versions.ts`. Clients neither send nor see it. */
+  /** Only in jobs of earlier releases, and without effect. Clients neither send nor see it. */
   readonly sparesCached?: boolean;
   /** See `cluster/state/directory-owners.ts`. A job or a schedule does not have it. */
   readonly asOwner?: true;

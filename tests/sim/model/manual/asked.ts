@@ -30,6 +30,16 @@ const EXACT = {
   modifiedBefore: 'modifiedBeforeMs',
 } as const satisfies Record<string, keyof Spec>;
 
+const FILTERS = [
+  'fileFilterRegex',
+  'include',
+  'exclude',
+  'minSize',
+  'maxSize',
+  'modifiedAfter',
+  'modifiedBefore',
+];
+
 const textOf = (value: unknown): string => JSON.stringify(value === false ? undefined : value);
 
 export const rootsOfSpec = ({ path, paths }: Spec): readonly string[] =>
@@ -135,9 +145,18 @@ export class Asked {
         (spec.replicaCount === 1 || earlier.some(inheritsCount)),
       on: !spec.on || earlier.some((it) => it['on'] ?? it['replicas'] === 'all'),
     };
+    const inherited = this.#inheritable(load, spec);
     for (const [option, field] of Object.entries(EXACT))
-      isMet[option] = textOf(wanted[option]) === textOf(spec[field]);
+      isMet[option] = [wanted, ...(inherited.includes(option) ? earlier : [])].some(
+        (it) => textOf(it[option]) === textOf(spec[field]),
+      );
     return Object.keys(isMet).filter((it) => !isMet[it]);
+  }
+
+  /** The options that the job may have from an earlier request. */
+  #inheritable(load: Load, { snapshot }: Spec): string[] {
+    const hasFilter = FILTERS.some((it) => load[it] !== undefined);
+    return load['ifMissing'] && !snapshot && !hasFilter ? FILTERS : [];
   }
 
   /** A start may load plainly, or take the marker of an unfinished load. `starts.ts` judges whether it should. */

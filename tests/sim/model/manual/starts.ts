@@ -1,4 +1,4 @@
-/** Promise 3 for `--if-missing`, of `docs/reference/semantics/if-missing.md`: a start changes nothing for others. */
+/** Promise 3 for `--if-missing`, of `docs/reference/semantics/if-missing.md`: a start makes only a first snapshot. */
 import { only, takesAll, type Held, type Model, type Snapshot } from './model.ts';
 import type { Schedule, Spec } from './reports.ts';
 import { ABSENT, isWithin, mayLoad, mayRead, overlaps, rootsOf, type StepOf } from './steps.ts';
@@ -27,14 +27,13 @@ export function beforeStart(
       model.require(isKept, `3 a start ${promise}`, path, JSON.stringify(result));
     const before = currentAt(model, path);
     const wasBusy = model.passesOver(path).length > 0;
-    const wasWhole = isWhole(model, path);
+    // A request with `snapshot` publishes a plain path.
+    const wasWhole = !load['snapshot'] && isWhole(model, path);
     const planned = schedules.filter(
       ({ spec }) => !spec.index && (spec.paths ?? [spec.path]).some((it) => overlaps(it, path)),
     );
     const hasOthers =
-      planned.length > 0 ||
-      [...model.snapshots.values()].some(({ root }) => overlaps(root, path)) ||
-      isLoadedPlainly(model, path);
+      planned.length > 0 || [...model.snapshots.values()].some(({ root }) => overlaps(root, path));
     return (result: StartResult): void => {
       const now = currentAt(model, path);
       const held = [...(before?.files ?? []), ...(now?.files ?? [])];
@@ -49,7 +48,9 @@ export function beforeStart(
         const isAwaited =
           isBusy || planned.some(({ spec }) => spec.when) || model.jobs.some(isUnfinished);
         if (result === 'pending')
-          require(mayLack || (!before && isAwaited), 'waits only for a reason', result);
+          require(mayLack ||
+            !model.isCalm(sinceMs) ||
+            (!before && isAwaited), 'waits only for a reason', result);
         else if (result === 'forbidden' && !mayLoad(by, path) && mayRead(by, path))
           require(!before && !wasWhole, 'needs only the role read', result);
         else if (result === 'snapshot_lost') require(mayLack, 'fails only for a reason', result);
@@ -65,16 +66,14 @@ export function beforeStart(
       const isLoaded = !!started && (started.paths ?? [started.path]).includes(path);
       require(!isLoaded || (!before && !wasWhole), 'loads only what is missing', result);
       require(!isLoaded || mayLoad(by, path), 'of the role read loads nothing', result);
-      require(!started?.snapshot || !hasOthers, 'publishes only where nobody else loads', result);
+      require(!started?.snapshot || !hasOthers, 'publishes only where nobody else does', result);
       const hasSnapshot = snapshot ?? started?.snapshot ?? outcome === 'already-running';
       require(!load['snapshot'] ||
         !!hasSnapshot ||
         warnings.length > 0, 'warns if it is plain', result);
       require(!load.keep || !!started || warnings.length > 0, 'warns if it pins nothing', result);
       if (outcome !== 'present') return;
-      const counts = ({ fit, metadataOnly }: Spec): boolean =>
-        (!fit || !!load['snapshot'] || model.rules.isLive) &&
-        (!metadataOnly || !!load['metadataOnly']);
+      const counts = ({ metadataOnly }: Spec): boolean => !metadataOnly || !!load['metadataOnly'];
       const wasLoaded = model.touches.some(
         (it) => it.pass && counts(it.pass.spec) && isWithin(it.path, path),
       );
@@ -113,8 +112,4 @@ function isWhole(model: Model, path: string): boolean {
   );
   const hasFiles = files.some((it) => isWithin(path, it.path));
   return isAlone && isSafe && hasFiles && model.isCalm(pass.sinceMs);
-}
-
-function isLoadedPlainly(model: Model, path: string): boolean {
-  return model.filesIn(path).some((it) => only(it) !== ABSENT && it.pass && !it.pass.spec.snapshot);
 }

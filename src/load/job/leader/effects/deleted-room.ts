@@ -51,7 +51,6 @@ export class DeletedRoom {
         caches,
         holder: leaseOf(run.passRef),
         isEarly: true,
-        spareCached: options.spareCached,
         onRemoved: () => this.#tell(true),
         attempts,
         signals,

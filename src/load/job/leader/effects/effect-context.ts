@@ -22,7 +22,6 @@ import type { FailedFile } from '../../report/job-status.ts';
 import type { Rooms } from '../../room/rooms.ts';
 import type { TaskSignals } from '../../task-signals.ts';
 import type { Attempts } from '../attempts.ts';
-import type { SpareCached } from '../cached-versions.ts';
 import type { Caches } from '../deleted-files.ts';
 import type { CachedObjects, EarlyPage, JobLister } from '../job-lister.ts';
 import type { JobRun } from '../run/job-run.ts';
@@ -74,8 +73,6 @@ export interface DriverOptions {
   readonly earlyPage?: () => EarlyPage | undefined;
   /** Where files that the store has deleted are removed. */
   readonly caches: Caches;
-  /** Undefined: the load may replace and remove cached files. */
-  readonly spareCached?: SpareCached | undefined;
   /** Whether a current snapshot has the file. */
   readonly isPublished: (path: string) => Promise<boolean>;
   /** Resolves with the newest change number, once the acknowledged writes of these files have theirs. Never rejects. */

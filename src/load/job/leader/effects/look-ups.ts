@@ -21,13 +21,6 @@ export async function stat(
     return listed?.path === path ? listed : found;
   };
   const found = await context.attempts.insist(lookUp, signal).catch(toWireError);
-  try {
-    if (context.options.spareCached && 'version' in found)
-      await context.options.spareCached([found]);
-  } catch (thrown) {
-    listFailed(context, thrown);
-    return;
-  }
   context.dispatch({ kind: 'stat', path, found });
 }
 

@@ -11,7 +11,6 @@ import { partOf } from '../tasks/unit.ts';
 import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
 import { ComparedPages } from '../unchanged/compared-pages.ts';
-import { withoutSkipped } from '../unchanged/skipped-files.ts';
 
 export class PassPages {
   isListing = false;
@@ -43,10 +42,6 @@ export class PassPages {
       const claim = options.claim();
       if (claim) await this.#claim(claim, page.objects);
       const skipped = compared && (await compared.skip(page, after));
-      if (options.spareCached)
-        await options.spareCached(
-          withoutSkipped(page.objects, skipped).filter(options.start.accepts),
-        );
       dispatch({ kind: 'page', page, skipped });
     } catch (thrown) {
       listFailed(this.#context, thrown);
@@ -83,10 +78,6 @@ export class PassPages {
         placement: () => run.placement,
         ask: (to, files) => options.owners.lacking(to, { ...asked, files }).catch(() => undefined),
       });
-      if (options.spareCached)
-        await options.spareCached(
-          found.page.objects.filter(({ path }) => found.lacking.get(path)?.length),
-        );
       dispatch({ kind: 'page', ...found });
     } catch (thrown) {
       listFailed(this.#context, thrown);

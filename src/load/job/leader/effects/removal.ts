@@ -25,7 +25,6 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
         const publishes = start.spec.snapshot && context.run.counters.failedFiles === 0;
         if (publishes && (await isPublished(path))) throw unprovedError(start.spec, path);
       },
-      spareCached: context.options.spareCached,
       attempts: context.attempts,
       signals: context.signals,
       logger,

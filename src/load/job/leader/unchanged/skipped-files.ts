@@ -1,5 +1,4 @@
 /** Counts unchanged files as their tasks would have. Pure. */
-import type { UfsObject } from '../../../../stores/under-store.ts';
 import type { SkippedFiles } from '../pass/file-window.ts';
 import { zeroCounters } from '../progress/counters.ts';
 import { isHashed, type EqualFiles } from './range-questions.ts';
@@ -18,18 +17,4 @@ export function skippedOf({ files, held, whole }: EqualFiles, pass: number): Ski
   }
   const [first, last] = [files[0]?.object, files.at(-1)?.object];
   return first && last ? [{ first, last, counters, held, whole }] : [];
-}
-
-/** The objects of a page that lie in none of its skipped ranges. */
-export function withoutSkipped(
-  objects: readonly UfsObject[],
-  skipped: readonly SkippedFiles[] = [],
-): UfsObject[] {
-  let [at, isSkipping] = [0, false];
-  return objects.filter((object) => {
-    isSkipping ||= object === skipped[at]?.first;
-    if (object !== skipped[at]?.last) return !isSkipping;
-    [at, isSkipping] = [at + 1, false];
-    return false;
-  });
 }
