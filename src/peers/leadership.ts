@@ -23,6 +23,8 @@ export interface LeadershipOptions {
   readonly consensus: Consensus;
   readonly coordinator: Coordinator;
   readonly duties: LeaderDuties;
+  /** Further work that keeps its own time. */
+  readonly loops: readonly { lead(): void; resign(): void }[];
   readonly ring: RingView;
   readonly state: ReplicatedState;
   readonly network: PeerNetwork;
@@ -131,6 +133,7 @@ export class Leadership {
     this.#watch?.cancel();
     this.#watch = undefined;
     this.#options.duties.stop();
+    for (const loop of this.#options.loops) loop.resign();
     this.#options.coordinator.resign();
   }
 
@@ -146,6 +149,7 @@ export class Leadership {
     coordinator.lead(term, state.current, this.#placement());
     this.#watchReachability();
     duties.start();
+    for (const loop of this.#options.loops) loop.lead();
   }
 
   /** True when everything that was committed before the term is applied, and the cluster is founded. */

@@ -66,6 +66,7 @@ import type { LoadCondition } from '../base/model/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/kept/path-mender.ts';
 import type { PathReport } from '../retention/kept/path-watch.ts';
 import type { LockPiece } from '../load/job/locks/sent-locks.ts';
+import type { PathCheck } from '../base/model/path-check.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -142,6 +143,10 @@ export const PEER_CALLS = {
   /** The record of a file that was read through, which its first home makes if there is none. */
   keptVersion: call<VersionRequest, FileRecord | undefined>('catalog.readThrough', 5000),
   versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),
+  /** To the leader: the store has replaced or deleted these loaded files. */
+  checksMet: call<readonly string[]>('checks.met', 2000),
+  /** Only the leader has any. */
+  checks: call<null, readonly PathCheck[]>('checks.report', 2000),
   /** This process stops, and owes the receiver no such report. */
   versionsSettled: call<Start>('versions.settled', 1000),
   /** For each version, whether a response of the peer has yet to open segments of it. */

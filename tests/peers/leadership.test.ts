@@ -54,6 +54,7 @@ function world(options: { members?: readonly Member[]; isFounded?: boolean } = {
   };
   const elections: number[] = [];
   const leadership = new Leadership({
+    loops: [],
     consensus,
     coordinator: coordinator as Coordinator,
     duties: duties as LeaderDuties,

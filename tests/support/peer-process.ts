@@ -7,7 +7,7 @@ import { PeerApi } from './peer-api.ts';
 import type { PeerFailpoints } from './peer-failpoints.ts';
 import { sendTokenTo } from './suite-token.ts';
 import { waitFor } from './wait-for.ts';
-import { PATIENCE_SETTINGS } from './timers.ts';
+import { NO_ROUNDS, PATIENCE_SETTINGS } from './timers.ts';
 import { threadPoolVariables } from '../../src/base/io/thread-pool.ts';
 
 /** Where a peer runs, when not on this host's loopback. On a network and without an access file, it makes every caller an admin. */
@@ -58,9 +58,10 @@ const PATH_SETTINGS = {
   ...(WITHOUT_SENDFILE && { RINGLOAD_CACHE_SENDFILE: 'off' }),
 };
 const BEFORE_0_4 = /\/\.cache\/released\/(?:07978d1|2cd6583|7894ce9|b5c644e)\//;
-const UNKNOWN_BEFORE_0_4 = Object.fromEntries(
-  Object.keys(PATIENCE_SETTINGS).map((name) => [name, undefined]),
-);
+const unset = (settings: object) =>
+  Object.fromEntries(Object.keys(settings).map((name) => [name, undefined]));
+const UNKNOWN_BEFORE_0_4 = unset(PATIENCE_SETTINGS);
+const UNKNOWN_TO_RELEASES = unset(NO_ROUNDS);
 
 export class Peer {
   readonly index: number;
@@ -196,6 +197,7 @@ export class Peer {
         RINGLOAD_S3_PORT: String(this.#options.s3Port ?? 0),
         ...(needsRole && { RINGLOAD_ACCESS_ANONYMOUS_ROLE: 'admin' }),
         ...env,
+        ...(this.program.includes('/.cache/released/') && UNKNOWN_TO_RELEASES),
         ...(BEFORE_0_4.test(this.program) && UNKNOWN_BEFORE_0_4),
         ...this.settings,
       }),

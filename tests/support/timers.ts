@@ -21,6 +21,9 @@ export const DEFAULT_PATIENCE = {
   RINGLOAD_UFS_PATIENCE_MS: '',
 } as const;
 
+/** For tests that count the requests of a store. Releases before 0.9.0 do not have this setting. */
+export const NO_ROUNDS = { RINGLOAD_UFS_CHECKS_PER_SECOND: 0 } as const;
+
 export const TIMERS = {
   /**
    * A process may stand still for seconds, and nothing follows from it: counts of requests are exact.
@@ -29,6 +32,7 @@ export const TIMERS = {
   steady: {
     ...BRISK_LOADS,
     ...PATIENCE_SETTINGS,
+    ...NO_ROUNDS,
     RINGLOAD_RAFT_TICK_MS: 100,
     RINGLOAD_RAFT_ELECTION_TICKS: 40,
     RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,

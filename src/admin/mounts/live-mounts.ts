@@ -224,6 +224,8 @@ function mountConfigs(
     clusterBandwidthBps: _all,
     linkLocalHosts: _hosts,
     metadataMaxAgeMs: _age,
+    checksPerSecond: _budget,
+    checkIntervalMs: _interval,
     ...shared
   } = ufs;
   const share = Math.max(SOCKET_MIN_COUNT, Math.floor(socketMaxCount / mounts.length));

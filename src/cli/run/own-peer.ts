@@ -153,6 +153,7 @@ export class OwnPeer implements Peers {
       cluster: { secretFile },
       access: { file: accessFile, metrics: 'token' },
       s3: { enabled: false },
+      ufs: { checkIntervalMs: 0 },
       cache: { regionSizeBytes: Math.min(REGION_MAX_BYTES, regionBytes) },
     };
     await writeFile(config, JSON.stringify(settings), { mode: 0o600 });

@@ -4,7 +4,8 @@
  * A peer stops at a log entry that its version does not know, so a new kind of entry may only be
  * used when every member knows it. Each version reads all formats up to its own, `CLUSTER_FORMAT`,
  * and tells the cluster that number with every start. The cluster goes on using its old format until
- * a peer proposes a command that needs a newer one and every member that is not down reads it. From then on the
+ * a peer proposes a command that needs a newer one and every member that is not down reads it, or until all members
+ * and guests read it (`peers/format-switch.ts`). From then on the
  * state holds the new format: the cluster refuses members that do not read it.
  *
  * A peer runs only beside its own release and the one before it, so every member counts as reading the
@@ -47,6 +48,9 @@ export const TAGS_FORMAT = 11;
 
 /** The first format in which only its owner publishes a directory, and bytes that snapshots share count once. */
 export const TEAMS_FORMAT = 12;
+
+/** The first format in which ordinary paths follow their stores. */
+export const CHECKS_FORMAT = 12;
 
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {

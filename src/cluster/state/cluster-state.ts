@@ -31,6 +31,7 @@ import type { GuestState } from './records/guests.ts';
 import type { LoadMark } from './records/load-marks.ts';
 import type { RequestTable } from './records/requests.ts';
 import { SnapshotSets } from './records/snapshot-sets.ts';
+import type { SparedPins } from './spared-pins.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */
@@ -70,6 +71,8 @@ export interface ClusterState extends SnapshotState, PinState {
   readonly lastRun: number;
   /** Absent until the first guest comes, or the first load for guests. */
   readonly guests?: GuestState;
+  /** Absent if the switch to `CHECKS_FORMAT` has found none. */
+  readonly sparedPins?: SparedPins;
 }
 
 export const EMPTY_STATE: ClusterState = {
@@ -153,6 +156,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.pins.length > 0 && { pins: state.pins }),
     ...(state.claims.length > 0 && { claims: state.claims }),
     ...(state.guests && { guests: state.guests }),
+    ...(state.sparedPins && { sparedPins: state.sparedPins }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
     ...(state.lastSnapshot > 0 && {
       lastSnapshot: state.lastSnapshot,
@@ -187,6 +191,7 @@ export function parseState(serialized: string): ClusterState {
     schedules?: ScheduleRecord[];
     lastRun?: number;
     guests?: GuestState;
+    sparedPins?: SparedPins;
     pins?: PinState['pins'];
     claims?: PinState['claims'];
     snapshots?: SnapshotSet[];
@@ -217,6 +222,7 @@ export function parseState(serialized: string): ClusterState {
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
     lastRun: raw.lastRun ?? 0,
     ...(raw.guests && { guests: raw.guests }),
+    ...(raw.sparedPins && { sparedPins: raw.sparedPins }),
     pins: raw.pins ?? [],
     claims: raw.claims ?? [],
     snapshots: SnapshotSets.of(raw.snapshots),

@@ -25,12 +25,13 @@ import { openExecutor, openMover } from './owner-parts.ts';
 import { unpacked } from '../../base/io/unpacked.ts';
 import { LockFiles } from '../../load/job/locks/lock-files.ts';
 import { SentLocks } from '../../load/job/locks/sent-locks.ts';
+import { FormatSwitch } from '../../peers/format-switch.ts';
 
 interface Context {
   readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly repair: RepairParts;
-  readonly reads: Pick<ReadParts, 'files' | 'names' | 'gate'>;
+  readonly reads: Pick<ReadParts, 'files' | 'names' | 'gate' | 'checks'>;
 }
 
 export interface JobParts {
@@ -154,6 +155,10 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     stopping: cluster.stopping,
     coordinator,
     duties,
+    loops: [
+      new FormatSwitch({ state: () => state.current, proposer: cluster.proposer, clock }),
+      reads.checks.rounds,
+    ],
     commit,
     raiseFormat: () => cluster.proposer.raiseFormat(),
     clusterId: cluster.membership.clusterId,

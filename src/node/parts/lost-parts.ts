@@ -1,8 +1,7 @@
 /** Opens what deals with bytes that the caches have lost. */
-import { catchUp } from '../../admin/services/catch-up.ts';
 import { LostVersions } from '../../read/engine/records/lost-versions.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
-import { reachesMajority } from '../../peers/quorum.ts';
+import { logForReaders } from './check-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
 import { AbsentRecords } from '../../read/engine/records/absent-records.ts';
@@ -16,14 +15,15 @@ interface Context {
 
 /** What the finder needs for files whose bytes or records the members that respond do not have. */
 export function openLostParts({
-  wiring: { local, cluster, logger },
+  wiring,
   readLink,
   order,
 }: Context): Pick<FileFinderOptions, 'lost' | 'absent'> {
+  const { cluster, logger } = wiring;
   const { ring, state, changes, calls } = cluster;
   const placement = () => ring.readPlacement();
-  const hasQuorum = (): boolean =>
-    cluster.guests.follower ? cluster.leader() !== undefined : reachesMajority(cluster);
+  const log = logForReaders({ wiring, order });
+  const { hasQuorum } = log;
   const absent = new AbsentRecords({
     calls,
     state,
@@ -38,19 +38,7 @@ export function openLostParts({
     placement,
     stateOf: (member) => state.current.members.get(member)?.state,
     hasQuorum,
-    order: async (change) => {
-      const { last } = changes.log;
-      const isApplied = (): boolean => changes.numberOf(change.path) > last;
-      await order.writes.order([change]);
-      if (!isApplied())
-        await catchUp({
-          calls: cluster.calls,
-          leader: cluster.leader,
-          consensus: cluster.consensus,
-          clock: local.clock,
-        });
-      return isApplied();
-    },
+    order: (change) => log.order([change]),
     logger,
   });
   return { lost, absent };

@@ -21,7 +21,7 @@ import type { ReadParts } from './read-parts.ts';
 interface Context {
   readonly wiring: Wiring;
   readonly repair: RepairParts;
-  readonly reads: Pick<ReadParts, 'files'>;
+  readonly reads: Pick<ReadParts, 'checks' | 'files'>;
 }
 
 export function openExecutor(
@@ -49,6 +49,7 @@ export function openExecutor(
     demands: local.demands,
     leader: link,
     deadVersions,
+    onReplaced: (path) => reads.checks.met.tell(path),
     surplus: new SurplusLeases({
       cache: local.cache,
       state: () => state.current,

@@ -37,6 +37,7 @@ import type { Translations } from '../earlier-releases.ts';
 import { openNames, openSnapshotParts } from './caches/name-parts.ts';
 import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
 import { partOfChanged } from '../../versions/loads/loaded-part.ts';
+import { type CheckParts, openCheckParts } from './check-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -53,6 +54,7 @@ interface Context {
 export interface ReadParts {
   readonly files: SnapshotReader;
   readonly names: KnownNames;
+  readonly checks: CheckParts;
   readonly snapshotNames: SnapshotParts['names'];
   /** Holds back what would show half a rename. */
   readonly gate: RenameGate;
@@ -179,6 +181,7 @@ export function openReadParts(context: Context): ReadParts {
   const { load, ufs } = settings.config;
   const kept = openReadThroughVersions(context.wiring, rules, () => files);
   const { lost, absent } = openLostParts(context);
+  const checks = openCheckParts(context, (asked, leftOut) => files.listRecords(asked, leftOut));
   const files: SnapshotReader = new SnapshotReader(
     {
       guest: guest?.records,
@@ -215,6 +218,7 @@ export function openReadParts(context: Context): ReadParts {
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
       lost,
+      differences: checks.differences,
       absent,
       partOf: (path) => partOfChanged(state.current, path, changes.numberOf(path)),
       atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
@@ -278,6 +282,7 @@ export function openReadParts(context: Context): ReadParts {
   return {
     files,
     names,
+    checks,
     snapshotNames: snapshots.names,
     gate,
     sources: forThreads,

@@ -36,7 +36,6 @@ import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
 import { decide } from '../../versions/decide.ts';
 import { type EvictionsAt, withEvictions } from './evicted-segments.ts';
-import { uncachedAmong } from './listing/cached-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 
@@ -72,7 +71,6 @@ export class FileReader extends FileFinder implements FileService {
       list: (...asked) => listFiles(options, ...asked),
       find: (path) => super.find(path),
       decisionOf: (...facts) => this.decisionOf(...facts),
-      uncachedAmong: (records) => uncachedAmong(options.network, options.placement(), records),
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
@@ -211,9 +209,7 @@ export class FileReader extends FileFinder implements FileService {
       return toWireError(versionGone(path));
     if (kept?.version !== version) return error;
     const givingUp =
-      kept.source === 'catalog'
-        ? this.#options.lost.giveUp(kept, index)
-        : this.dropKeptVersion(kept);
+      kept.source === 'catalog' ? this.#giveUp(kept, index) : this.dropKeptVersion(kept);
     const obstacle = await givingUp.then(() => undefined, toWireError);
     if (!isBareRange) return obstacle ?? error;
     return toWireError(versionGone(path, obstacle?.message));
@@ -223,7 +219,12 @@ export class FileReader extends FileFinder implements FileService {
   async #explainAbsence({ file, index, error }: Loss): Promise<WireError> {
     const kept = await this.keptRecordOf(file.path).catch(() => undefined);
     if (kept?.source !== 'catalog' || kept.version !== file.version) return error;
-    return this.#options.lost.giveUp(kept, index).then(() => error, toWireError);
+    return this.#giveUp(kept, index).then(() => error, toWireError);
+  }
+
+  async #giveUp(record: FileRecord, index: number): Promise<void> {
+    const { differences, lost } = this.#options;
+    if (!(await differences.inRead(record))) await lost.giveUp(record, index);
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */

@@ -7,6 +7,7 @@
  * | is leased only by a pass that has not published its snapshot yet, and that may have replaced its own record since | later |
  * | was replaced by another record at a home, or was stored by an earlier load than the file's record | dead |
  * | is not proved dead by that, and a pin keeps it until the next load (`pinned-versions.ts`) | alive |
+ * | is not proved dead by that, and a check has found the file changed in the store since its load | dead if the log says that another version has replaced it. Otherwise alive: the store may be a wrong one, and eviction takes care of it. |
  * | is not proved dead by that, and the file was just deleted through a peer | dead, so that a delete costs no further request to the store |
  * | is not proved dead by that, and a free is about to drop it | alive, so that a free costs no request to the store |
  * | is not proved dead by that: it may be newer than the record, or was only read through | dead if the store has another version or none. The store is asked only about pinned and reported files, and eviction takes care of the rest. |
@@ -33,6 +34,8 @@ import type { GuestHost } from '../../cluster/membership/guests/guest-host.ts';
 import { isJobActive } from '../../cluster/state/records/job-record.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 import type { PinnedVersions } from './pinned-versions.ts';
+import { changesAt } from '../../cluster/state/records/change-search.ts';
+import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 
 /** A version of which this peer has segments. */
 export interface CachedVersion extends VersionName {
@@ -124,12 +127,26 @@ export class VersionJudge {
       (jobOrder(loadedBy) ?? -1) < (loadNumber ?? jobOrder(other) ?? -1);
     if (records.some((record) => cause === 'replaced' || isLater(record))) return 'dead';
     if (this.#options.pinned.spares(path, cause === 'replaced')) return 'alive';
+    const byCheck = this.#verdictOfCheck(cached);
+    if (byCheck) return byCheck;
     if (cause !== 'sweep' && cached.isDeleted) return 'dead';
     if (cause === 'sweep' && !rules.isPinned(path)) return 'alive';
     // A free is about to drop the version here, or it is gone already.
     if (!changes.mayStore({ path })) return 'alive';
     if (!(await Promise.all(keys.map((key) => cache.lookup(key)))).some(Boolean)) return 'alive';
     return (await versionAtStore(path)) === version ? 'alive' : 'dead';
+  }
+
+  /** Outside live stores only checks enter writes. The log keeps only the directory of an old one. */
+  #verdictOfCheck({ path, version }: CachedVersion): Verdict | undefined {
+    const { state, changes, rules } = this.#options;
+    const afterChange = provedLoadOf(state.current, path)?.number ?? 0;
+    const last = changesAt(changes.log, path).at(-1);
+    if (rules.isPinned(path) || (last ? !last.isSeen : rules.live.has(path))) return undefined;
+    if (last?.version === version && last.result?.file) return 'dead';
+    return changes.isWrittenSince({ afterChange, submittedMs: Infinity }, path)
+      ? 'alive'
+      : undefined;
   }
 
   /**

@@ -19,7 +19,6 @@ import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { GuestMarks } from '../../../src/versions/loads/guest-marks.ts';
 import { KeptNames } from '../../../src/guests/kept-names.ts';
-import { Rewrites, type ListingVerdict } from '../../../src/read/engine/listing/rewrites.ts';
 import { DurableCatalog } from '../cluster/sim-catalog.ts';
 import { RunNews } from '../../../src/versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../../src/versions/loads/unfinished-runs.ts';
@@ -80,24 +79,6 @@ function plantNoWitness(): () => void {
 
 const TABLE: Story = 'a table is pruned, rebuilt, compacted and appended to';
 
-/** @param alter gets the right verdict, and whether the listing has a guest's records */
-function plantVerdict(
-  alter: (right: ListingVerdict, isAtGuest: boolean) => Partial<ListingVerdict>,
-): Defect['plant'] {
-  return replaced(Rewrites.prototype, 'judge', (original) => {
-    return async function (this: Rewrites, page, found, request) {
-      const right = await original.call(this, page, found, request);
-      return {
-        ...right,
-        ...alter(
-          right,
-          [...found.records.values()].some((it) => it.isGuestCopy),
-        ),
-      };
-    };
-  });
-}
-
 function plantListing(
   alter: (objects: NameLevel['objects']) => NameLevel['objects'],
 ): Defect['plant'] {
@@ -110,31 +91,6 @@ function plantListing(
 }
 
 const DIRECTORY_DEFECTS: readonly Omit<Defect, 'stories'>[] = [
-  {
-    name: 'a compacted table lacks its dropped files',
-    breaks: 'replaced files come with the dropped ones',
-    plant: plantVerdict((_, isAtGuest) => (isAtGuest ? {} : { showsDropped: false })),
-  },
-  {
-    name: "a ready guest lists the store's names",
-    breaks: 'a ready guest lists its copy',
-    plant: plantVerdict(() => ({ showsDropped: false })),
-  },
-  {
-    name: 'a rebuilt table has its dropped files',
-    breaks: 'no dropped file beside an added one',
-    plant: plantVerdict(() => ({ showsDropped: true })),
-  },
-  {
-    name: 'no listing is mixed',
-    breaks: 'a mix is marked',
-    plant: plantVerdict(() => ({ isMixed: false })),
-  },
-  {
-    name: 'each changed listing is mixed',
-    breaks: 'only a mix is marked',
-    plant: plantVerdict(() => ({ isMixed: true })),
-  },
   {
     name: 'a listing lacks its first file',
     breaks: 'a directory that has existed',

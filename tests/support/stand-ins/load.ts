@@ -62,6 +62,7 @@ export function executorStandIns() {
     whenFreed: ignore,
     onChanged: ignore,
     onThin: ignore,
+    onReplaced: ignore,
     onNarrowed: nothing,
     onNew: nothing,
     versionAtStore: nothing,

@@ -43,6 +43,7 @@ export const LISTER_STAND_INS = {
   stat: <T>(_path: string, statHere: () => T): T => statHere(),
   onUnsure: ignore,
   onMixed: ignore,
+  differences: { horizonAt: () => 0, inPage: async () => [], inRead: async () => false },
 } satisfies Partial<FileReaderOptions>;
 
 /** A cluster without loads in its state, and without rules, writes and renames. */

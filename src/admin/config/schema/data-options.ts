@@ -18,6 +18,7 @@ import {
   choice,
   DAY_MS,
   durationMs,
+  fraction,
   HOUR_MS,
   integer,
   list,
@@ -164,6 +165,21 @@ export const ufs = z.strictObject({
     splitCommas: true,
     parseItem: (item) => item,
     formatItem: String,
+    advanced: true,
+  }),
+  checksPerSecond: fraction({
+    description:
+      'The budget of listings with which the leader compares loaded paths with a store, for each store. One listing covers up to 1,000 files. 0: only the listings and reads of clients find changes.',
+    default: 1,
+    min: 0,
+    max: 10_000,
+  }),
+  checkIntervalMs: durationMs({
+    description:
+      'The shortest time between the starts of two checks of a loaded path. 0: a path is checked only after a replaced file was met there.',
+    default: MINUTE_MS,
+    min: 0,
+    max: 24 * HOUR_MS,
     advanced: true,
   }),
   metadataMaxAgeMs: durationMs({

@@ -119,6 +119,15 @@ export class Proposer {
     return this.#useFormat(PREVIOUS_RELEASE.format, deadlineMs);
   }
 
+  /** Only on the leader. Switches to the format if every running member and guest reads it. */
+  async useFormatIfRead(
+    format: number,
+    deadlineMs = this.#options.calls.proposeInFormat.deadlineMs,
+  ): Promise<void> {
+    if (this.#options.state().format < format && (await this.#isReadByAll(format)))
+      await this.#useFormat(format, deadlineMs);
+  }
+
   /** The result that the command would have in this peer's state, which may be old. Changes nothing. */
   foresee(command: Command): CommandResult {
     return apply(this.#options.state(), this.#limited(command)).result;
@@ -164,9 +173,7 @@ export class Proposer {
     if (format > state().format && (await this.#options.hasOldGuests()))
       throw tooOld('the guests', format);
     await this.#useFormat(format, deadlineMs);
-    for (const wanted of formatsWantedBy(command))
-      if (state().format < wanted && (await this.#isReadByAll(wanted)))
-        await this.#useFormat(wanted, deadlineMs);
+    for (const wanted of formatsWantedBy(command)) await this.useFormatIfRead(wanted, deadlineMs);
     for (const preparer of this.preparers) {
       const preparing = preparer.prepare(command);
       if (preparing) await preparing;

@@ -73,8 +73,14 @@ export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[])
     state.format >= LOADS_FORMAT ? { lastWrite } : jobs.size > 0 && { loadMs: newestLoadMs(jobs) };
   const added = drafts.map((draft): Change => {
     const hasNames = isWrite(draft) || draft.isDeep === true;
-    const afterSnapshot = isWrite(draft) && lastSnapshot > 0 && { afterSnapshot: lastSnapshot };
-    return { ...draft, number: ++last, ...(hasNames && orderOf(last)), ...afterSnapshot };
+    const isOnTop = isWrite(draft) && !draft.isSeen && lastSnapshot > 0;
+    const afterSnapshot = isOnTop && { afterSnapshot: lastSnapshot };
+    return {
+      ...draft,
+      number: ++last,
+      ...(hasNames && orderOf(draft.knownTo ?? last)),
+      ...afterSnapshot,
+    };
   });
   const trees = added.filter(({ isDeep }) => isDeep);
   if (added.length > trees.length) recent = recent.concat(added.filter(({ isDeep }) => !isDeep));

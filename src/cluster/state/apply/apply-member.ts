@@ -23,6 +23,7 @@ import {
   type Member,
   type MemberState,
 } from '../records/member.ts';
+import { withSparedPins } from '../spared-pins.ts';
 
 /** Longest text in an announcement, in characters. */
 const TEXT_MAX_LENGTH = 512;
@@ -64,7 +65,7 @@ export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFo
   // Why the peer stops here: it would ignore new fields, and its state would differ from the others.
   if (format > CLUSTER_FORMAT) throw newerFormat(format);
   const isDue = state.format < TEAMS_FORMAT && format >= TEAMS_FORMAT;
-  return done({ ...(isDue ? withPublishersAsOwners(state) : state), format }, null);
+  return done({ ...(isDue ? withSparedPins(withPublishersAsOwners(state)) : state), format }, null);
 }
 
 export function admitJoiner(state: ClusterState, command: CommandOf<'member.admit'>): Applied {

@@ -31,7 +31,11 @@ export interface ChangeDraft {
   readonly path: string;
   /** It stands for changes of any files below the path. */
   readonly isDeep?: true;
-  /** Of a removal: the version that the store has deleted. */
+  /** A check has found the write in the store. It lies on top of no snapshot. From cluster format 12 on. */
+  readonly isSeen?: true;
+  /** Of such a write: the first pass of a running load, which has yet to bring the file in its new state. */
+  readonly knownTo?: number;
+  /** Of a removal or a seen write: the version that the store no longer has. */
   readonly version?: string;
   /** Of a removal: its only cause is that the ring has lost bytes or metadata. Guests keep their copies. */
   readonly isLoss?: true;

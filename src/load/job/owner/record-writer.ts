@@ -41,6 +41,8 @@ export class RecordWriter {
   onChanged: ((records: readonly FileRecord[]) => void) | undefined;
   /** Gets a stored record that has more copies than its task stores. */
   onThin: ((record: FileRecord) => void) | undefined;
+  /** Gets one of the files whose record had another version. */
+  onReplaced: ((path: string) => void) | undefined;
   /** `put` resolves only after this. Never rejects. */
   onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
   /** Gets the records whose content is new here. As `onNarrowed`. */
@@ -108,6 +110,7 @@ export class RecordWriter {
     const news: FileRecord[] = [];
     const brought: FileRecord[] = [];
     let thin: FileRecord | undefined;
+    let replaced: FileRecord | undefined;
     for (const { records, reload, holder, overlapsFrom, keepsCopies } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -124,6 +127,7 @@ export class RecordWriter {
         if (found !== before || before.loadNumber === undefined) news.push(record);
         const isBrought = !before || !isSameContent(before, record);
         if (isBrought) brought.push(record);
+        if (before && before.version !== record.version) replaced ??= record;
         if (before && isBrought && withCopiesOf(wanted, before) !== wanted)
           narrowed.push({ old: before, record, written: wanted });
         if (!isSameCopies(record, wanted)) thin ??= record;
@@ -133,6 +137,7 @@ export class RecordWriter {
     await this.#catalog.hold(held);
     this.onChanged?.(news);
     if (thin) this.onThin?.(thin);
+    if (replaced) this.onReplaced?.(replaced.path);
     if (brought.length > 0) await this.onNew?.(brought);
     if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;

@@ -46,6 +46,7 @@ export class TaskRecords {
     this.writer = new RecordWriter(options.catalog);
     this.writer.onChanged = options.onChanged;
     this.writer.onThin = options.onThin;
+    this.writer.onReplaced = options.onReplaced;
     this.writer.onNarrowed = options.onNarrowed;
     this.writer.onNew = options.onNew;
     this.old = new OldVersions(options);

@@ -147,7 +147,10 @@ export function openDeadVersions(context: Context): DeadVersions {
   const { self, calls, state, ring, changes } = cluster;
   const { clock, catalog, cache, stores } = local;
   const placement = () => ring.readPlacement();
-  const rules = new RulesInForce(() => state.current);
+  const rules = new RulesInForce(
+    () => state.current,
+    () => local.mounted.inForce,
+  );
   const pinned = new PinnedVersions({ state, rules, changes, onLoad: (root) => dead.sweep(root) });
   const judge = new VersionJudge({
     self,

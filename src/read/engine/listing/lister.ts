@@ -12,9 +12,9 @@ import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
 import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
 import type { KnownNames } from './known-names.ts';
 import type { ListRecords } from './page-records.ts';
-import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './served-levels.ts';
+import { ServedLevels, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
-import { StoreChanges } from './store-changes.ts';
+import { isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import { AbsentNames } from './absent-names.ts';
 import { directoryError } from '../records/store-lookups.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
@@ -22,9 +22,10 @@ import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 /** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
 const BROWSE_MAX_COUNT = 16;
 
-export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
-  /** A client gets a page with this caveat. */
-  readonly onMixed: () => void;
+export interface ListerParts extends Pick<
+  ServedLevelsOptions,
+  'loaded' | 'differences' | 'onMixed'
+> {
   readonly onUnsure: () => void;
   /** A copy or rename of this path takes another state than the loaded one. */
   readonly names: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
@@ -33,7 +34,10 @@ export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
 }
 
 interface ListerOptions
-  extends ListerParts, ServedLevelsOptions, Omit<WalksOptions, 'browse' | 'loaded'> {
+  extends
+    ListerParts,
+    ServedLevelsOptions,
+    Omit<WalksOptions, 'browse' | 'loaded' | 'differences'> {
   readonly reach: StoreReach;
   readonly rules: KnowsLive;
 }
@@ -50,8 +54,7 @@ export class Lister {
     this.#limit = new WorkLimit(options.clock, { runningMaxCount: BROWSE_MAX_COUNT });
     const browse: WalksOptions['browse'] = (mount, request) =>
       browseStore(options.stores.storeOf(mount), request);
-    const changes = new StoreChanges({ ...options, browse });
-    this.#served = new ServedLevels(options, changes);
+    this.#served = new ServedLevels(options);
     this.absent = new AbsentNames({ ...options, browse });
     this.#walks = new Walks({ ...options, browse });
   }
@@ -64,7 +67,7 @@ export class Lister {
     by,
     ...request
   }: LevelRequest): Promise<NameLevel | string> {
-    const { stores, reach, names, inThread, rules } = this.#options;
+    const { stores, reach, names, inThread, rules, loaded, differences } = this.#options;
     const directory = directoryIn(request.prefix);
     const mount = given ?? mountOf(directory, stores.mounts) ?? directory;
     const store = stores.storeOf(mount);
@@ -77,27 +80,30 @@ export class Lister {
     const hasLiveFiles =
       live !== 'none' && (request.delimiter !== '/' || rules.live.has(directory));
     return this.#limit.run(async () => {
+      let horizon = differences.horizonAt(directory);
+      const fromStore = async (): Promise<NameLevel | string> => {
+        const absent = this.absent.browse(request);
+        const ahead = absent
+          ? { page: absent, horizon: -1 }
+          : await this.#walks.browse(mount, request);
+        horizon = ahead?.horizon ?? horizon;
+        return ahead?.page ?? ask();
+      };
       const page = await reach
-        .ask<NameLevel | string>(
-          mount,
-          async () =>
-            this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
-          async () => (hasLiveFiles ? undefined : names.browse(request)),
-        )
+        .ask(mount, fromStore, async () => (hasLiveFiles ? undefined : names.browse(request)))
         .catch((thrown: unknown) => this.#fail(directory, thrown));
       if (live === 'all') return page;
       const isFinal =
         typeof page !== 'string' &&
-        (page.isCached ?? (page.objects.length === 0 && !this.#served.mayHaveDropped(directory)));
+        (page.isCached ?? (page.objects.length === 0 && !isTouchedByLoad(loaded(), directory)));
       if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
-      const listing = { ...request, mount };
+      const listing = { ...request, mount, horizon };
       return this.#noted(await this.#served.of(parsedLevel(page), listing));
     }, by);
   }
 
-  #noted({ mixture, ...level }: ServedLevel): NameLevel {
+  #noted(level: NameLevel): NameLevel {
     if (level.isUnsure) this.#options.onUnsure();
-    if (mixture) this.#options.onMixed();
     return level;
   }
 

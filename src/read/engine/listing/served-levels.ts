@@ -1,24 +1,19 @@
 /**
- * Gives the loaded files in a page of the store the size, version and time that a read gets. A client that
- * took the store's size for the loaded bytes would read a part of the file, and notice nothing.
+ * Compares a page of the store with the loaded files. What the page contradicts enters the log of changes
+ * (`checks/differences.ts`), so that reads get what the page shows.
  *
- * The catalogues only tell which files differ from the store, or between members. What a read of such a file
- * gets is decided where it is decided for the read. `rewrites.ts` says whether the page also gets the loaded
- * files that the store has dropped.
+ * Where that does not happen, as under `freshness=immutable` or without a quorum, the page gets the size, version
+ * and time that a read gets. A client that took the store's size for the loaded bytes would read a part of the
+ * file, and notice nothing.
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import {
-  activeJobsAround,
-  isTouchedByLoad,
-  provedLoadOf,
-} from '../../../cluster/state/records/loaded-paths.ts';
+import { activeJobsAround, isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
-import { directoryIn, groupOf, isWithinLimit } from '../../../stores/browse.ts';
-import { comparePaths } from '../../../stores/path.ts';
+import { directoryIn, isWithinLimit } from '../../../stores/browse.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
 import type { LevelScan } from '../records/level-scan.ts';
@@ -28,43 +23,41 @@ import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 import { isOwnFile } from '../../../stores/table.ts';
 import type { AbsentRecords } from '../records/absent-records.ts';
 import type { FoundFile } from '../records/store-lookups.ts';
-import { listWithoutSilent, type ListRecords, type PageRecords } from './page-records.ts';
-import { Rewrites, type RewritesOptions } from './rewrites.ts';
-import { hasSameBytes, type Scope, type StoreChanges } from './store-changes.ts';
+import {
+  listWithoutSilent,
+  recordsOfPage,
+  type ListRecords,
+  type PageRecords,
+} from './page-records.ts';
+import type { Differences, ListedPage } from '../checks/differences.ts';
+import { hasSameBytes } from '../checks/store-evidence.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Decision, FileFacts } from '../../../versions/decide.ts';
-import { isInOrder } from '../permitted-files.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
 /** A read gets no version at all, so the store's stays in the listing. */
 const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_forbidden'];
 
-export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchOptions, 'guest'> {
+export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> {
+  readonly loaded: () => ClusterState;
+  readonly differences: Pick<Differences, 'horizonAt' | 'inPage' | 'inRead'>;
+  /** A client gets a page that contradicts a loaded file. */
+  readonly onMixed: () => void;
   readonly list: ListRecords;
   readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   /** Both as `FileFinder` has them. */
   readonly find: (path: string) => Promise<FoundFile>;
   readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;
-  /** As `cached-files.ts` has it. */
-  readonly uncachedAmong: (records: readonly FileRecord[]) => Promise<ReadonlySet<string>>;
-}
-
-export interface ServedLevel extends NameLevel {
-  readonly isMixed?: true;
-  readonly mixture?: object;
 }
 
 export class ServedLevels {
   readonly #options: ServedLevelsOptions;
-  readonly #changes: StoreChanges;
-  readonly #rewrites: Rewrites;
   /** By directory, whether it had any records. Later loads need not update it: the state has their paths. */
   readonly #hadRecords = new BoundedMap<string, boolean>(DIRECTORY_MAX_COUNT);
 
-  constructor(options: ServedLevelsOptions, changes: StoreChanges) {
+  constructor(options: ServedLevelsOptions) {
     this.#options = options;
-    this.#changes = changes;
-    this.#rewrites = new Rewrites(options, changes);
   }
 
   /** The state lacks the paths that earlier releases have loaded, so the members are asked once for those. */
@@ -88,33 +81,31 @@ export class ServedLevels {
     return true;
   }
 
-  /** Whether {@link of} may change a page without objects. */
-  mayHaveDropped(directory: string): boolean {
-    return provedLoadOf(this.#options.loaded(), directory) !== undefined;
-  }
-
-  async of(page: NameLevel, request: Scope & BrowseRequest): Promise<ServedLevel> {
-    const { loaded, guest } = this.#options;
-    let found = await this.#changes.recordsOf(page, request);
+  async of(
+    page: NameLevel,
+    request: BrowseRequest & Pick<ListedPage, 'mount' | 'horizon'>,
+  ): Promise<NameLevel> {
+    const { loaded, guest, list, differences, decisionOf, onMixed } = this.#options;
+    const isServed = (record: FileRecord): boolean =>
+      !isOwnFile(record.path) && decisionOf(record.path, record) === 'serve';
+    const isExpected = (record: FileRecord): boolean =>
+      isServed(record) && record.path !== request.prefix && isWithinLimit(record, request);
+    let found = await recordsOfPage({ list, isExpected }, page, request);
     const isLoading = guest && activeJobsAround(loaded(), directoryIn(request.prefix)).length > 0;
     if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
-      found = await this.#changes.recordsOf(page, request, { asksRing: true });
-    const level = await this.#asRead(page, found);
-    const older = this.#changes.replacedIn(page, found);
-    const [replaced] = older;
-    const [dropped] = found.dropped.values();
-    const asStored = (): ServedLevel => {
-      const changedPath = this.#changes.changedPathOf(page, found, dropped?.path);
-      return changedPath === undefined ? level : { ...level, changedPath };
+      found = await recordsOfPage({ list, isExpected, asksRing: true }, page, request);
+    const isReplaced = (object: BrowsedObject): boolean => {
+      const record = found.records.get(object.path);
+      return !!record && !hasSameBytes(record, object) && isServed(record);
     };
-    if (!replaced && !dropped) return asStored();
-    const mixture = { replaced: replaced?.path, dropped: dropped?.path };
-    const { showsDropped, isMixed } = await this.#rewrites.judge(page, found, request);
-    const shown = showsDropped ? await this.#withDropped(level, found, request) : asStored();
-    // A read of a replaced file whose bytes are missing may bring the store's version.
-    const isOfOneState =
-      !isMixed && !shown.isMixed && (await this.#options.uncachedAmong(older)).size === 0;
-    return isOfOneState ? shown : { ...shown, isMixed: true, mixture };
+    if (found.dropped.size === 0 && !page.objects.some(isReplaced))
+      return this.#asRead(page, found);
+    onMixed();
+    for (const path of await differences.inPage({ ...request, page }, found)) {
+      found.records.delete(path);
+      found.disputed.delete(path);
+    }
+    return this.#asRead(page, found);
   }
 
   /** The files that a read gets without the store. Those about which members differ are left out. */
@@ -196,40 +187,6 @@ export class ServedLevels {
       return record ? shownAs(record, object) : object;
     });
     return { ...page, objects, ...(unsure.size > 0 && { isUnsure: true }) };
-  }
-
-  /** The page is mixed if it has to do without one of the files. */
-  async #withDropped(
-    level: NameLevel,
-    { dropped }: PageRecords,
-    request: BrowseRequest,
-  ): Promise<ServedLevel> {
-    if (dropped.size === 0) return level;
-    const stored = [...level.objects.map(({ path }) => path), ...level.groups];
-    const names = [...stored, ...dropped.keys()].sort(comparePaths);
-    const end = names.length > request.limit ? names[request.limit - 1] : undefined;
-    // A store with an order of its own cannot go on behind one of these names.
-    if (end !== undefined && (level.hasOwnOrder || !isInOrder(level, request)))
-      return { ...level, isMixed: true };
-    const fits = (name: string): boolean => comparePaths(name, end ?? name) <= 0;
-    const isGroup = (name: string): boolean => groupOf(name, request) !== undefined;
-    const files = [...dropped].flatMap(([name, file]) =>
-      fits(name) && !isGroup(name) ? file : [],
-    );
-    const read = [...(await this.#findAll(files)).values()];
-    const uncached = await this.#options.uncachedAmong(read);
-    const readable = read.filter(({ path, source }) => source === 'catalog' && !uncached.has(path));
-    const objects = [...level.objects, ...readable.map((file) => shownAs(file))];
-    const groups = [...level.groups, ...[...dropped.keys()].filter(isGroup)];
-    return {
-      ...level,
-      objects: objects
-        .filter(({ path }) => fits(path))
-        .sort((a, b) => comparePaths(a.path, b.path)),
-      groups: groups.filter(fits).sort(comparePaths),
-      ...(end !== undefined && { done: false, cursor: end }),
-      ...(readable.length < files.length && { isMixed: true }),
-    };
   }
 
   /** By path, the files of which a read gets a version. */

@@ -20,6 +20,7 @@ import { browseByList, directoryIn } from '../../../stores/browse.ts';
 import { comparePaths, isAtOrBelow, lastOf, mountOf } from '../../../stores/path.ts';
 import { isUnreachable } from '../../../stores/reach.ts';
 import type { BrowsePage, BrowseRequest, UnderStores } from '../../../stores/under-store.ts';
+import type { Differences, ListedPage } from '../checks/differences.ts';
 
 /** Visits that pay for one window. */
 const WINDOW_PRICE = 8;
@@ -33,6 +34,7 @@ const WALK_AGE_FACTOR = 60;
 export interface WalksOptions {
   readonly stores: UnderStores;
   readonly loaded: () => LoadedState;
+  readonly differences: Pick<Differences, 'horizonAt'>;
   readonly browse: (mount: string, request: BrowseRequest) => Promise<BrowsePage>;
   /** Whether a remembered answer may be given for all paths with this prefix. */
   readonly mayRemember: (prefix: string) => boolean;
@@ -40,6 +42,8 @@ export interface WalksOptions {
   readonly maxAgeMs: number;
   readonly clock: Clock;
 }
+
+type PageAhead = Pick<ListedPage, 'page' | 'horizon'>;
 
 interface Walk {
   readonly mount: string;
@@ -58,6 +62,7 @@ interface Window {
   readonly prefix: string;
   readonly after: string;
   readonly withOwner: boolean;
+  readonly horizon: number;
   /** Absent while it is fetched. */
   listed?: BrowsePage & { readonly end: string; readonly atMs: number };
   isForgotten?: true;
@@ -75,7 +80,7 @@ export class Walks {
   }
 
   /** The page as the store would give it. Undefined: the store has to be asked for it. @throws ufs_* */
-  async browse(mount: string, request: BrowseRequest): Promise<BrowsePage | undefined> {
+  async browse(mount: string, request: BrowseRequest): Promise<PageAhead | undefined> {
     const directory = directoryIn(request.prefix);
     const walk = this.#walkAt(mount, request.prefix);
     if (!walk) return undefined;
@@ -145,17 +150,22 @@ export class Walks {
    * The page, or the path behind which a window is missing. Undefined in place of an empty page: a store
    * that has not shown its own order yet may list that directory elsewhere.
    */
-  async #inWindows(walk: Walk, request: BrowseRequest): Promise<BrowsePage | string | undefined> {
+  async #inWindows(walk: Walk, request: BrowseRequest): Promise<PageAhead | string | undefined> {
     let missing: string | undefined;
+    let horizon = Infinity;
     const level = await browseByList(({ after = '' }) => {
       const window = this.#windowAt(walk, request.prefix, after);
       const isEnough = window && (window.withOwner || request.withOwner !== true);
       const page = isEnough ? this.#pageOf(window, this.#options.maxAgeMs) : undefined;
       if (!page) missing = after;
+      horizon = Math.min(horizon, window?.horizon ?? horizon);
       const objects = page?.objects.filter(({ path }) => comparePaths(path, after) > 0) ?? [];
       return Promise.resolve({ objects, done: page?.done ?? true });
     }, request);
-    return missing ?? (level.objects.length + level.groups.length > 0 ? level : undefined);
+    return (
+      missing ??
+      (level.objects.length + level.groups.length > 0 ? { page: level, horizon } : undefined)
+    );
   }
 
   /** The newest window, of any age, that has the next path with the prefix behind `after`. */
@@ -178,7 +188,7 @@ export class Walks {
 
   /** Fetches the window that has the path behind `missing`, or the next one on the way there. */
   async #fetch(walk: Walk, request: BrowseRequest, missing: string): Promise<void> {
-    const { browse, clock } = this.#options;
+    const { browse, differences, clock } = this.#options;
     const directory = directoryIn(request.prefix);
     const root =
       pathsUpwards(directory).find((above) =>
@@ -190,7 +200,7 @@ export class Walks {
       old?.after ?? ends.sort(comparePaths).findLast((end) => comparePaths(end, missing) <= 0);
     const after = lastOf(start, root) ?? root;
     const asked = { prefix: `${root}/`, after, withOwner: request.withOwner === true };
-    const window: Window = { walk, ...asked };
+    const window: Window = { walk, ...asked, horizon: differences.horizonAt(root) };
     this.#windows = [...this.#windows.filter((each) => each !== old), window].slice(
       -WINDOW_MAX_COUNT,
     );

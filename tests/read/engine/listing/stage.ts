@@ -89,7 +89,6 @@ export class ListingStage {
       find: (path) =>
         Promise.resolve({ ...this.records.find((it) => it.path === path)!, source: 'catalog' }),
       decisionOf: (_path, record) => decide({ record: record && 'holds' }),
-      uncachedAmong: () => Promise.resolve(new Set()),
       mayRemember: () => true,
     });
   }

@@ -75,11 +75,13 @@ test('lost versions: a range fails, and then all peers have the new version for 
   holder.powerOff();
   holder.start([]);
   await fleet.pass(5000);
-  t.deepEqual([await seen(), removalCount()], ['nnn', 1]);
+  t.deepEqual([await seen(), removalCount()], ['nnn', 0]);
 });
 
-test('lost versions: a holder that restarts changes nothing, and one that is down does', async (t) => {
+test('lost versions: under immutable, a holder that restarts changes nothing, and one that is down does', async (t) => {
   const { fleet, home, holder, far, read, seen } = await open(t);
+  const rule = { kind: 'rule.set', path: ROOT, changes: { freshness: 'immutable' } } as const;
+  await fleet.settle('a rule', home.services!.cluster.proposer.commit(rule));
   holder.powerOff();
   await fleet.pass(3000);
   t.deepEqual(
