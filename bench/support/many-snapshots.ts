@@ -14,7 +14,7 @@ import { noteOf } from '../../src/cache/sharing/stored-forms.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { raftFolder } from '../../src/cluster/membership/io/identity.ts';
 import { serializeState, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
-import { currentOf, type SnapshotSet } from '../../src/cluster/state/records/snapshot-record.ts';
+import { currentOf, isPublished, type PublishedSet } from '../../src/cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
 import { openEnvelope } from '../../src/raft/calls/proposals.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
@@ -43,9 +43,9 @@ export async function addSnapshots(many: ManySnapshots): Promise<void> {
   });
   const catalog = await LevelFileCatalog.open(join(dataDir, 'catalog'), silentLogger);
   const digests = (await catalog.getAll(paths)).map((record) => recordDigestText(record!));
-  let added: SnapshotSet[] = [];
+  let added: PublishedSet[] = [];
   await changeState(dataDir, (state) => {
-    const sets = state.snapshots.values();
+    const sets = state.snapshots.values().filter(isPublished);
     const { predecessor: _, ...model } = currentOf(sets[0]!);
     added = roots.map((root, at) => {
       const [number, jobId] = [state.lastSnapshot + 1 + at, randomUUID() as JobId];

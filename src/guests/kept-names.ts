@@ -18,7 +18,7 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isWithin, type Selection } from '../cluster/state/records/guests.ts';
 import { touches, selectionsOf } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
-import { isDeadSpace, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace } from '../cluster/state/records/snapshot-record.ts';
 import type { GuestNames } from '../read/engine/records/record-search.ts';
 import { namesInSnapshots, recordsBelow } from '../read/snapshots/spaces.ts';
 import { spacesIn } from '../cache/sharing/shared-spaces.ts';
@@ -102,8 +102,7 @@ export class KeptNames implements GuestNames {
     const { marks, state } = this.#options;
     if (isSpace(name)) {
       const [space = ''] = name.split('/', 1);
-      const set = snapshotSetAt(state.current, name.slice(space.length + 1));
-      const snapshot = set?.snapshots.find((each) => each.space === space);
+      const { set, snapshot } = state.current.snapshots.withSpace(space) ?? {};
       return snapshot &&
         snapshot.fileCount === (await this.#countOf({ root: set?.root ?? '', space }))
         ? { unanswered: [] }

@@ -103,7 +103,7 @@ export async function differencesOf(
   const found: Difference[] = [];
   if (withWitnessed) found.push({ ...spanBelow(WITNESS_SPACE), doubt: 'later segments' });
   const { snapshots } = parts.state.current;
-  const sets = query.isPlainOnly ? [] : root === '' ? snapshots.values() : snapshots.around(root);
+  const sets = query.isPlainOnly ? [] : root === '' ? snapshots.values() : snapshots.touching(root);
   for (const group of groupsOf(keptSnapshots(sets.filter((it) => isUnder(root, it.root)))))
     for await (const range of rangesOf(parts, group, query))
       if (!range.sum) found.push({ ...spanIn(group.space, range), doubt: 'records' });

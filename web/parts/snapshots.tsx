@@ -30,9 +30,10 @@ export function Snapshots({
   const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const [shown, setShown] = useState<SnapshotStatus | undefined>(undefined);
-  const all = value?.snapshots ?? [];
-  if (!all[0]) return null;
-  const { root, owner } = all[0];
+  const [first] = value?.snapshots ?? [];
+  if (!value || !first) return null;
+  const { root, owner } = first;
+  const all = value.snapshots.filter((each) => each.root === root);
   const rollBack = (id: string): void => {
     const effect = 'A running load of it stops, and its schedule pauses.';
     if (!confirm(`Show snapshot ${id} to all readers of ${root}? ${effect}`)) return;
@@ -82,7 +83,7 @@ export function Snapshots({
                 </span>
                 {current ? (
                   <span class="is-good snapshot-current">current</span>
-                ) : !rights.actsFor(owner, root) ? (
+                ) : !rights.actsFor(owner, root) || !all.some((each) => each.current) ? (
                   <span class="snapshot-current" />
                 ) : (
                   <button

@@ -4,7 +4,7 @@ import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { LiveStores } from '../../cluster/state/live-stores.ts';
 import type { WrittenMount } from '../../stores/live-paths.ts';
-import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { isActiveState, mayPublish } from '../../cluster/state/records/job-record.ts';
 import { liveInsideError } from '../../load/job/listing/job-preflight.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
@@ -77,7 +77,7 @@ function effectOn(path: string, isLive: boolean): string {
 function publishedAround({ snapshots, jobs, schedules }: ClusterState, path: string): string[] {
   const active = [...jobs.values()].filter(({ state }) => isActiveState(state));
   const coming = [...active, ...schedules.values()].flatMap(({ spec }) =>
-    spec.snapshot && (isAtOrBelow(spec.path, path) || isAtOrBelow(path, spec.path))
+    mayPublish(spec) && (isAtOrBelow(spec.path, path) || isAtOrBelow(path, spec.path))
       ? spec.path
       : [],
   );

@@ -1,4 +1,5 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
+import { publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { Ailment } from '../../base/ailments.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -278,7 +279,7 @@ function nextSnapshotsOf(
   paths: readonly string[],
 ): NonNullable<ClusterView['nextSnapshots']> {
   return [...new Set(paths)].flatMap((path) => {
-    const set = state.snapshots.get(path);
+    const set = publishedSetOf(state, path);
     return set ? { path, ...nextSnapshotOf(state, set) } : [];
   });
 }

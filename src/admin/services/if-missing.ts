@@ -47,7 +47,7 @@ import {
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
-import { currentOf, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { currentOf, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
 import type { Submitted } from '../../contract/values.ts';
@@ -184,7 +184,7 @@ export class IfMissing {
     }
   }
 
-  async #inSnapshot(look: Look, set: SnapshotSet, path: string): Promise<Submitted> {
+  async #inSnapshot(look: Look, set: PublishedSet, path: string): Promise<Submitted> {
     // It may have missed a rollback. A guest is there to serve what it has.
     if (!look.isCurrent && look.state.members.has(this.#options.self))
       throw new RingloadError(

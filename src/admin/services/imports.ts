@@ -1,22 +1,26 @@
 /** What a load from a lock file needs before its submit. `cluster/state/apply/apply-import.ts` has its rules. */
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { shell } from '../../base/text/shell.ts';
+import { IMPORT_HOLD_MS } from '../../cluster/state/apply/apply-import.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotItems } from '../../cluster/state/kept-bytes.ts';
 import { gapsOf, gapsOfSettings } from '../../cluster/state/load-fields.ts';
-import { withCopies } from '../../cluster/state/records/job-record.ts';
-import { importOf } from '../../cluster/state/records/snapshot-record.ts';
+import { lockNameOf, mayPublish, withCopies } from '../../cluster/state/records/job-record.ts';
+import { importOf, isPublished, type SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { Submitted } from '../../contract/values.ts';
 import type { LockFiles } from '../../load/job/locks/lock-files.ts';
 import { PUBLISHES_FIRST, requireLockable, shownName } from '../../load/job/spec/lock-file.ts';
 import type { LockHeader } from '../../load/job/spec/lock-reader.ts';
 import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 
 export interface ImportsOptions extends CatchUpOptions {
   readonly state: () => ClusterState;
   readonly lockFiles: Pick<LockFiles, 'pin' | 'digest'>;
+  readonly proposer: Pick<ClusterParts['proposer'], 'commit'>;
   readonly risks: Pick<Risks, 'count'>;
   readonly segmentMaxBytes: number;
   readonly defaultSegmentBytes: number;
@@ -27,7 +31,8 @@ type Import = JobSpec & Required<Pick<JobSpec, 'from'>>;
 interface Submit {
   /** The request repeats one that has begun a job. */
   readonly isDecided: boolean;
-  readonly start: (spec: JobSpec) => Promise<Submitted>;
+  /** Absent for the role read. */
+  readonly start?: (spec: JobSpec) => Promise<Submitted>;
 }
 
 /** @throws ufs_*, not_found, invalid_argument, and as `start` */
@@ -43,8 +48,10 @@ export async function submitImport(
     ...layoutOf(options, asked, header),
     from: { ...asked.from, ...pinned },
   };
-  const present = isDecided ? undefined : await presentImport(options, spec);
-  const answer = present ?? (await start(await withDigest(options, spec, header)));
+  const present = start && !isDecided ? await presentImport(options, spec) : undefined;
+  const answer = start
+    ? (present ?? (await start(await withDigest(options, spec, header))))
+    : await anyImport(options, spec);
   const warnings = [...headerWarnings(spec, header), ...(answer.warnings ?? [])];
   return { ...answer, ...(warnings.length > 0 && { warnings }) };
 }
@@ -98,20 +105,53 @@ async function presentImport(
   asked: JobSpec,
 ): Promise<Submitted | undefined> {
   if (asked.verify || !(await catchUp(options))) return undefined;
-  const root = asked.path;
-  const imported = () => importOf(options.state().snapshots.get(root), asked);
-  const snapshot = imported();
-  if (!snapshot || snapshot.isSurplus) return undefined;
+  const set = options.state().snapshots.get(asked.path);
+  const snapshot = importOf(set, asked);
+  if (!snapshot || snapshot.isSurplus || (mayPublish(asked) && !isPublished(set))) return undefined;
   const gaps = [
     ...gapsOf(withCopies(asked, snapshot), asked),
     ...gapsOfSettings(snapshot.settings ?? {}, asked),
   ];
-  if (gaps.length > 0) return undefined;
-  const { lostFiles } = await options.risks.count({ ...snapshot, root });
-  if (lostFiles > 0 || imported()?.id !== snapshot.id) return undefined;
-  const warnings = importWarnings(options.state(), asked, snapshot.id);
-  const answer = { jobId: snapshot.jobId, outcome: 'present', snapshot: snapshot.id } as const;
-  return { ...answer, ...(warnings.length > 0 && { warnings }) };
+  return gaps.length > 0 ? undefined : answerIfWhole(options, asked, snapshot);
+}
+
+/** For the role read: a whole import with the files of the lock file, whoever has made it. @throws forbidden */
+async function anyImport(options: ImportsOptions, asked: Import): Promise<Submitted> {
+  await catchUp(options);
+  const { path, from, owner = '' } = asked;
+  const { snapshots = [] } = options.state().snapshots.get(path) ?? {};
+  const digest = snapshots.length > 0 && (await options.lockFiles.digest(asked, from));
+  for (const snapshot of snapshots.toReversed()) {
+    const isSame =
+      snapshot.imported !== undefined &&
+      (snapshot.imported === lockNameOf(asked) || snapshot.digest === digest);
+    const answer = isSame && (await answerIfWhole(options, asked, snapshot));
+    if (answer) return answer;
+  }
+  const message = `${owner} has the role read: the cluster has no whole import of this lock file at ${path}, and to make one needs the role load`;
+  throw new RingloadError('forbidden', message);
+}
+
+async function answerIfWhole(
+  { risks, state, proposer, clock }: ImportsOptions,
+  asked: JobSpec,
+  snapshot: SnapshotRecord,
+): Promise<Submitted | undefined> {
+  const { path: root, from, owner: by = '' } = asked;
+  const { id, jobId, space } = snapshot;
+  const { lostFiles } = await risks.count({ ...snapshot, root });
+  if (lostFiles > 0 || !state().snapshots.withSpace(space)) return undefined;
+  for (const name of from?.holders ?? []) {
+    const holder = { name, by, leaseMs: IMPORT_HOLD_MS, renewedAtMs: clock.wallMs() };
+    try {
+      await proposer.commit({ kind: 'snapshot.hold', root, id, holder });
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'not_found') return undefined;
+      throw thrown;
+    }
+  }
+  const warnings = importWarnings(state(), asked, id);
+  return { jobId, outcome: 'present', snapshot: id, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** Tells a request with `snapshot` whether it publishes. @param id of its snapshot, if that is known */

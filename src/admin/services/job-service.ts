@@ -103,8 +103,9 @@ export class JobService {
   submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
     if (spec.from) {
       const start = (pinned: JobSpec) => this.#start(pinned, { mayLoad: undefined, attempt });
-      const { isDecided } = attempt;
-      return submitImport(this.#options, { ...spec, from: spec.from }, { isDecided, start });
+      const { ifMissing: onlyFinds, ...asked } = { ...spec, from: spec.from };
+      const submit = { isDecided: attempt.isDecided, ...(!onlyFinds && { start }) };
+      return submitImport(this.#options, asked, submit);
     }
     if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
     return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {

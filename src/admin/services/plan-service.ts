@@ -1,4 +1,5 @@
 /** Plans loads, on any peer. Every peer tells what is in its own caches. */
+import { publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
@@ -85,7 +86,7 @@ export class PlanService {
     const untilMs = clock.nowMs() + withinMs;
     const inherited = inheriting(state(), spec);
     const planOf = async (load: JobSpec, ms: number): Promise<LoadPlan> => {
-      const set = load.snapshot ? state().snapshots.get(load.path) : undefined;
+      const set = load.snapshot ? publishedSetOf(state(), load.path) : undefined;
       const isLive = this.#options.rules.live.has(load.path);
       const shown = set &&
         files && { snapshot: set.current, pages: shownFiles(files, set, isLive) };

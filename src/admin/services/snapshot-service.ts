@@ -4,11 +4,7 @@ import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { copiesOf } from '../../base/model/copies.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import {
-  namedTagsOf,
-  type SnapshotRecord,
-  type SnapshotSet,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { namedTagsOf, type SnapshotRecord, type SnapshotSet, isPublished } from '../../cluster/state/records/snapshot-record.ts';
 import { ownerOf } from '../../cluster/state/directory-owners.ts';
 import { asLoader, mayUse, type Principal } from '../../read/rights/principal.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
@@ -90,7 +86,9 @@ export class SnapshotService {
   /** The snapshots at, above and below the path, as this peer knows them. @param path default: all */
   known(path?: string): SnapshotStatus[] {
     const { snapshots } = this.#options.state.current;
-    const sets = path === undefined ? snapshots.values() : snapshots.around(path);
+    const sets = path === undefined ? snapshots.values() : snapshots.touching(path);
+    // Clients take the first root for that of the path.
+    if (path !== undefined) sets.sort((a, b) => Number(isPublished(b)) - Number(isPublished(a)));
     return sets.flatMap((set) => set.snapshots.map((each) => this.#statusOf(set, each)));
   }
 
@@ -135,8 +133,8 @@ export class SnapshotService {
     const sets: SnapshotSet[] = [];
     const page = (): SnapshotStatus[] =>
       sets.flatMap((set) => set.snapshots.map((each) => this.#statusOf(set, each)));
-    for (const set of this.#options.state.current.snapshots.named('', after && `${after}/`)) {
-      if (set.root === after || !isShown(set.root)) continue;
+    for (const set of this.#options.state.current.snapshots.after(after)) {
+      if (!isShown(set.root)) continue;
       const last = sets[limit - 1];
       if (last) return { snapshots: page(), next: last.root };
       sets.push(set);
@@ -191,10 +189,12 @@ export class SnapshotService {
     attempt = NO_CLIENT,
   ): Promise<void> {
     const atMs = this.#options.clock.wallMs();
+    const set = this.#options.state.current.snapshots.get(root);
     await this.#step(attempt, {
       kind: 'snapshot.remove',
       root,
       ...(id !== undefined && { id }),
+      ...(id === undefined && set && !isPublished(set) && { onlyImports: true }),
       force,
       atMs,
     });

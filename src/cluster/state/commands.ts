@@ -230,6 +230,8 @@ type Change =
       readonly root: string;
       readonly id?: string;
       readonly force: boolean;
+      /** In place of `id`: all of a directory that is not published. From format 12 on. */
+      readonly onlyImports?: true;
       readonly atMs: number;
       readonly step?: string;
     }

@@ -7,9 +7,9 @@
 import { cited, shell } from '../../base/text/shell.ts';
 import { TEAMS_FORMAT } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
-import type { RecordedSpec } from './records/job-record.ts';
+import { mayPublish, type RecordedSpec } from './records/job-record.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import { currentOf, snapshotJobs, type SnapshotSet } from './records/snapshot-record.ts';
+import { currentOf, isPublished, publishedSetOf, snapshotJobs, type SnapshotSet } from './records/snapshot-record.ts';
 import { isPrincipal } from './shares.ts';
 
 /** Before its format, who has made the first snapshot, for as long as it has one there, and then the oldest one. */
@@ -28,13 +28,12 @@ export function ownerAfter(state: ClusterState, set: SnapshotSet | undefined, by
 
 /** Why the principal of the load may not publish its directory, unless it is an admin. Undefined: it may. */
 export function whyNotOwner(state: ClusterState, spec: RecordedSpec): string | undefined {
-  const { path, snapshot, from, owner: by = '' } = spec;
-  const set = state.snapshots.get(path);
-  // An import publishes only a directory without snapshots.
-  if (state.format < TEAMS_FORMAT || !snapshot || (from && set)) return undefined;
-  const jobs = snapshotJobs(state).filter(
-    (job) => job.spec.path === path && !(job.spec.from && set),
-  );
+  const { path, owner: by = '' } = spec;
+  const set = publishedSetOf(state, path);
+  // An import publishes only a directory without a current snapshot.
+  const publishes = (load: RecordedSpec): boolean => mayPublish(load) && !(load.from && set);
+  if (state.format < TEAMS_FORMAT || !publishes(spec)) return undefined;
+  const jobs = snapshotJobs(state).filter((job) => job.spec.path === path && publishes(job.spec));
   const planned = [...jobs, scheduleOfRoot(state, path)].map((each) => each?.spec.owner);
   const owner = [set?.owner, ...planned].find(isPrincipal);
   if (owner === undefined || owner === by) return undefined;
@@ -50,7 +49,7 @@ export function withPublishersAsOwners(state: ClusterState): ClusterState {
       spec.snapshot ? [[spec.path, spec.owner]] : [],
     ),
   );
-  const snapshots = state.snapshots.values().reduce((sets, set) => {
+  const snapshots = state.snapshots.values().filter(isPublished).reduce((sets, set) => {
     const ofSchedule = scheduled.get(set.root);
     const owner = isPrincipal(ofSchedule) ? ofSchedule : currentOf(set).madeBy;
     return owner === set.owner ? sets : sets.with({ ...set, owner });

@@ -7,17 +7,17 @@ import type { ClusterState } from './cluster-state.ts';
 import { scheduleOfRoot } from './directory-owners.ts';
 import { loadCommandOf } from './load-command.ts';
 import { lineOf } from './records/job-record.ts';
-import { currentOf, type SnapshotSet } from './records/snapshot-record.ts';
+import { currentOf, type PublishedSet } from './records/snapshot-record.ts';
 import { snapshotSettingsOf } from './snapshot-settings.ts';
 
 type State = Pick<ClusterState, 'jobs' | 'schedules'>;
 
-export function nextSnapshotOf(state: State, set: SnapshotSet): NextSnapshot {
+export function nextSnapshotOf(state: State, set: PublishedSet): NextSnapshot {
   const obstacle = obstacleOf(state, set);
   return obstacle ? { obstacle } : nextLoadOf(state, set);
 }
 
-function nextLoadOf(state: State, set: SnapshotSet): Pick<NextSnapshot, 'command'> {
+function nextLoadOf(state: State, set: PublishedSet): Pick<NextSnapshot, 'command'> {
   const snapshot = currentOf(set);
   const settings = snapshotSettingsOf(state, snapshot);
   if (!settings) return {};
@@ -29,14 +29,14 @@ function nextLoadOf(state: State, set: SnapshotSet): Pick<NextSnapshot, 'command
 }
 
 /** The last clause of a message about the current snapshot. */
-export function nextSnapshotText(state: State, set: SnapshotSet): string {
+export function nextSnapshotText(state: State, set: PublishedSet): string {
   const { command, obstacle } = nextSnapshotOf(state, set);
   return (
     obstacle ?? (command ? `its publisher makes the next one with: ${command}` : REPEAT_ADVICE)
   );
 }
 
-function obstacleOf(state: State, set: SnapshotSet): string | undefined {
+function obstacleOf(state: State, set: PublishedSet): string | undefined {
   if (lineOf(state.jobs, { path: set.root }).some(({ spec }) => spec.snapshot))
     return 'the load of the next snapshot has not ended';
   const schedule = scheduleOfRoot(state, set.root);

@@ -9,14 +9,15 @@ import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { mayLackFreesAfter } from './apply/apply-free.ts';
 import { TEAMS_FORMAT } from './cluster-format.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
-import { isActiveState, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
+import { TEAMS_FORMAT } from './cluster-format.ts';
+import { isActiveState, mayPublish, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
 import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import { setsAround, snapshotSetAt, type SnapshotSet } from './records/snapshot-record.ts';
+import { setsAround, snapshotSetAt, type PublishedSet } from './records/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 export type Presence =
-  | { readonly kind: 'snapshot'; readonly set: SnapshotSet }
+  | { readonly kind: 'snapshot'; readonly set: PublishedSet }
   /** The newest comes first. The state does not say whether the caches still have their bytes. */
   | { readonly kind: 'loaded'; readonly loads: readonly PathRecord[] }
   | { readonly kind: 'loading'; readonly job: JobRecord }
@@ -56,7 +57,7 @@ export function presenceOf(
   if (set) return { kind: 'snapshot', set };
   const covers = ({ spec }: { readonly spec: RecordedSpec }): boolean =>
     spec.index === undefined && RootSet.of(rootsOf(spec)).covers(path);
-  const jobs = [...state.jobs.values()].filter((it) => isActiveState(it.state) && covers(it));
+  const jobs = [...state.jobs.values()].filter((it) => isActiveState(it.state) && covers(it) && isForReaders(state, it));
   if (asked.snapshot) {
     const job = jobs.find(({ spec }) => spec.snapshot);
     if (job) return { kind: 'loading', job };
@@ -95,6 +96,10 @@ export function brings(job: RecordedSpec, asked: RecordedSpec): boolean {
   return hasBytes && hasAllFiles(job, asked) && (job.fit ?? asked.fit) === asked.fit;
 }
 
+function isForReaders({ format }: ClusterState, { spec }: JobRecord): boolean {
+  return !spec.from || mayPublish(spec) || format < TEAMS_FORMAT;
+}
+
 function hasLoaded(load: PathRecord, asked: RecordedSpec, path: string): boolean {
   const { filters, metadataOnly, paths } = load;
   if (!filters || (metadataOnly && !asked.metadataOnly)) return false;
@@ -120,7 +125,7 @@ export function whyPlain(
   // The publisher of a directory above may try again after a failure.
   const counts = ({ state: now, spec }: JobRecord): boolean =>
     isActiveState(now) || (now !== 'SUCCEEDED' && spec.snapshot === true && spec.path !== path);
-  const others = [...state.schedules.values(), ...[...state.jobs.values()].filter(counts)]
+  const others = [...state.schedules.values(), ...[...state.jobs.values()].filter((it) => counts(it) && isForReaders(state, it))]
     .map(({ spec }) => spec)
     .filter((spec) => spec.index === undefined && touches(rootsOf(spec), path));
   if (others.some(({ snapshot }) => snapshot))

@@ -10,7 +10,7 @@ import {
   type RecordedSpec,
   type SnapshotSettings,
 } from './records/job-record.ts';
-import { countsFor, currentOf, type SnapshotRecord } from './records/snapshot-record.ts';
+import { countsFor, currentOf, type SnapshotRecord, publishedSetOf } from './records/snapshot-record.ts';
 
 /** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
 export function snapshotSettingsOf(
@@ -52,7 +52,7 @@ export function departureOf(
   state: Pick<ClusterState, 'jobs' | 'snapshots'>,
   spec: RecordedSpec,
 ): Departure | undefined {
-  const set = spec.snapshot && !spec.from ? state.snapshots.get(spec.path) : undefined;
+  const set = spec.snapshot && !spec.from ? publishedSetOf(state, spec.path) : undefined;
   const current = set && currentOf(set);
   const settings = current && snapshotSettingsOf(state, current);
   if (!settings || current.imported !== undefined) return undefined;

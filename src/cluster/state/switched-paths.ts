@@ -21,7 +21,7 @@ export function pathsBetween(before: ClusterState, after: ClusterState): (string
   for (const { root, before: set, after: next } of after.snapshots.changesSince(before.snapshots)) {
     if (!set) continue;
     const isSwitched =
-      next?.current !== set.current || next.snapshots.length < set.snapshots.length;
+      !next || next.current !== set.current || next.snapshots.length < set.snapshots.length;
     if (isSwitched || haveSeriesMoved(set, next)) paths.push(root);
   }
   for (const [path, mount] of before.mounts === after.mounts ? [] : after.mounts) {

@@ -10,11 +10,7 @@ import { type RingOwners, firstOnRing } from '../../base/model/stand-ins.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
-import {
-  type SnapshotRecord,
-  snapshotSetAt,
-  startsDigestOf,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { type SnapshotRecord, startsDigestOf } from '../../cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 export interface ProofRequest {
@@ -72,7 +68,7 @@ export class NameProofs {
     const request = { space, lives: [...responses.values()] };
     if (this.#isProved(request)) return true;
     const place = {
-      path: snapshotSetAt(state.current, path)?.root ?? path,
+      path: state.current.snapshots.withSpace(space)?.set.root ?? path,
       index: 0,
       segmented: true,
     };

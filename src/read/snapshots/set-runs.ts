@@ -2,7 +2,7 @@
  * The share of the snapshot directories in one page of a listing. A path may have thousands of them below it,
  * so they are asked in the order of their names, and only until the page is full.
  */
-import type { SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { type PublishedSet, isPublished } from '../../cluster/state/records/snapshot-record.ts';
 import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 import { groupOf, HIGHEST } from '../../stores/browse.ts';
 import type { Named, Run } from './runs.ts';
@@ -17,7 +17,7 @@ const BATCH_COUNT = 16;
 export async function runsOfSets<Item extends Named>(
   sets: SnapshotSets,
   request: Request,
-  runOf: (set: SnapshotSet) => Promise<Run<Item>>,
+  runOf: (set: PublishedSet) => Promise<Run<Item>>,
 ): Promise<Run<Item>[]> {
   const { prefix, limit } = request;
   /** All sets in a group show the same name, so the first one with a file is enough. */
@@ -50,17 +50,17 @@ export async function runsOfSets<Item extends Named>(
   return [...runs, ...files, { items: [], end: after }];
 }
 
-function firstBehind(sets: SnapshotSets, prefix: string, path: string): SnapshotSet | undefined {
+function firstBehind(sets: SnapshotSets, prefix: string, path: string): PublishedSet | undefined {
   for (const set of sets.named(prefix, path)) if (!path.startsWith(`${set.root}/`)) return set;
   return undefined;
 }
 
 /** A root may be a file. `a` comes before `a-b/c`, although the files below `a` would come after it. */
-function rootsThatBegin(sets: SnapshotSets, prefix: string, path: string): SnapshotSet[] {
-  const found: SnapshotSet[] = [];
+function rootsThatBegin(sets: SnapshotSets, prefix: string, path: string): PublishedSet[] {
+  const found: PublishedSet[] = [];
   for (let end = prefix.length; end < path.length; end++) {
     const set = path.charAt(end) < '/' && sets.get(path.slice(0, end));
-    if (set) found.push(set);
+    if (set && isPublished(set)) found.push(set);
   }
   return found;
 }

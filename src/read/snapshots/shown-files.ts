@@ -1,6 +1,6 @@
 /** The files that readers get of a snapshot directory, in the order of their paths, for the plan of its next load. */
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
-import { currentOf, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import { currentOf, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { FilePages } from '../../versions/file-comparison.ts';
 import type { PermittedNames } from '../engine/permitted-files.ts';
@@ -14,7 +14,7 @@ const PAGE_MAX_COUNT = 1000;
  */
 export async function* shownFiles(
   names: PermittedNames,
-  set: SnapshotSet,
+  set: PublishedSet,
   isLive: boolean,
 ): FilePages {
   const { root } = set;

@@ -25,14 +25,7 @@ import {
   type SnapshotPlace,
 } from '../../base/model/snapshot-path.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import {
-  currentOf,
-  shownBy,
-  snapshotSetAt,
-  type SnapshotRecord,
-  type SnapshotSet,
-  type SnapshotState,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { currentOf, shownBy, snapshotSetAt, type SnapshotRecord, type SnapshotState, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
 import {
   caveatsOf,
   parsedLevel,
@@ -187,7 +180,7 @@ export class SnapshotReader extends FileReader {
     return this.#options.rules.live.shownAt(path, this.#parts.state().snapshots);
   }
 
-  #shownSetAt(path: string): SnapshotSet | undefined {
+  #shownSetAt(path: string): PublishedSet | undefined {
     return this.#shownAt(path).at(path);
   }
 
@@ -327,7 +320,7 @@ export class SnapshotReader extends FileReader {
 
   /** The files that the root of the set shows at and below a path. */
   async #liveRun(
-    set: SnapshotSet,
+    set: PublishedSet,
     asked: LevelScan,
     written: WrittenFiles,
   ): Promise<Run<FileRecord>> {
@@ -344,7 +337,7 @@ export class SnapshotReader extends FileReader {
     const cached = new WrittenFiles(this.#written.inCaches);
     const { items, end } = await filledRun(async (after) => {
       if (place) return this.#ownRun(place, { root, after, limit });
-      const runOf = (set: SnapshotSet) => this.#liveRun(set, { root, after, limit }, cached);
+      const runOf = (set: PublishedSet) => this.#liveRun(set, { root, after, limit }, cached);
       const own = sets.at(root);
       if (own) return mergeRuns([await runOf(own)], limit);
       const prefix = root.endsWith('://') ? root : `${root}/`;
@@ -407,8 +400,9 @@ export class SnapshotReader extends FileReader {
 
   /** Only who lists the directory `.snapshot` of a root, one level deep, sees the own paths. */
   #idsFor({ prefix, delimiter, after = '' }: LevelRequest): LevelRun['items'] {
-    const set = delimiter === '/' ? this.#parts.state().snapshots.at(prefix) : undefined;
-    if (!set || !prefix.startsWith(set.root + SNAPSHOT_DIRECTORY)) return [];
+    const end = delimiter === '/' ? prefix.lastIndexOf(SNAPSHOT_DIRECTORY) : -1;
+    const set = end > 0 && this.#parts.state().snapshots.get(prefix.slice(0, end));
+    if (!set) return [];
     return set.snapshots
       .map(({ id }) => ({ path: `${snapshotPathOf(set.root, id)}/` }))
       .filter(({ path }) => path.startsWith(prefix) && comparePaths(path, after) > 0);

@@ -45,7 +45,7 @@ export class Risks {
   /** Repair has seen to the files below the root. Empty text: to all. */
   recount(root: string): void {
     const { snapshots } = this.#options.state.current;
-    this.#turns.add(root === '' ? snapshots.values() : snapshots.around(root));
+    this.#turns.add(root === '' ? snapshots.values() : snapshots.touching(root));
     this.duty.wake();
   }
 

@@ -68,8 +68,7 @@ export class ShareMeter {
 
   #nextSets(): SnapshotSet[] {
     const { snapshots } = this.#options.state.current;
-    const after = this.#lastRoot && `${this.#lastRoot}/`;
-    const sets = snapshots.named('', after).take(ROUND_SET_COUNT).toArray();
+    const sets = snapshots.after(this.#lastRoot).take(ROUND_SET_COUNT).toArray();
     this.#lastRoot = sets[ROUND_SET_COUNT - 1]?.root ?? '';
     if (this.#measured.size > 2 * snapshots.size) this.#measured.clear();
     return sets;

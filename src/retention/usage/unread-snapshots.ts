@@ -5,14 +5,7 @@ import {
   type SpareSnapshot,
   type UnreadSnapshots,
 } from '../../base/model/cache-room.ts';
-import {
-  currentOf,
-  isHeldOrTagged,
-  snapshotJobs,
-  type SnapshotRecord,
-  type SnapshotSet,
-  type SnapshotState,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { isHeldOrTagged, snapshotJobs, type SnapshotRecord, type SnapshotSet, type SnapshotState, inOrderOfKeeping } from '../../cluster/state/records/snapshot-record.ts';
 import type { PeerUsage } from './read-book.ts';
 import type { SnapshotParts } from './snapshot-parts.ts';
 
@@ -42,7 +35,7 @@ export function unreadSnapshotsOf(
   const sizes = sizesOf(state, peers, isPinned);
   const readTimes = new Map<SnapshotSet, number>();
   for (const { path, lastReadAtMs } of peers.flatMap(({ reads }) => reads)) {
-    const set = state.snapshots.at(path);
+    const set = setOfRow(state, path);
     if (set && lastReadAtMs) readTimes.set(set, Math.max(readTimes.get(set) ?? 0, lastReadAtMs));
   }
   const loaded = new Set(snapshotJobs(state).map(({ spec }) => spec.path));
@@ -58,7 +51,7 @@ export function unreadSnapshotsOf(
     .slice(0, NAMED_MAX_COUNT)
     .map(([set, bytes]) => {
       const lastReadAtMs = readTimes.get(set);
-      const loadedAtMs = currentOf(set).createdAtMs;
+      const loadedAtMs = inOrderOfKeeping(set)[0]?.createdAtMs ?? 0;
       return {
         path: set.root,
         bytes,
@@ -104,6 +97,10 @@ export function spareSnapshotOf(
   return spare.sort((a, b) => b.bytes - a.bytes)[0];
 }
 
+function setOfRow({ snapshots }: SnapshotState, path: string): SnapshotSet | undefined {
+  return snapshots.at(path) ?? snapshots.covering(path)[0];
+}
+
 function sizesOf(
   state: SnapshotState,
   peers: readonly Pick<PeerUsage, 'cached'>[],
@@ -112,7 +109,7 @@ function sizesOf(
   const sizes = new Map<SnapshotSet, number>();
   // A path below a root may have a row of its own.
   for (const { path, snapshotBytes } of peers.flatMap(({ cached }) => cached)) {
-    const set = snapshotBytes > 0 && !isPinned(path) && state.snapshots.at(path);
+    const set = snapshotBytes > 0 && !isPinned(path) && setOfRow(state, path);
     if (set) sizes.set(set, (sizes.get(set) ?? 0) + snapshotBytes);
   }
   return sizes;

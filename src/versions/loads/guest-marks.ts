@@ -26,7 +26,7 @@ import {
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotRoots } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotRoots, publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun } from './mark-table.ts';
 
@@ -187,8 +187,8 @@ export class GuestMarks {
       this.#add({ cause: run.state === 'SUCCEEDED' ? 'pass' : 'run', ...scopeOfRun(state, run) });
     }
     // The load of a snapshot leaves no entry among the loaded paths, so compare the snapshots themselves.
-    const newestAt = (root: string, { snapshots }: ClusterState) =>
-      snapshots.get(root)?.snapshots.at(-1)?.id;
+    const newestAt = (root: string, each: ClusterState) =>
+      publishedSetOf(each, root)?.snapshots.at(-1)?.id;
     for (const root of new Set([...snapshotRoots(before), ...snapshotRoots(state)]))
       if (newestAt(root, before) !== newestAt(root, state))
         this.#add({ cause: 'pass', paths: [root], ...ANY_FILE });

@@ -17,11 +17,7 @@ import type { SnapshotRecords } from '../../cache/sharing/snapshot-records.ts';
 import { type SnapshotView, isUnder } from '../../cache/sharing/snapshot-view.ts';
 import { Shelves } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import {
-  isDeadSpace,
-  snapshotSetAt,
-  type SnapshotSet,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace, type SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
 import type { SumsRequest } from './ring-sums.ts';
 import {
   type KeeperRole,
@@ -166,7 +162,8 @@ export class SnapshotShelves {
     if (!this.#hasAllSpaces)
       for await (const { space, path } of spacesIn(catalog)) this.#spaces.set(space, path);
     this.#hasAllSpaces = true;
-    const set = snapshotSetAt(state.current, root);
+    // Nested sets share their shelves.
+    const set = state.current.snapshots.covering(root).at(-1);
     if (!set) throw new RingloadError('not_found', `${root} has no snapshot`);
     const spaces: string[] = [];
     for (const [space, path] of this.#spaces) {

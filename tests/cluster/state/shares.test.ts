@@ -6,7 +6,7 @@ import { parseState, serializeState } from '../../../src/cluster/state/cluster-s
 import type { Command, CommandOf } from '../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
 import { ownerOf } from '../../../src/cluster/state/directory-owners.ts';
-import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
+import type { PublishedSet } from '../../../src/cluster/state/records/snapshot-record.ts';
 import { startsOf, TEAMS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { SHARES_FORMAT } from '../../../src/cluster/state/shares.ts';
 import { checkRoom, STATE_LIMITS } from '../../../src/cluster/state/state-limits.ts';
@@ -23,8 +23,8 @@ class Teams extends World {
     this.state = { ...this.found('p1').state, format };
   }
 
-  get set(): SnapshotSet {
-    return this.state.snapshots.get(ROOT) as SnapshotSet;
+  get set(): PublishedSet {
+    return this.state.snapshots.get(ROOT) as PublishedSet;
   }
 
   /** Of a new path. */

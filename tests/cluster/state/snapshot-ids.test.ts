@@ -3,7 +3,7 @@ import test from 'ava';
 import { partsOfId, snapshotIdFrom } from '../../../src/base/model/snapshot-path.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../src/cluster/state/commands.ts';
-import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
+import type { PublishedSet } from '../../../src/cluster/state/records/snapshot-record.ts';
 import { nextId, resolveSnapshot } from '../../../src/cluster/state/snapshot-ids.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { World } from './support.ts';
@@ -18,8 +18,8 @@ class Repeats extends World {
     this.state = { ...this.state, format };
   }
 
-  get set(): SnapshotSet {
-    return this.state.snapshots.get(ROOT)!;
+  get set(): PublishedSet {
+    return this.state.snapshots.at(ROOT)!;
   }
 
   /** The id of the snapshot. */

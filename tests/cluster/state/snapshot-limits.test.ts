@@ -79,7 +79,7 @@ test('snapshot limits: a full state takes no further snapshot or hold, but a ren
     setOf(`s3://b/ann/${String(at)}`, at + 1, { madeBy: 'ann', holders: [holder] }),
   );
   const world = worldWith(sets);
-  const hold = { kind: 'snapshot.hold', root: sets[0]!.root, id: sets[0]!.current } as const;
+  const hold = { kind: 'snapshot.hold', root: sets[0]!.root, id: sets[0]!.current! } as const;
   const isFull = /take 96(?:\.0)? MiB of the cluster state.*snapshot remove/;
   t.regex(refusalOf(world, loadOf('ann', 'new')), isFull);
   t.regex(refusalOf(world, loadOf('ann', '1', { keepSnapshots: 2 })), isFull);

@@ -47,7 +47,6 @@ test.serial(
       linesOf(below.stdout).flatMap(({ name }) => name ?? []),
       ['line\nbreak', 'ü'],
     );
-    t.regex(below.stderr, /warning: this cluster imports only lock files of the whole/);
     t.is((await world.run(['snapshot', 'diff', `${root}/typo`])).exitCode, 3);
     const missing = await world.run(['snapshot', 'export', root, '999999']);
     t.deepEqual([missing.stdout, missing.exitCode === 0], ['', false]);

@@ -9,7 +9,7 @@ const SNAPSHOT = { replicaCount: 2, snapshot: true, keepSnapshots: 3 } as const;
 
 /** No peer has another version in the current snapshot, and each file has its records. */
 async function expectStored(t: ExecutionContext, story: Story): Promise<void> {
-  const { space, replicaCount } = currentOf(story.state.snapshots.get(ROOT)!);
+  const { space, replicaCount } = currentOf(story.state.snapshots.at(ROOT)!);
   const catalogs = story.fleet.running.map(({ services }) => services!.order.catalog);
   for (const [at, path] of PATHS.entries()) {
     const records = await Promise.all(catalogs.map((it) => it.get(nameOf({ path, space }))));

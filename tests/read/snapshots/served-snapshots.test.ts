@@ -13,7 +13,7 @@ async function publish(scene: Scene): Promise<string> {
   const expect = { kind: 'guests.expect', selectors: POOL } as const;
   await scene.settle('a label', scene.ring.cluster.proposer.commit(expect));
   await scene.load(SNAPSHOT);
-  return scene.ring.cluster.state.current.snapshots.get(ROOT)!.current;
+  return scene.ring.cluster.state.current.snapshots.at(ROOT)!.current;
 }
 
 /**

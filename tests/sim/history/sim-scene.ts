@@ -268,7 +268,7 @@ export class SimScene extends SimCluster implements Scene {
 
   async publish(directory: string, copies: number): Promise<string> {
     await this.#load(this.#specOf({ directory, copies, snapshot: true }));
-    return this.world.history.state.snapshots.get(pathOf(directory))!.current;
+    return this.world.history.state.snapshots.at(pathOf(directory))!.current;
   }
 
   async rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void> {

@@ -52,7 +52,7 @@ export class HostsScene extends SimCluster {
     await this.loaded({ path: PLAIN, replicaCount: 2 });
     this.#kept = this.#put(ROOT);
     await this.loaded({ path: ROOT, replicaCount, snapshot: true, keepSnapshots: 2, owner: '' });
-    this.#ownPath = snapshotPathOf(ROOT, this.world.history.state.snapshots.get(ROOT)!.current);
+    this.#ownPath = snapshotPathOf(ROOT, this.world.history.state.snapshots.at(ROOT)!.current);
     this.#put(ROOT);
     await this.advance(this.chance.between(0, 3000));
   }

@@ -121,6 +121,8 @@ function requestOf(request: Request): string {
       return `ringload snapshot tag ${path} ${request.name} "$${request.which}"`;
     case 'import':
       return `[ -f lock ] || ringload snapshot export ${path} >lock; ringload snapshot remove ${path} "$(ringload load ${path} --from lock)"`;
+    case 'rebuild':
+      return `ringload load ${path} --from lock-of-the-bucket`;
     case 'untag':
       return `ringload snapshot untag ${path} ${request.name}`;
     case 'handOver':

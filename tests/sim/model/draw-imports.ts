@@ -1,13 +1,27 @@
-/** Adds imports to the steps of a run, by a chance of their own: one after a snapshot, and one some versions later. */
+/**
+ * Adds imports to the steps of a run, by a chance of their own: one after a snapshot and one some versions later, and
+ * others in any directory, which mostly has no snapshot.
+ */
 import type { Chance } from '../raft/chance.ts';
 import { publications } from './draw-tags.ts';
-import { NAMES, type Step } from './manual/steps.ts';
+import { DIRECTORIES, NAMES, overlaps, type Step } from './manual/steps.ts';
 
 const IMPORTING_SHARE = 0.3;
 /** Above those of the other steps. */
 const FIRST_CONTENT = 6000;
 
 export function withImports(steps: readonly Step[], chance: Chance): Step[] {
+  const all = withExported(steps, chance);
+  if (!chance.hit(IMPORTING_SHARE)) return all;
+  return all.flatMap((step): Step[] => {
+    if (step.kind !== 'load' || !chance.hit(IMPORTING_SHARE)) return [step];
+    const near = DIRECTORIES.filter((it) => overlaps(it, step.path));
+    const path = chance.pick(near.length > 0 ? near : DIRECTORIES)!;
+    return [{ kind: 'rebuild', path, by: 'admin', at: chance.whole(0, 4) }, step];
+  });
+}
+
+function withExported(steps: readonly Step[], chance: Chance): Step[] {
   const [place, load] = chance.pick(publications(steps)) ?? [];
   if (!load || !chance.hit(IMPORTING_SHARE)) return [...steps];
   const { path, by } = load;

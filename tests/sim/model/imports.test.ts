@@ -8,6 +8,7 @@ const FIRST = { a: 1, b: 2, c: 3, d: 7 };
 const CHANGES = { a: 11, b: ABSENT, e: 5 };
 const SECOND = { a: 11, c: 3, d: 7, e: 5 };
 const VISION: Caller = { by: 'vision', at: 1 };
+const READER: Caller = { by: 'reader', at: 0 };
 const SPEECH: Caller = { by: 'speech', at: 0 };
 
 /** Publishes two versions, of which the cluster keeps only the second. @returns the lock file of the first */
@@ -111,21 +112,67 @@ test.serial(
 );
 
 test.serial(
-  'imports: the first snapshot needs the flag, and a plainly loaded path takes none',
+  'imports: a directory that has only imports is ordinary, and its first publisher gets it',
   inScene(async (t, scene) => {
     const lock = await twoVersions(scene);
+    await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT, evenPinned: true });
+    await t.throwsAsync(scene.import(READER, lock, { path: ROOT }), {
+      message: /^forbidden: .*no whole import of this lock file/,
+    });
+    const { id, failedFiles } = await imported(scene, lock, {}, VISION);
+    t.regex(failedFiles[0]!.message, /needs the role admin/);
+    await scene.ask(ADMIN, 'POST /v1/jobs/:id/retry', { id });
+    const { snapshotId } = await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' });
+    t.deepEqual([await contents(scene, snapshotId), await scene.got('a')], [FIRST, 11]);
+    t.like(await snapshots(scene), [{ current: false, owner: '' }]);
+    const found = await scene.import(READER, lock.replaceAll('\n', '\r\n'), { path: ROOT });
+    t.like(found, { outcome: 'present', snapshot: snapshotId });
+    await t.throwsAsync(scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT, id: snapshotId }), {
+      message: /has only imports.* --from FILE --snapshot$/,
+    });
+
+    t.is((await scene.publish({ snapshot: false })).state, 'SUCCEEDED');
+    t.deepEqual(await scene.listed(), SECOND);
+    scene.store({ a: 12 });
+    await scene.publish();
+    t.deepEqual([await contents(scene, snapshotId), await scene.got('a')], [FIRST, 12]);
+    t.like(await snapshots(scene), [{ current: false }, { current: true, owner: 'admin' }]);
+  }),
+);
+
+test.serial(
+  'imports: the flag publishes one, and the removal of all spares the load of a publisher',
+  inScene(async (t, scene) => {
+    const lock = await twoVersions(scene);
+    await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT, evenPinned: true });
+    await imported(scene, lock);
+    const waiting = await scene.begin({ when: 'marker' });
     await scene.ask(ADMIN, 'POST /v1/snapshots/remove', {}, { path: ROOT, all: true });
-    await t.throwsAsync(imported(scene, lock, { snapshot: true }), {
-      message: /conflict: .* loaded without snapshots/,
-    });
-    await scene.ask(ADMIN, 'POST /v1/cache/free', {}, { path: ROOT });
-    await t.throwsAsync(imported(scene, lock), {
-      message: /conflict: .*ringload load s3:\/\/b\/d --from FILE --snapshot$/,
-    });
-    const { jobId, warnings } = await scene.import(ADMIN, lock, { path: ROOT, snapshot: true });
-    t.regex(warnings?.join() ?? '', /publishes the first snapshot/);
-    await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id: jobId, wait: '60s' });
+    scene.store({ marker: 4 });
+    t.is((await waiting()).state, 'SUCCEEDED');
+
+    await scene.ask(ADMIN, 'POST /v1/snapshots/remove', {}, { path: ROOT, all: true });
+    const { snapshotId } = await imported(scene, lock);
+    t.like(await imported(scene, lock, { snapshot: true }), { snapshotId });
     t.deepEqual([await scene.listed(), await scene.got('b')], [FIRST, 2]);
+  }),
+);
+
+test.serial(
+  'imports: each request holds its snapshot, although later imports push that out',
+  inScene(async (t, scene) => {
+    const locks = [await twoVersions(scene), await scene.export(ADMIN, ROOT)];
+    const load = (hold: string) => ({ path: ROOT, keepSnapshots: 1, hold, bandwidth: 500 });
+    const { jobId } = await scene.import(ADMIN, locks[0]!, load('first'));
+    t.like(await imported(scene, locks[0]!, load('joined')), { id: jobId });
+    const { snapshot: id } = await scene.import(ADMIN, locks[0]!, load('late'));
+    await imported(scene, locks[1]!, { keepSnapshots: 1 });
+    const own = async () => (await snapshots(scene)).find((it) => it.id === id);
+    const names = (await own())?.holders.map(({ name }) => name) ?? [];
+    t.deepEqual(names, ['first', 'joined', 'late']);
+    for (const holder of names)
+      await scene.ask(ADMIN, 'POST /v1/snapshots/release', {}, { path: ROOT, id, holder });
+    t.is(await own(), undefined);
   }),
 );
 
@@ -149,7 +196,7 @@ test.serial(
     const ended = async (from: string, text: string) =>
       scene.ask(VISION, 'GET /v1/jobs/:id', { id: (await submit(from, text)).jobId, wait: '60s' });
     await t.throwsAsync(submit(`${BUCKET}/d2/lock`, lock), { message: /^forbidden/ });
-    await t.throwsAsync(scene.import({ by: 'reader', at: 0 }, lock, { path: ROOT }), {
+    await t.throwsAsync(scene.import(READER, lock, { path: ROOT }), {
       message: /needs the role load/,
     });
     await t.throwsAsync(submit(`${BUCKET}/lists/edited`, lock.replace('"c4"', '"c8"')), {
@@ -164,7 +211,7 @@ test.serial(
 );
 
 test.serial(
-  'imports: a partial lock file and another path get a warning, and a subdirectory a harmless remedy',
+  'imports: a partial lock file and another path get a warning, and a subdirectory takes one',
   inScene(async (t, scene) => {
     scene.store({ 'a/1': 1, 'b/2': 2 });
     await scene.publish();
@@ -181,9 +228,16 @@ test.serial(
     t.is(whole.warnings, undefined);
 
     const below = await scene.export(SPEECH, `${ROOT}/a`);
-    await t.throwsAsync(scene.import(SPEECH, below, { path: `${ROOT}/a` }), {
-      message: /^conflict: (?!.*remove).* ringload run --load s3:\/\/b\/d\/a,from=FILE$/,
+    await t.throwsAsync(scene.import(ADMIN, below, { path: `${ROOT}/a`, snapshot: true }), {
+      message: /^conflict: .* leave out --snapshot$/,
     });
+    const { snapshotId: id } = await imported(scene, below, { path: `${ROOT}/a` }, SPEECH);
+    scene.store({ 'a/1': 5 });
+    await scene.publish();
+    t.deepEqual([await scene.got(`a/.snapshot/${id}/1`), await scene.got('a/1')], [1, 5]);
+    t.is(await scene.export(SPEECH, `${ROOT}/a`, id).then((it) => it.split('\n')[1]), below.split('\n')[1]);
+    const listed = await scene.ask(ADMIN, 'GET /v1/snapshots', { path: `${ROOT}/a`, check: 'true' });
+    t.deepEqual(new Set(listed.snapshots.map((it) => it.missing?.count)), new Set([0]));
     const { warnings } = await scene.import(VISION, below, { path: ROOT });
     t.regex(warnings?.join() ?? '', /exported from 's3:\/\/b\/d\/a'/);
   }),

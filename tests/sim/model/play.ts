@@ -4,6 +4,7 @@ import { commandOf } from './commands.ts';
 import { LOAD_OPTIONS } from './declared.ts';
 import { FileRequests } from './file-requests.ts';
 import { Happenings } from './happenings.ts';
+import { endImportsBefore } from './import-requests.ts';
 import { inspect } from './inspection.ts';
 import { checkEnd } from './manual/effects.ts';
 import { Model } from './manual/model.ts';
@@ -92,6 +93,7 @@ async function playSteps(stage: Stage, model: Model, run: Run, commands: string[
     const peers = stage.responding.map((it) => stage.peers.indexOf(it));
     commands.push(commandOf(step, peers));
     stage.world.say(`STEP ${commands.at(-1)}`);
+    await endImportsBefore(step, stage, model);
     if (step.kind === 'rest')
       await inspect({ stage, model, happenings, requests }, step.followsRemedies);
     else if (!('by' in step)) await happenings.play(step);

@@ -24,7 +24,7 @@ import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from 
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
 import { handOver } from './hand-over.ts';
-import { importFiles } from './import-requests.ts';
+import { importFiles, rebuild } from './import-requests.ts';
 import { tag, untag } from './tag-requests.ts';
 
 export class Requests {
@@ -91,6 +91,8 @@ export class Requests {
         return this.#hold(request);
       case 'tag':
         return tag(stage, this.#model, request);
+      case 'rebuild':
+        return rebuild(stage, this.#model, request);
       case 'import':
         return importFiles(stage, this.#model, request);
       case 'untag':

@@ -15,10 +15,9 @@ export async function runSnapshotExport(context: CliContext, input: CommandInput
   };
   try {
     const snapshot = { path: input.argument(0), id: input.args[1] };
-    const [listed] = (await client.snapshots.list(snapshot.path)).snapshots;
     const { count, bytes, digest, partial } = await client.lockFiles.export(snapshot, write);
     if (partial) printWarnings(terminal, 'the lock file has only the files that you may list');
-    if (listed) printWarnings(terminal, limitsOf(canonicalRoot(snapshot.path), listed.root));
+    printWarnings(terminal, limitsOf(canonicalRoot(snapshot.path)));
     terminal.message(`exported ${plural(count, 'file')}, ${formatSize(bytes)}, digest ${digest}`);
   } catch (thrown) {
     if (!terminal.stdoutClosed.aborted) throw thrown;
@@ -26,13 +25,9 @@ export async function runSnapshotExport(context: CliContext, input: CommandInput
   return 0;
 }
 
-/** What the user would otherwise learn only at the import. @param root the snapshot directory */
-function limitsOf(path: string, root: string): string[] {
+/** What the user would otherwise learn only at the import. */
+function limitsOf(path: string): string[] {
   const limits: string[] = [];
-  if (path !== root)
-    limits.push(
-      `this cluster imports only lock files of the whole snapshot directory ${root}; this one works in 'ringload run' without --cluster`,
-    );
   if (kindOf(path)?.isDirectory)
     limits.push(
       'the version of a local file is its size, time and inode, so an import misses a rewrite that keeps them, and fails for a copy of the directory',

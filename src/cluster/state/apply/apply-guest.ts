@@ -2,8 +2,8 @@
 import { done, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import { distinctSelections, selectionOf, type Selection } from '../records/guests.ts';
-import { isActiveState, type RecordedSpec } from '../records/job-record.ts';
-import { currentOf, setsAround } from '../records/snapshot-record.ts';
+import { isActiveState, mayPublish, type RecordedSpec } from '../records/job-record.ts';
+import { currentOf, setsAround, isPublished, publishedSetOf } from '../records/snapshot-record.ts';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 
@@ -24,7 +24,7 @@ export function withSelections(before: ClusterState, state: ClusterState): Clust
   const begun = [...jobs.values()].filter(({ id, run, spec }) => {
     const old = before.jobs.get(id);
     // Guests copy what readers get.
-    if (spec.from && state.snapshots.has(spec.path)) return false;
+    if (spec.from && (!mayPublish(spec) || publishedSetOf(state, spec.path))) return false;
     return old?.run !== run || old.spec.on !== spec.on;
   });
   const added = begun.flatMap(({ spec }) => selectionOf(spec) ?? []);
@@ -57,7 +57,7 @@ function earlierSelections({ rules, snapshots, jobs }: ClusterState): readonly S
   const pinned = [...rules.values()].filter((rule) => rule.pinned === true);
   return newest([
     ...pinned.map(({ path }) => ({ paths: [path], on: [EVERY_PEER] })),
-    ...[...snapshots.values()].flatMap((set) => {
+    ...snapshots.values().filter(isPublished).flatMap((set) => {
       const { on } = currentOf(set);
       return on ? { paths: [set.root], on } : [];
     }),

@@ -5,6 +5,7 @@
  * No load is refused for lack of room here. The smallest loads of the principal whose records take the most
  * room are merged into a record that only says where their files lie, and how many copies they may have.
  */
+import { isPublished } from '../records/snapshot-record.ts';
 import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
 import { knowsDataSets } from '../cluster-format.ts';
@@ -54,7 +55,7 @@ export function withLoadedPaths(before: ClusterState, state: ClusterState): Clus
   for (const { before: set, after } of hasFewerSets
     ? state.snapshots.changesSince(before.snapshots)
     : [])
-    if (set && !after) records = withFormerSnapshots(records, set, state);
+    if (isPublished(set) && !after) records = withFormerSnapshots(records, set, state);
   const free = state.lastFree !== before.lastFree && state.frees.at(-1);
   if (free) records = records.flatMap((record) => afterFree(record, free, before) ?? []);
   return records === state.loadedPaths ? state : { ...state, loadedPaths: bounded(records) };

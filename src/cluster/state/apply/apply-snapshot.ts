@@ -7,11 +7,14 @@ import { withChanges } from './apply-change.ts';
 import { laterWritesOf } from './later-writes.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
-import type { JobRecord, RecordedSpec } from '../records/job-record.ts';
+import { mayPublish, type JobRecord, type RecordedSpec } from '../records/job-record.ts';
 import {
   countsFor,
   currentOf,
   inLineOf,
+  isPublished,
+  publishedSetOf,
+  type PublishedSet,
   inOrderOfKeeping,
   isHeldOrTagged,
   setsAround,
@@ -28,7 +31,7 @@ import { knowsDataSets, sharesRecords, skipsRepeats } from '../cluster-format.ts
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from '../snapshot-ids.ts';
 import { ownerAfter, ownerOf, scheduleOfRoot } from '../directory-owners.ts';
 import { settingsOf } from '../load-fields.ts';
-import { importObstacle, nestedImportText, withImport } from './apply-import.ts';
+import { importObstacle, keepsImportsApart, nestedImportText, withImport } from './apply-import.ts';
 
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
 const HOLDER_MAX_COUNT = 2000;
@@ -74,15 +77,16 @@ export function asStep<Step extends { readonly step?: string }>(
 export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): string | undefined {
   if (!spec.snapshot) return undefined;
   const { path } = spec;
+  const counts = (load: RecordedSpec): boolean => mayPublish(load) || !keepsImportsApart(state);
   const roots = [
     ...setsAround(state, path).map(({ root }) => root),
-    ...snapshotJobs(state).map((job) => job.spec.path),
+    ...snapshotJobs(state).flatMap((job) => (counts(job.spec) ? job.spec.path : [])),
   ];
   const nested = roots.find(
     (root) => root !== path && (isAtOrBelow(root, path) || isAtOrBelow(path, root)),
   );
-  if (nested !== undefined) {
-    if (spec.from) return nestedImportText(path, nested);
+  if (nested !== undefined && counts(spec)) {
+    if (spec.from) return nestedImportText(state, path, nested);
     const text = `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
     const remedy = `their maker or an admin removes them with: ${shell`ringload snapshot remove ${nested} --all`}`;
     return knowsDataSets(state) ? `${text}; ${remedy}` : text;
@@ -135,7 +139,7 @@ export function publish(
     madeBy,
     ...(knowsDataSets(state) && { settings: settingsOf(spec) }),
   };
-  const current = set && currentOf(set);
+  const current = isPublished(set) ? currentOf(set) : undefined;
   const hasSameFiles = knowsDataSets(state)
     ? current && filesOf(current) === filesOf(listed)
     : current?.digest === listed.digest;
@@ -148,7 +152,7 @@ export function publish(
     holders: [],
   };
   const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const wayBack = set && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
+  const wayBack = isPublished(set) && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
   const predecessor =
     state.format >= LOADS_FORMAT && (same ? same.predecessor : (wayBack ?? current)?.id);
   // Its versioned path may have readers, and it takes no room of its own.
@@ -177,7 +181,7 @@ export function publish(
 }
 
 /** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */
-function beforeRepeats(set: SnapshotSet, digest: string): SnapshotRecord | undefined {
+function beforeRepeats(set: PublishedSet, digest: string): SnapshotRecord | undefined {
   const current = currentOf(set);
   if (current.digest !== digest) return undefined;
   return set.snapshots.find((each) => each.id === current.predecessor && each.digest !== digest);
@@ -186,7 +190,7 @@ function beforeRepeats(set: SnapshotSet, digest: string): SnapshotRecord | undef
 /** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */
 export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
   const { root, atMs } = command;
-  const set = state.snapshots.get(root);
+  const set = publishedSetOf(state, root);
   const wanted = resolveSnapshot(set, command.id)?.snapshot;
   if (!set || !wanted) return missing(state, command);
   const schedules = new Map(state.schedules);
@@ -211,7 +215,7 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
  */
 export function handOver(state: ClusterState, command: CommandOf<'snapshot.handOver'>): Applied {
   const { root, to, atMs } = command;
-  const set = state.snapshots.get(root);
+  const set = publishedSetOf(state, root);
   if (!set) return refuse(state, 'not_found', `${root} has no snapshots`);
   const former = ownerOf(state, set);
   const snapshots = set.snapshots.map((each) =>
@@ -245,12 +249,14 @@ function withRollback(snapshot: SnapshotRecord, isLeft: boolean): SnapshotRecord
 /** An id that has outlasted its snapshot goes alone: the snapshot that it means has an id of its own. */
 export function removeSnapshot(
   state: ClusterState,
-  { root, id, force, atMs }: CommandOf<'snapshot.remove'>,
+  { root, id, force, atMs, onlyImports }: CommandOf<'snapshot.remove'>,
 ): Applied {
   const set = state.snapshots.get(root);
   const meant =
     id === undefined ? (set?.snapshots ?? []) : [resolveSnapshot(set, id)?.snapshot ?? []].flat();
-  if (set && id === set.current) {
+  if (onlyImports && isPublished(set))
+    return refuse(state, 'conflict', `remove the snapshots of ${root}: it was published meanwhile`);
+  if (isPublished(set) && id === set.current) {
     const message = `remove snapshot ${id} of ${root}: it is the current one; roll back first, or remove all`;
     return refuse(state, 'conflict', message);
   }
@@ -268,6 +274,8 @@ export function removeSnapshot(
     const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; use force, or first run: ${remedy}`;
     return refuse(state, 'conflict', message);
   }
+  // The loads and the schedule there are those of its coming publisher.
+  if (onlyImports) return done({ ...state, snapshots: state.snapshots.without(root) }, null);
   if (id === undefined)
     return done(
       withoutRoots(state, root, (path) => path === root, atMs),
@@ -288,17 +296,15 @@ export function withoutRoots(
   isMeant: (root: string) => boolean,
   atMs: number | undefined,
 ): ClusterState {
-  const ended = setsAround(state, top)
-    .map(({ root }) => root)
-    .filter(isMeant);
+  const ended = state.snapshots.touching(top).filter(({ root }) => isMeant(root));
   const planned = [...state.schedules.values(), ...snapshotJobs(state)];
   if (ended.length === 0 && !planned.some(({ spec }) => spec.snapshot && isMeant(spec.path)))
     return state;
-  const snapshots = ended.reduce((sets, root) => sets.without(root), state.snapshots);
+  const snapshots = ended.reduce((sets, { root }) => sets.without(root), state.snapshots);
   const schedules = new Map(
     [...state.schedules].filter(([, { spec }]) => !spec.snapshot || !isMeant(spec.path)),
   );
-  const marks = ended.map((path) => ({ kind: 'removal', path, isDeep: true }) as const);
+  const marks = ended.filter(isPublished).map(({ root }) => ({ kind: 'removal', path: root, isDeep: true }) as const);
   const doubted = marks.length > 0 ? withChanges(state, marks) : state;
   return withLaterWrites(
     withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs),
@@ -395,5 +401,6 @@ function withSurplus(
 /** Drops the surplus snapshots that nobody holds or has tagged. */
 export function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
   const snapshots = set.snapshots.filter((each) => !each.isSurplus || isHeldOrTagged(each));
+  if (snapshots.length === 0) return { ...state, snapshots: state.snapshots.without(set.root) };
   return { ...state, snapshots: state.snapshots.with(withLiveSeries({ ...set, snapshots })) };
 }

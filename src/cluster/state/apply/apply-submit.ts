@@ -26,6 +26,7 @@ import { isMissing } from '../presence.ts';
 import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotObstacle, withNewRun } from './apply-snapshot.ts';
+import { asRetried, joinObstacle, withHolders } from './apply-import.ts';
 import { followUpNeed, sharedFollowUp, withTaken } from './follow-ups.ts';
 import { withinLimits } from './owner-limits.ts';
 import { gapsOf, type Asked } from '../load-fields.ts';
@@ -51,10 +52,16 @@ export function submit(
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
   if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);
   if (known && isActiveState(known.state)) {
-    const conflict = gapsOf(known.spec, command.spec).find(({ kind }) => kind === 'conflict');
-    if (!conflict) return join(state, known, command);
+    const conflict =
+      gapsOf(known.spec, command.spec).find(({ kind }) => kind === 'conflict')?.text ??
+      joinObstacle(state, known, command.spec);
+    if (conflict === undefined) {
+      const active = withHolders(state, known, command.spec);
+      const applied = join(active === known ? state : withJob(state, active), active, command);
+      return applied.result.ok ? applied : { ...applied, state };
+    }
     const subject = command.spec.snapshot && !known.spec.snapshot ? 'snapshot of' : 'load';
-    const message = `${subject} ${known.spec.path}: job ${known.id} ${conflict.text}; wait until that job has ended, or stop it`;
+    const message = `${subject} ${known.spec.path}: job ${known.id} ${conflict}; wait until that job has ended, or stop it`;
     return refuse(state, 'conflict', message);
   }
   if (known?.id === command.jobId)
@@ -253,5 +260,6 @@ export function retry(state: ClusterState, command: CommandOf<'job.retry'>): App
   const rival = rivalOf(state, job.spec);
   const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, job.spec);
   if (obstacle !== undefined) return refuse(state, 'conflict', `retry job ${job.id}: ${obstacle}`);
-  return done(withNewRun(state, startRun(job, command.atMs)), { jobId: job.id });
+  const run = startRun(asRetried(state, job, !command.asOwner), command.atMs);
+  return done(withNewRun(state, run), { jobId: job.id });
 }

@@ -10,7 +10,7 @@ import { knowsDataSets } from '../cluster-format.ts';
 import type { Change, ChangeLog, LaterWrite } from '../records/changes.ts';
 import type { JobRecord } from '../records/job-record.ts';
 import { folded, isLaterThan, writeOf, type SnapshotTime } from '../records/later-write.ts';
-import { setsAround, snapshotJobs, type SnapshotSet } from '../records/snapshot-record.ts';
+import { setsAround, snapshotJobs, type SnapshotSet, publishedSetOf } from '../records/snapshot-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 
 /** Of all paths together. Beyond it, one directory stands for the files of the root that has the most. */
@@ -29,7 +29,7 @@ export function laterWritesOf(state: ClusterState, added: readonly Added[] = [])
   const loads = snapshotJobs(state);
   const oldest = new Map<string, SnapshotTime>();
   const oldestAt = (root: string): SnapshotTime => {
-    if (!oldest.has(root)) oldest.set(root, oldestOf(state.snapshots.get(root), loads, root));
+    if (!oldest.has(root)) oldest.set(root, oldestOf(publishedSetOf(state, root), loads, root));
     return oldest.get(root) as SnapshotTime;
   };
   const isLackedAt = (root: string, write: LaterWrite): boolean =>

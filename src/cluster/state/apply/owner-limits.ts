@@ -13,7 +13,7 @@ import { countedJobs } from '../records/job-record.ts';
 import { keptItems, sumOfBytes, type KeptItem } from '../kept-bytes.ts';
 import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshot-limits.ts';
 import { DATA_SETS_FORMAT, knowsDataSets } from '../cluster-format.ts';
-import { currentOf } from '../records/snapshot-record.ts';
+import { currentOf, publishedSetOf } from '../records/snapshot-record.ts';
 import { resolveSnapshot } from '../snapshot-ids.ts';
 
 /** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
@@ -117,7 +117,7 @@ export function withinLimits(before: ClusterState, command: Command, applied: Ap
  */
 function holdsReplaced(state: ClusterState, command: Command): boolean {
   if (command.kind !== 'snapshot.hold' || !knowsDataSets(state)) return false;
-  const set = state.snapshots.get(command.root);
+  const set = publishedSetOf(state, command.root);
   const replaced = set?.snapshots.find(({ id }) => id === currentOf(set).predecessor);
   return !!replaced && resolveSnapshot(set, command.id)?.snapshot.digest === replaced.digest;
 }

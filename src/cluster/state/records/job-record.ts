@@ -62,10 +62,17 @@ export interface LockSource {
   readonly sizeBytes: number;
   /** Decides whether a store gives the versions that it has replaced or deleted. */
   readonly role: 'load' | 'admin';
-  /** Its snapshot may be the first of the directory, which is the current one. */
+  /** Its snapshot becomes the current one if the directory has none. */
   readonly mayPublish?: true;
   /** Of the snapshot that it will make. Known only if its principal may keep the same files already. */
   readonly digest?: string;
+  /** Names under which its principal holds the snapshot from its first moment. From format 12 on. */
+  readonly holders?: readonly string[];
+}
+
+/** Whether readers of the path may get the snapshot of this load. */
+export function mayPublish({ snapshot, from }: Pick<RecordedSpec, 'snapshot' | 'from'>): boolean {
+  return snapshot === true && (!from || from.mayPublish === true);
 }
 
 /** Equal for the imports of one lock file. Empty for any other load. */

@@ -17,10 +17,11 @@ import {
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
 import { IMPORT_END, SHARED_END } from '../../../base/model/snapshot-path.ts';
-import type { SnapshotRecord, SnapshotSet, SnapshotTag } from './snapshot-set.ts';
+import type { PublishedSet, SnapshotRecord, SnapshotSet, SnapshotTag } from './snapshot-set.ts';
 import type { SnapshotSets } from './snapshot-sets.ts';
 
-export type { IdSeries, SnapshotHolder, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+export { isPublished } from './snapshot-set.ts';
+export type { IdSeries, PublishedSet, SnapshotHolder, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
 
 /** The part of the cluster state that this module looks at. */
 export interface SnapshotState {
@@ -62,15 +63,24 @@ export function isDeadSpace(state: SnapshotState, space: string): boolean {
   return !state.snapshots.withSpace(space);
 }
 
-/** The set whose root is the path or above it. */
+/** The published set whose root is the path or above it. */
 export function snapshotSetAt(
   { snapshots }: Pick<SnapshotState, 'snapshots'>,
   path: string,
-): SnapshotSet | undefined {
+): PublishedSet | undefined {
   return snapshots.at(path);
 }
 
-export function currentOf({ snapshots, current }: SnapshotSet): SnapshotRecord {
+/** The set of exactly this root, if it is published. */
+export function publishedSetOf(
+  { snapshots }: Pick<SnapshotState, 'snapshots'>,
+  root: string,
+): PublishedSet | undefined {
+  const set = snapshots.at(root);
+  return set?.root === root ? set : undefined;
+}
+
+export function currentOf({ snapshots, current }: PublishedSet): SnapshotRecord {
   return snapshots.find(({ id }) => id === current) as SnapshotRecord;
 }
 
@@ -86,7 +96,7 @@ export function namedTagsOf({ tags = [] }: SnapshotRecord): SnapshotTag[] {
 
 /** All that decides what readers get from the set: the id of its current snapshot, and its spaces. */
 export function shownBy(set: SnapshotSet | undefined): string[] {
-  return set ? [set.current, ...set.snapshots.map(({ space }) => space)] : [];
+  return set ? [set.current ?? '', ...set.snapshots.map(({ space }) => space)] : [];
 }
 
 /** Active jobs that make snapshots. */
@@ -99,11 +109,11 @@ export function snapshotRoots(state: SnapshotState): string[] {
   return [...new Set([...state.snapshots.keys(), ...snapshotJobs(state).map((j) => j.spec.path)])];
 }
 
-/** The sets whose roots are at, above or below the path. */
+/** The published sets whose roots are at, above or below the path. */
 export function setsAround(
   { snapshots }: Pick<SnapshotState, 'snapshots'>,
   path: string,
-): SnapshotSet[] {
+): PublishedSet[] {
   return snapshots.around(path);
 }
 

@@ -100,15 +100,24 @@ export interface IdSeries {
   readonly removed?: readonly number[];
 }
 
-/** The snapshots of one root. No root is below another one. */
+/** The snapshots of one root. */
 export interface SnapshotSet {
   readonly root: string;
-  /** Id of the snapshot that the root shows. */
-  readonly current: string;
+  /** Id of the snapshot that the root shows. From format 12 on, a root that has only imports may show none. */
+  readonly current?: string;
   /** See `../directory-owners.ts`. From format 7 on. */
   readonly owner?: string;
   /** Oldest first; never empty. */
   readonly snapshots: readonly SnapshotRecord[];
   /** From format 10 on. */
   readonly series?: readonly IdSeries[];
+}
+
+/** No such root is below another one. Any other root is an ordinary path, and may lie anywhere. */
+export interface PublishedSet extends SnapshotSet {
+  readonly current: string;
+}
+
+export function isPublished(set: SnapshotSet | undefined): set is PublishedSet {
+  return set?.current !== undefined;
 }

@@ -2,12 +2,14 @@
  * All snapshot directories of a cluster, by root. It is immutable, and indexed so that no read, no command and
  * no listener has to go through them all. Who follows the state asks for {@link SnapshotSets.changesSince}.
  *
+ * `at`, `around`, `isAround` and `named` tell what readers of ordinary paths get, so they know only published sets.
+ *
  * As in a `Map`, the sets are listed in the order in which their roots have come. The serialized state and the
  * numbers of changes depend on that order.
  */
 import { SortedMap, type Difference } from '../../../base/collections/sorted-map.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import type { SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+import { isPublished, type PublishedSet, type SnapshotRecord, type SnapshotSet } from './snapshot-set.ts';
 
 export interface ChangedSet {
   readonly root: string;
@@ -17,17 +19,18 @@ export interface ChangedSet {
   readonly after: SnapshotSet | undefined;
 }
 
-interface Placed {
-  readonly set: SnapshotSet;
+interface Placed<Set = SnapshotSet> {
+  readonly set: Set;
   /** Among the roots, by their age. */
   readonly place: number;
 }
 
-type Index = SortedMap<string, Placed>;
+type Index<Set = SnapshotSet> = SortedMap<string, Placed<Set>>;
 
 /** The keys under which each index has a set. */
 const KEYS_OF = {
   byRoot: ({ root }) => [prefixOf(root)],
+  published: (set) => (isPublished(set) ? [prefixOf(set.root)] : []),
   bySpace: ({ snapshots }) => snapshots.map(({ space }) => space),
   held: ({ root, snapshots }) => (snapshots.some(({ holders }) => holders[0]) ? [root] : []),
   byPrincipal: ({ root, snapshots }) => {
@@ -77,18 +80,37 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
     return this.get(root) !== undefined;
   }
 
-  /** The set whose root is the path or above it. No root is below another, so only one can be. */
-  at(path: string): SnapshotSet | undefined {
-    if (this.size === 0) return undefined;
+  /** The published set whose root is the path or above it. None is below another, so only one can be. */
+  at(path: string): PublishedSet | undefined {
+    if (this.#published.size === 0) return undefined;
     const prefix = prefixOf(path);
-    const found = this.#indexes.byRoot.floor(prefix);
+    const found = this.#published.floor(prefix);
     return found && prefix.startsWith(found[0]) ? found[1].set : undefined;
   }
 
-  /** The sets whose roots are at, above or below the path. */
-  around(path: string): SnapshotSet[] {
+  /** The published sets whose roots are at, above or below the path. */
+  around(path: string): PublishedSet[] {
     const above = this.at(path);
-    return above ? [above] : byAge(beginningWith(this.#indexes.byRoot, prefixOf(path)));
+    return above ? [above] : byAge(beginningWith(this.#published, prefixOf(path)));
+  }
+
+  /** All sets whose roots are the path or above it, the nearest first. */
+  covering(path: string): SnapshotSet[] {
+    if (this.size === this.#published.size) return [this.at(path) ?? []].flat();
+    const slashes = Array.from(prefixOf(path).matchAll(/\//g), ({ index }) => index).reverse();
+    return slashes.flatMap((at) => this.#indexes.byRoot.get(prefixOf(path).slice(0, at + 1))?.set ?? []);
+  }
+
+  /** All sets whose roots are at, above or below the path. */
+  touching(path: string): SnapshotSet[] {
+    const above = this.covering(path).filter(({ root }) => root !== path);
+    return [...above, ...byAge(beginningWith(this.#indexes.byRoot, prefixOf(path)))];
+  }
+
+  /** All sets in the order of their paths. @param root leaves out this one and those before it */
+  *after(root?: string): Generator<SnapshotSet, undefined> {
+    for (const [, { set }] of this.#indexes.byRoot.from(root ? prefixOf(root) : ''))
+      if (set.root !== root) yield set;
   }
 
   /** Whether {@link around} has any. */
@@ -97,11 +119,11 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
   }
 
   /**
-   * The sets that can have a file whose path begins with the text, in the order of these paths.
+   * The published sets that can have a file whose path begins with the text, in the order of these paths.
    * @param after leaves out those whose files all come before this path
    */
-  *named(prefix: string, after = ''): Generator<SnapshotSet, undefined> {
-    const { byRoot } = this.#indexes;
+  *named(prefix: string, after = ''): Generator<PublishedSet, undefined> {
+    const byRoot = this.#published;
     const start = comparePaths(after, prefix) > 0 ? after : prefix;
     const [above] = byRoot.floor(start) ?? [];
     for (const [key, { set }] of byRoot.from(above && start.startsWith(above) ? above : start)) {
@@ -155,6 +177,10 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
     for (const set of this.values()) yield [set.root, set];
   }
 
+  get #published(): Index<PublishedSet> {
+    return this.#indexes.published as Index<PublishedSet>;
+  }
+
   #replace(old: SnapshotSet | undefined, next: Placed | undefined): SnapshotSets {
     const indexes = indexesBy((name) => {
       let index = this.#indexes[name];
@@ -169,6 +195,7 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
 function indexesBy(indexOf: (name: keyof Indexes) => Index): Indexes {
   return {
     byRoot: indexOf('byRoot'),
+    published: indexOf('published'),
     bySpace: indexOf('bySpace'),
     held: indexOf('held'),
     byPrincipal: indexOf('byPrincipal'),
@@ -185,8 +212,8 @@ function principalKeyOf(name: string): string {
   return JSON.stringify([name]);
 }
 
-function beginningWith(index: Index, prefix: string): Placed[] {
-  const found: Placed[] = [];
+function beginningWith<Set>(index: Index<Set>, prefix: string): Placed<Set>[] {
+  const found: Placed<Set>[] = [];
   for (const [key, placed] of index.from(prefix)) {
     if (!key.startsWith(prefix)) break;
     found.push(placed);
@@ -194,7 +221,7 @@ function beginningWith(index: Index, prefix: string): Placed[] {
   return found;
 }
 
-function byAge(all: Placed[]): SnapshotSet[] {
+function byAge<Set>(all: Placed<Set>[]): Set[] {
   return all.sort((a, b) => a.place - b.place).map(({ set }) => set);
 }
 

@@ -49,7 +49,10 @@ export class CallerJobs {
     this.#limits = limits;
   }
 
-  async submit(spec: JobSpec): ReturnType<Jobs['submit']> {
+  async submit(asked: JobSpec): ReturnType<Jobs['submit']> {
+    // The role read gets an import that the cluster has.
+    const onlyFinds = asked.from && !asked.from.mayPublish && roleAt(this.#use.caller, asked.path) === 'read';
+    const spec: JobSpec = onlyFinds ? { ...asked, ifMissing: true } : asked;
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
     const { attempt } = this.#use;

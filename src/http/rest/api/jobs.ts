@@ -42,7 +42,7 @@ export const JOB_ROUTES = [
     right: { role: 'read', paths: 'own' },
     change: 'keyed',
     summary:
-      'Load paths, or the files that an index file lists. If an active job loads the same, return it. It needs the role load, unless `ifMissing` finds nothing to load',
+      'Load paths, or the files that an index file lists. If an active job loads the same, return it. It needs the role load, unless `ifMissing` or `from` finds nothing to load',
     body: {
       ...spec,
       parse: (body: JsonObject, deps: HttpDeps) => ({
@@ -52,7 +52,7 @@ export const JOB_ROUTES = [
     },
     output: accepted,
     run: async ({ body: { asked, ofUnits } }, { services, ctx }) => {
-      if (!asked.ifMissing) requireRole(ctx, 'load');
+      if (!asked.ifMissing && (!asked.from || asked.from.mayPublish)) requireRole(ctx, 'load');
       const answer = await services.jobs.submit(asked);
       const warnings = [...ofUnits, ...(answer.warnings ?? [])];
       return located(ctx, { ...answer, ...(warnings.length > 0 && { warnings }) });

@@ -41,7 +41,7 @@ export const LOCK_ROUTES = [
   }),
 
   route('POST /v1/snapshots/locks', {
-    right: { role: 'load', paths: 'none' },
+    right: { role: 'read', paths: 'none' },
     summary:
       'Send a lock file for a load with `from`. The body is the file, with or without gzip: up to 250,000 entries and 32 MiB',
     output: { 200: json(lockReceived, 'the file is valid, and several members have it') },

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
 import { isTagName, TAG_RULE } from '../../../base/model/snapshot-path.ts';
+import { shell } from '../../../base/text/shell.ts';
 import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
@@ -153,7 +154,7 @@ export const SNAPSHOT_ROUTES = [
     output: { 200: json(schemas.snapshot, 'the current snapshot') },
     run: async ({ body: { path, to } }, call): Promise<SnapshotStatus> => {
       await call.attempt.once(async () => {
-        await ofRoot(call, path);
+        await ofPublishedRoot(call, path);
         await call.services.snapshots.handOver(path, to, call.attempt);
       });
       call.note({ action: 'snapshot', subject: path, details: `handed over to ${to}` });
@@ -324,7 +325,7 @@ export function predecessorOf(
 }
 
 async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {
-  const all = await ofRoot(call, root);
+  const all = await ofPublishedRoot(call, root);
   const current = named(call, all, root, 'current').snapshot;
   const wanted =
     id === undefined ? predecessorOf(all, current) : named(call, all, root, id).snapshot;
@@ -391,9 +392,18 @@ async function confirmed(call: Call, path: string): Promise<readonly SnapshotSta
 
 async function ofRoot(call: Call, root: string): Promise<readonly SnapshotStatus[]> {
   const all = await confirmed(call, root);
-  if (all[0]?.root === root) return all;
+  const own = all.filter((each) => each.root === root);
+  if (own.length > 0) return own;
   const hint = all[0] ? `: it lies below ${all[0].root}, which has` : '';
   throw new RingloadError('not_found', `${root} has no snapshots${hint}`);
+}
+
+async function ofPublishedRoot(call: Call, root: string): Promise<readonly SnapshotStatus[]> {
+  const all = await ofRoot(call, root);
+  if (all.some(({ current }) => current)) return all;
+  const publish = shell`ringload load ${root} --from FILE --snapshot`;
+  const message = `${root} has only imports, and no current snapshot; to publish one, run: ${publish}`;
+  throw new RingloadError('conflict', message);
 }
 
 /** @param all those of the path that the caller sees @throws not_found */
@@ -403,7 +413,8 @@ function named(
   path: string,
   name: string,
 ): NonNullable<ReturnType<Call['services']['snapshots']['named']>> {
-  const found = all[0] && services.snapshots.named(all[0].root, name);
+  const roots = [...new Set(all.map(({ root }) => root))].sort((a, b) => b.length - a.length);
+  const found = roots.map((root) => services.snapshots.named(root, name)).find(Boolean);
   if (found) return found;
   const names = all.flatMap(({ id, tags = [] }) => [id, ...tags.map((each) => each.name)]);
   const known = all.length > 0 ? `: it has ${names.join(', ')}` : '';

@@ -75,7 +75,7 @@ export class Rooms {
     calls.roomLimit.handle(({ paths }) => {
       const mayBeOwn = (group: string): boolean =>
         paths.some((path) => isAtOrBelow(group, path) || isAtOrBelow(path, group));
-      const hasSnapshots = paths.some((path) => state().snapshots.isAround(path));
+      const hasSnapshots = paths.some((path) => state().snapshots.touching(path).length > 0);
       return cache.room().limit(paths, mayBeOwn, hasSnapshots ? () => false : isOfSnapshot);
     });
     calls.roomParts.handle(async ({ spec, demand }) => {

@@ -46,8 +46,8 @@ export function parseJobSpec(
     return [field, isWord ? value.toLowerCase() === 'true' : value];
   });
   const asked = jobRequest.parseAs(Object.fromEntries(values), (it) => given.get(it)?.name ?? it);
-  const { from, ...request } = asked.from === undefined ? asked : asImport(asked, given);
-  checkTogether({ ...request, from }, given);
+  const { from, hold, ...request } = asked.from === undefined ? asked : asImport(asked, given);
+  checkTogether({ ...request, from, hold }, given);
   const { path, paths, index, replicas, on, segmentSize, keepSnapshots, when, ...others } = request;
   const { minSize, maxSize, modifiedAfter, modifiedBefore, keep, bandwidth, ...same } = others;
   const roots = paths
@@ -64,7 +64,7 @@ export function parseJobSpec(
     hasOneCopy: (given.has('replicas') && replicas === 1) || undefined,
     on: on ?? (replicas === 'all' ? [EVERY_PEER] : undefined),
     joinsOnly: isAlluxio || undefined,
-    from: from === undefined ? from : unpinnedLock(from, asked.snapshot),
+    from: from === undefined ? from : unpinnedLock(from, asked),
     // 0 stands for that of the lock file, until the job is submitted.
     segmentSizeBytes: segmentSize ?? (from === undefined ? bounds.defaultSegmentSizeBytes : 0),
     ...(same satisfies InSpec<typeof same>),
@@ -133,8 +133,8 @@ function asImport(request: Request, given: Given): Request {
 }
 
 /** The version is a placeholder, and the role is the least, until the job is submitted. */
-function unpinnedLock(file: string, mayPublish: true | undefined): NonNullable<JobSpec['from']> {
-  return { file, ...UNPINNED_INDEX, role: 'load', ...(mayPublish && { mayPublish }) };
+function unpinnedLock(file: string, { snapshot: mayPublish, hold }: Request): NonNullable<JobSpec['from']> {
+  return { file, ...UNPINNED_INDEX, role: 'load', ...(mayPublish && { mayPublish }), ...(hold !== undefined && { holders: [hold] }) };
 }
 
 function isFlag(field: string): boolean {
@@ -178,6 +178,7 @@ function checkTogether(request: Request, given: Given): void {
   else
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
   if (request.ignoreNew && !request.snapshot) refuseIfGiven(given, 'ignoreNew', 'needs snapshot');
+  if (request.from === undefined) refuseIfGiven(given, 'hold', 'needs from');
   // No rule can name the paths of an index file.
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');
   if (given.has('index') && request.ifMissing)

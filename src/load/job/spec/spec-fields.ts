@@ -200,11 +200,11 @@ const from = pathText
   .transform((given) => (sentLockOf(given) ? given : canonicalRoot(given)))
   .optional()
   .describe(
-    'a lock file: its path in a store, or the `from` of `POST /v1/snapshots/locks`. The load makes a snapshot of exactly its files, which readers of `path` do not get. Where there is no snapshot yet, it needs `snapshot`, and publishes',
+    'a lock file: its path in a store, or the `from` of `POST /v1/snapshots/locks`. The load makes a snapshot of exactly its files, which readers of `path` do not get. With `snapshot`, it publishes them if `path` has no current snapshot',
   );
 
 /** A schedule does not take these. */
-const SINGLE_FIELDS = { keep, ifMissing, from };
+const SINGLE_FIELDS = { keep, ifMissing, from, hold };
 
 export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, ...SINGLE_FIELDS }, ONE_SOURCE);
 export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);

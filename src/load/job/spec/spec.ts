@@ -56,6 +56,7 @@ export const jobSpec = named('JobSpec', {
       role: described(choice(['load', 'admin']), 'of the principal, for old versions in the store'),
       mayPublish: optional(yes, 'the request had `snapshot`'),
       digest: optional(text, 'of its files, if the principal may keep the same ones already'),
+      holders: optional(listOf(text), 'the `hold` of each request'),
     }),
     'the lock file of an import',
   ),

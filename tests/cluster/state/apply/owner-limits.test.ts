@@ -192,7 +192,7 @@ test('limits: a hold on the current snapshot of another is free, and is renewed 
   const publish = (name: string, digest: string): string => {
     w.value(w.load(name, undefined, { path, owner: 'bob', snapshot: true, keepSnapshots: 5 }));
     w.end(name, { listed: { fileCount: 1, bytes: 50, digest } });
-    return w.state.snapshots.get(path)!.current;
+    return w.state.snapshots.at(path)!.current;
   };
   const hold = (id: string, name = 'host'): Command => {
     const holder = { name, by: 'ann', leaseMs: 1, renewedAtMs: ++w.atMs };
@@ -216,7 +216,7 @@ test('limits: a hold is granted although a publication has just replaced its sna
     w.value(w.load(digest, undefined, { path, owner: 'bob', snapshot: true, keepSnapshots: 5 }));
     w.end(digest, { listed: { fileCount: 1, bytes: 50, digest } });
     const holder = { name: 'host', by: 'ann', leaseMs: 1, renewedAtMs: 0 };
-    const id = w.state.snapshots.get(path)!.current;
+    const id = w.state.snapshots.at(path)!.current;
     return { kind: 'snapshot.hold', root: path, id, holder, limits: w.limits } as const;
   });
   t.regex(w.refusal(old!), /^limit_exceeded/);

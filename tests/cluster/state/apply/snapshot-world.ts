@@ -1,13 +1,13 @@
 /** A cluster state in which loads publish snapshots of one directory. */
 import type { CommandOf } from '../../../../src/cluster/state/commands.ts';
-import type { SnapshotSet } from '../../../../src/cluster/state/records/snapshot-record.ts';
+import type { PublishedSet } from '../../../../src/cluster/state/records/snapshot-record.ts';
 import { World } from '../support.ts';
 
 export const ROOT = 's3://b/ds';
 
 export class Snapshots extends World {
-  get set(): SnapshotSet {
-    return this.state.snapshots.get(ROOT) as SnapshotSet;
+  get set(): PublishedSet {
+    return this.state.snapshots.get(ROOT) as PublishedSet;
   }
 
   /** The jobs of the kept snapshots. */

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { currentOf } from '../../../../src/cluster/state/records/snapshot-record.ts';
+
 import { SnapshotSets } from '../../../../src/cluster/state/records/snapshot-sets.ts';
 import { setOf } from '../../../support/snapshot-sets.ts';
 
@@ -31,7 +31,7 @@ test('snapshot sets: the indexes follow a change, and the earlier version stays 
     { root: 's3://c', before: old, after: next },
     { root: 's3://b/d0', before: SETS.get('s3://b/d0'), after: undefined },
   ]);
-  const spaces = [old, next].map((set) => (set ? currentOf(set).space : ''));
+  const spaces = [old, next].map((set) => set?.snapshots[0]?.space ?? '');
   const viewOf = (sets: SnapshotSets): unknown[] => [
     spaces.map((space) => sets.withSpace(space)?.snapshot.number),
     ...[sets.held(), sets.usedBy('reader'), sets.usedBy('t1'), sets.usedBy('t')].map(rootsOf),

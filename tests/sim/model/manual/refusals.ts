@@ -136,11 +136,8 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
       limit_exceeded: mayExceedLimit(model, by, sinceMs),
     };
   },
-  import: (model, { path, by }, sinceMs) => {
-    const causes = ofLoad(model, { path }, by, sinceMs);
-    const isSkipped = model.rules.of(path, 'freshness') === 'skip';
-    return { ...causes, conflict: ownSnapshots(model, path).length === 0 || isSkipped };
-  },
+  import: ofImport,
+  rebuild: ofImport,
   untag: (model, { path, by, name }) => {
     const maker = taggedAs(model, path, name)?.tags.get(name);
     return { not_found: !maker, forbidden: maker && !isOwnerOrAdmin(by, maker) };
@@ -265,4 +262,9 @@ function lastJobOf(model: Model, path: string): Job | undefined {
     ({ spec }) => !spec.index && isSamePaths(rootsOfSpec(spec), [path]),
   );
   return all.find(({ id }) => model.passes.has(id)) ?? all.at(-1);
+}
+
+function ofImport(model: Model, { path, by }: StepOf<'import' | 'rebuild'>, sinceMs: number): Causes {
+  const conflict = model.rules.of(path, 'freshness') === 'skip';
+  return { ...ofLoad(model, { path }, by, sinceMs), conflict };
 }

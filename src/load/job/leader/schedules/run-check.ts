@@ -31,7 +31,7 @@ import { InventoryRound } from '../run/inventory-comparison.ts';
 import { JobLister, type JobListerOptions } from '../job-lister.ts';
 import { sumListing, type Listed } from '../settled-listing.ts';
 import { compileFilters } from '../../spec/file-filter.ts';
-import { currentOf } from '../../../../cluster/state/records/snapshot-record.ts';
+import { currentOf, publishedSetOf } from '../../../../cluster/state/records/snapshot-record.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
 
 export interface RunCheckOptions
@@ -70,7 +70,7 @@ export async function isStillCurrent(
   const isSame = sameSpec(withCopies(spec, job.ownCopies ?? spec), withCopies(asked, asked));
   if (spec.reload || spec.verify || !isSame) return false;
   // A load by hand may have published other files since.
-  const set = state().snapshots.get(spec.path);
+  const set = publishedSetOf(state(), spec.path);
   if (spec.snapshot && (!set || currentOf(set).jobId !== jobId)) return false;
   const pass = { jobId, run, term, pass: checkpoint.pass };
   const parts = { ...options, spec, signals, attempts: new Attempts(options) };
