@@ -14,7 +14,11 @@ import { noteOf } from '../../src/cache/sharing/stored-forms.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { raftFolder } from '../../src/cluster/membership/io/identity.ts';
 import { serializeState, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
-import { currentOf, isPublished, type PublishedSet } from '../../src/cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  isPublished,
+  type PublishedSet,
+} from '../../src/cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
 import { openEnvelope } from '../../src/raft/calls/proposals.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';

@@ -3,7 +3,11 @@ import { REPEAT_ADVICE } from '../base/model/snapshot-risk.ts';
 import type { Reason } from '../base/waits/cause.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { nextSnapshotOf } from '../cluster/state/next-snapshot.ts';
-import { currentOf, type SnapshotRecord, type PublishedSet } from '../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  type SnapshotRecord,
+  type PublishedSet,
+} from '../cluster/state/records/snapshot-record.ts';
 import { filesOf } from '../cluster/state/snapshot-ids.ts';
 
 export interface ReadSnapshot {

@@ -47,7 +47,11 @@ async function afterTheExperiment(t: ExecutionContext, isVersioned: boolean) {
     sum.update(bytes);
   }
 
-  const principals = [principalOf('admin', 'admin'), principalOf('team', 'load', [ROOT])];
+  const principals = [
+    principalOf('admin', 'admin'),
+    principalOf('team', 'load', [ROOT]),
+    principalOf('reader', 'read', [ROOT]),
+  ];
   await writeFile(site.at('access.yaml'), JSON.stringify(principals), { mode: 0o600 });
   const certificates = await CertificateFiles.write(site.at(''));
   const keys = { ID: minio.accessKeyId, SECRET: minio.secretAccessKey };
@@ -109,10 +113,6 @@ test('minio with versioning: a new cluster and a lone job train on the bytes of 
   t.timeout(600_000);
   const { lockFile, trained, newCluster, trainAt, trainAlone } = await afterTheExperiment(t, true);
   const { cluster, accessOf, as, admin } = await newCluster(3);
-  const refused = await trainAt(accessOf('team'));
-  t.regex(refused.logs, /ringload load s3:\/\/data\/train --from \S+train.lock --snapshot$/m);
-
-  await admin('load', ROOT, '--snapshot', '--replicas', '2');
   const forbidden = await as('team', 'load', ROOT, '--from', lockFile);
   t.deepEqual(namedIn(forbidden.stderr), GONE);
   t.regex(forbidden.stderr, /needs the role admin, or the store's setting oldVersions=load/);
@@ -126,6 +126,9 @@ test('minio with versioning: a new cluster and a lone job train on the bytes of 
   t.is(code, 0, logs);
   t.regex(logs, trained);
   t.like(await cluster.status(jobId), { state: 'SUCCEEDED' });
+  t.is(await admin('cat', `${ROOT}/large`), 'version 4');
+  await admin('load', ROOT, '--snapshot', '--replicas', '2');
+  t.regex((await trainAt(accessOf('reader'))).logs, trained);
   t.is(await admin('cat', `${ROOT}/large`), 'version 4');
 
   t.regex((await trainAlone(ROOT, 'train.lock')).logs, trained);

@@ -273,7 +273,8 @@ export class CacheService {
   ): ReturnType<FreeParts['agree']> {
     const command = { kind: 'cache.free', path, evenPinned, ...(owner && { owner }) } as const;
     if (evenPinned) await catchUp(this.#options);
-    const endedTags = this.#options.state.current.snapshots.touching(path)
+    const endedTags = this.#options.state.current.snapshots
+      .touching(path)
       .filter(({ root }) => evenPinned && isAtOrBelow(path, root))
       .flatMap(({ root, snapshots }) =>
         snapshots.flatMap(namedTagsOf).map((tag) => ({ root, ...tag })),

@@ -6,7 +6,11 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotItems } from '../../cluster/state/kept-bytes.ts';
 import { gapsOf, gapsOfSettings } from '../../cluster/state/load-fields.ts';
 import { lockNameOf, mayPublish, withCopies } from '../../cluster/state/records/job-record.ts';
-import { importOf, isPublished, type SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  importOf,
+  isPublished,
+  type SnapshotRecord,
+} from '../../cluster/state/records/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { Submitted } from '../../contract/values.ts';
 import type { LockFiles } from '../../load/job/locks/lock-files.ts';

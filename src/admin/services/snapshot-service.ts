@@ -4,7 +4,12 @@ import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { copiesOf } from '../../base/model/copies.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { namedTagsOf, type SnapshotRecord, type SnapshotSet, isPublished } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  namedTagsOf,
+  type SnapshotRecord,
+  type SnapshotSet,
+  isPublished,
+} from '../../cluster/state/records/snapshot-record.ts';
 import { ownerOf } from '../../cluster/state/directory-owners.ts';
 import { asLoader, mayUse, type Principal } from '../../read/rights/principal.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';

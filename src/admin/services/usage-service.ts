@@ -14,7 +14,12 @@ import { keptItems, sumOfBytes } from '../../cluster/state/kept-bytes.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
 import { activeJobsOf, schedulesOf } from '../../cluster/state/apply/owner-limits.ts';
 import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
-import { currentOf, type SnapshotRecord, type SnapshotSet, isPublished } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  type SnapshotRecord,
+  type SnapshotSet,
+  isPublished,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
@@ -309,7 +314,10 @@ function ownersOfPaths(state: ClusterState): Map<string, string> {
       .filter(isProved)
       .flatMap(({ paths, owner }) => paths.map((root) => [root, owner] as const)),
     ...loads.flatMap((spec) => rootsOf(spec).map((root) => [root, spec.owner] as const)),
-    ...state.snapshots.values().filter(isPublished).map((set) => [set.root, currentOf(set).madeBy] as const),
+    ...state.snapshots
+      .values()
+      .filter(isPublished)
+      .map((set) => [set.root, currentOf(set).madeBy] as const),
     ...state.pins.toReversed().map(({ path, owner }) => [path, owner] as const),
   ];
   return new Map(weakestFirst.flatMap(([path, owner]) => (owner ? [[path, owner]] : [])));

@@ -101,7 +101,7 @@ export class StandingCluster implements Peers {
     const paths = this.#cluster.paths.map(async ({ path }, at) => {
       const id = ids[at];
       if (id === undefined) return path;
-      const [{ root } = { root: path }] = (await this.#client.snapshots.list(path)).snapshots;
+      const { root = path } = (await this.#client.snapshots.named(path, id)) ?? {};
       return snapshotPathOf(root, id) + path.slice(root.length);
     });
     return Promise.all(paths);
@@ -121,7 +121,7 @@ export class StandingCluster implements Peers {
   async #choose({ path, snapshot, from }: WantedPath): Promise<string | undefined> {
     const isAlone = this.#options.plan.place.hostCount === 1;
     if (from !== undefined) {
-      const own = await this.#load(path, { from }, untilImported);
+      const own = await this.#import(path, from);
       return own === undefined || isAlone ? own : this.#jobHold.joinWithImport(path, own);
     }
     if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
@@ -131,6 +131,18 @@ export class StandingCluster implements Peers {
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
     if (current === undefined || isAlone) return current;
     return this.#jobHold.join(path, current);
+  }
+
+  /** Other imports could push the snapshot out before the job holds it, so its load does. */
+  async #import(path: string, from: string): Promise<string | undefined> {
+    const holder = `the start of a job (${crypto.randomUUID().slice(0, 8)})`;
+    const id = await this.#load(path, { from, hold: holder }, untilImported);
+    if (id !== undefined)
+      this.#releases.push(async () => {
+        await using client = this.connect(AbortSignal.timeout(LEAVE_MAX_MS));
+        await client.snapshots.release({ path, id, holder }).catch(() => undefined);
+      });
+    return id;
   }
 
   async #idOf(path: string, name: string): Promise<string> {

@@ -9,7 +9,13 @@ import { TEAMS_FORMAT } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { mayPublish, type RecordedSpec } from './records/job-record.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import { currentOf, isPublished, publishedSetOf, snapshotJobs, type SnapshotSet } from './records/snapshot-record.ts';
+import {
+  currentOf,
+  isPublished,
+  publishedSetOf,
+  snapshotJobs,
+  type SnapshotSet,
+} from './records/snapshot-record.ts';
 import { isPrincipal } from './shares.ts';
 
 /** Before its format, who has made the first snapshot, for as long as it has one there, and then the oldest one. */
@@ -49,11 +55,14 @@ export function withPublishersAsOwners(state: ClusterState): ClusterState {
       spec.snapshot ? [[spec.path, spec.owner]] : [],
     ),
   );
-  const snapshots = state.snapshots.values().filter(isPublished).reduce((sets, set) => {
-    const ofSchedule = scheduled.get(set.root);
-    const owner = isPrincipal(ofSchedule) ? ofSchedule : currentOf(set).madeBy;
-    return owner === set.owner ? sets : sets.with({ ...set, owner });
-  }, state.snapshots);
+  const snapshots = state.snapshots
+    .values()
+    .filter(isPublished)
+    .reduce((sets, set) => {
+      const ofSchedule = scheduled.get(set.root);
+      const owner = isPrincipal(ofSchedule) ? ofSchedule : currentOf(set).madeBy;
+      return owner === set.owner ? sets : sets.with({ ...set, owner });
+    }, state.snapshots);
   return { ...state, snapshots };
 }
 

@@ -10,7 +10,13 @@ import { mayLackFreesAfter } from './apply/apply-free.ts';
 import { TEAMS_FORMAT } from './cluster-format.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
 import { TEAMS_FORMAT } from './cluster-format.ts';
-import { isActiveState, mayPublish, rootsOf, type JobRecord, type RecordedSpec } from './records/job-record.ts';
+import {
+  isActiveState,
+  mayPublish,
+  rootsOf,
+  type JobRecord,
+  type RecordedSpec,
+} from './records/job-record.ts';
 import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
 import { setsAround, snapshotSetAt, type PublishedSet } from './records/snapshot-record.ts';
@@ -57,7 +63,9 @@ export function presenceOf(
   if (set) return { kind: 'snapshot', set };
   const covers = ({ spec }: { readonly spec: RecordedSpec }): boolean =>
     spec.index === undefined && RootSet.of(rootsOf(spec)).covers(path);
-  const jobs = [...state.jobs.values()].filter((it) => isActiveState(it.state) && covers(it) && isForReaders(state, it));
+  const jobs = [...state.jobs.values()].filter(
+    (it) => isActiveState(it.state) && covers(it) && isForReaders(state, it),
+  );
   if (asked.snapshot) {
     const job = jobs.find(({ spec }) => spec.snapshot);
     if (job) return { kind: 'loading', job };
@@ -125,7 +133,10 @@ export function whyPlain(
   // The publisher of a directory above may try again after a failure.
   const counts = ({ state: now, spec }: JobRecord): boolean =>
     isActiveState(now) || (now !== 'SUCCEEDED' && spec.snapshot === true && spec.path !== path);
-  const others = [...state.schedules.values(), ...[...state.jobs.values()].filter((it) => counts(it) && isForReaders(state, it))]
+  const others = [
+    ...state.schedules.values(),
+    ...[...state.jobs.values()].filter((it) => counts(it) && isForReaders(state, it)),
+  ]
     .map(({ spec }) => spec)
     .filter((spec) => spec.index === undefined && touches(rootsOf(spec), path));
   if (others.some(({ snapshot }) => snapshot))

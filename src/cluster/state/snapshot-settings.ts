@@ -10,7 +10,12 @@ import {
   type RecordedSpec,
   type SnapshotSettings,
 } from './records/job-record.ts';
-import { countsFor, currentOf, type SnapshotRecord, publishedSetOf } from './records/snapshot-record.ts';
+import {
+  countsFor,
+  currentOf,
+  type SnapshotRecord,
+  publishedSetOf,
+} from './records/snapshot-record.ts';
 
 /** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
 export function snapshotSettingsOf(

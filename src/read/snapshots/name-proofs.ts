@@ -10,7 +10,10 @@ import { type RingOwners, firstOnRing } from '../../base/model/stand-ins.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
-import { type SnapshotRecord, startsDigestOf } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  type SnapshotRecord,
+  startsDigestOf,
+} from '../../cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 
 export interface ProofRequest {

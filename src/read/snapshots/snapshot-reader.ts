@@ -25,7 +25,14 @@ import {
   type SnapshotPlace,
 } from '../../base/model/snapshot-path.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import { currentOf, shownBy, snapshotSetAt, type SnapshotRecord, type SnapshotState, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  shownBy,
+  snapshotSetAt,
+  type SnapshotRecord,
+  type SnapshotState,
+  type PublishedSet,
+} from '../../cluster/state/records/snapshot-record.ts';
 import {
   caveatsOf,
   parsedLevel,

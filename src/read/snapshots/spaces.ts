@@ -11,14 +11,20 @@
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
-import { type SnapshotState, setsAround, currentOf } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  type SnapshotState,
+  setsAround,
+  currentOf,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 
 const PAGE_MAX_COUNT = 500;
 
 /** The names under which the snapshots would have the file. */
 export function namesInSnapshots(state: SnapshotState, path: string): string[] {
-  return state.snapshots.covering(path).flatMap(({ snapshots }) => snapshots.map(({ space }) => nameOf({ path, space })));
+  return state.snapshots
+    .covering(path)
+    .flatMap(({ snapshots }) => snapshots.map(({ space }) => nameOf({ path, space })));
 }
 
 /** All records at and below a name, page by page. */

@@ -5,7 +5,14 @@ import {
   type SpareSnapshot,
   type UnreadSnapshots,
 } from '../../base/model/cache-room.ts';
-import { isHeldOrTagged, snapshotJobs, type SnapshotRecord, type SnapshotSet, type SnapshotState, inOrderOfKeeping } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  isHeldOrTagged,
+  snapshotJobs,
+  type SnapshotRecord,
+  type SnapshotSet,
+  type SnapshotState,
+  inOrderOfKeeping,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { PeerUsage } from './read-book.ts';
 import type { SnapshotParts } from './snapshot-parts.ts';
 

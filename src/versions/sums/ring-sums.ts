@@ -16,7 +16,10 @@ import { spansOf } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Share } from './shelf-sum.ts';
 import { type Copies, copiesOf } from '../../base/model/copies.ts';
-import { type SnapshotSet, type SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  type SnapshotSet,
+  type SnapshotRecord,
+} from '../../cluster/state/records/snapshot-record.ts';
 
 export interface SumsRequest {
   readonly root: string;
@@ -137,7 +140,9 @@ class Comparison {
     this.#parts = parts;
     this.#query = query;
     this.#epoch = parts.state.current.epoch;
-    this.#set = query.spaces?.map((space) => parts.state.current.snapshots.withSpace(space)?.set).find(Boolean);
+    this.#set = query.spaces
+      ?.map((space) => parts.state.current.snapshots.withSpace(space)?.set)
+      .find(Boolean);
     this.#snapshots = query.spaces?.flatMap(
       (space) => this.#set?.snapshots.find((it) => it.space === space) ?? [],
     );

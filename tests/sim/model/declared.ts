@@ -95,7 +95,7 @@ export const FIELDS: {
     typeof SENT | Excuse
   >;
 } = {
-  'POST /v1/jobs': { paths: SENT, from: SENT },
+  'POST /v1/jobs': { paths: SENT, from: SENT, hold: SENT },
   'POST /v1/jobs/lookup': { paths: BY_PATH, index: BY_PATH },
   'POST /v1/jobs/:id/stop': { id: SENT },
   'POST /v1/jobs/:id/retry': { id: SENT },
@@ -184,7 +184,7 @@ export const FOREIGN_OPERATIONS: Readonly<Record<string, Excuse>> = {
 /** The files of the first bucket are of 2020 or 2022. */
 export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 
-type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from'> | 'every';
+type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from' | 'hold'> | 'every';
 
 export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   index: { values: Object.keys(INDEXES) as [string, ...string[]], warning: null },

@@ -47,7 +47,10 @@ const EXCLUSIVE = [
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
 /** `draw-tags.ts`, `draw-imports.ts` and `hand-over.ts` add the others. */
-export type DrawnKind = Exclude<Step['kind'], 'switch' | 'tag' | 'untag' | 'import' | 'rebuild' | 'handOver'>;
+export type DrawnKind = Exclude<
+  Step['kind'],
+  'switch' | 'tag' | 'untag' | 'import' | 'rebuild' | 'handOver'
+>;
 
 type Draws = {
   readonly [Kind in DrawnKind]: readonly [weight: number, draw: () => Omit<StepOf<Kind>, 'kind'>];

@@ -4,7 +4,16 @@
  */
 import { lockOf } from '../../support/lock-text.ts';
 import type { Model } from './manual/model.ts';
-import { ABSENT, FILES, isWithin, SEGMENT_BYTES, sizeOf, type Content, type Step, type StepOf } from './manual/steps.ts';
+import {
+  ABSENT,
+  FILES,
+  isWithin,
+  SEGMENT_BYTES,
+  sizeOf,
+  type Content,
+  type Step,
+  type StepOf,
+} from './manual/steps.ts';
 import { contentOfEtag, etagOf } from './shared-bucket.ts';
 import { ADMIN, type Stage } from './stage.ts';
 
@@ -54,7 +63,12 @@ export async function rebuild(stage: Stage, model: Model, request: StepOf<'rebui
     const content = model.bucket.has(file);
     return { sizeBytes: sizeOf(content), version: etagOf(content) };
   };
-  const lock = await lockOf(path, files.map(({ name }) => `/${name}`), entryOf, SEGMENT_BYTES);
+  const lock = await lockOf(
+    path,
+    files.map(({ name }) => `/${name}`),
+    entryOf,
+    SEGMENT_BYTES,
+  );
   const made = await imported(stage, model, request, lock, files);
   if (made) kept.push(made);
   return true;
@@ -81,7 +95,10 @@ async function imported(
       : model.bucket.has(file) === content;
   });
 
-  const { jobId, followUpJobId: id = jobId } = await stage.import(request, lock, { path });
+  const { jobId, followUpJobId: id = jobId } = await stage.import(request, lock, {
+    path,
+    hold: 'job',
+  });
   const job = await stage.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '80s' });
   const isGone = job.failedFiles.some(({ code }) => /^(ufs_changed|ufs_not_found)$/.test(code));
   model.require(!isGone || !isSupplied, '3 an import takes what the store has', path, job.state);
@@ -97,5 +114,5 @@ async function end(stage: Stage, model: Model, { request, id, files }: Imported)
     const isExact = typeof got === 'string' || got.value === content;
     model.require(isExact, '1 an import has the versions of its lock file', path, name);
   }
-  await stage.ask(request, 'POST /v1/snapshots/remove', {}, { path, id });
+  await stage.ask(request, 'POST /v1/snapshots/remove', {}, { path, id, force: true });
 }

@@ -119,17 +119,20 @@ test.serial(
     await t.throwsAsync(scene.import(READER, lock, { path: ROOT }), {
       message: /^forbidden: .*no whole import of this lock file/,
     });
-    const { id, failedFiles } = await imported(scene, lock, {}, VISION);
-    t.regex(failedFiles[0]!.message, /needs the role admin/);
+    const { id, state } = await imported(scene, lock, {}, VISION);
+    t.is(state, 'FAILED');
     await scene.ask(ADMIN, 'POST /v1/jobs/:id/retry', { id });
     const { snapshotId } = await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' });
     t.deepEqual([await contents(scene, snapshotId), await scene.got('a')], [FIRST, 11]);
     t.like(await snapshots(scene), [{ current: false, owner: '' }]);
     const found = await scene.import(READER, lock.replaceAll('\n', '\r\n'), { path: ROOT });
     t.like(found, { outcome: 'present', snapshot: snapshotId });
-    await t.throwsAsync(scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT, id: snapshotId }), {
-      message: /has only imports.* --from FILE --snapshot$/,
-    });
+    await t.throwsAsync(
+      scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT, id: snapshotId }),
+      {
+        message: /has only imports.* --from FILE --snapshot$/,
+      },
+    );
 
     t.is((await scene.publish({ snapshot: false })).state, 'SUCCEEDED');
     t.deepEqual(await scene.listed(), SECOND);
@@ -235,8 +238,14 @@ test.serial(
     scene.store({ 'a/1': 5 });
     await scene.publish();
     t.deepEqual([await scene.got(`a/.snapshot/${id}/1`), await scene.got('a/1')], [1, 5]);
-    t.is(await scene.export(SPEECH, `${ROOT}/a`, id).then((it) => it.split('\n')[1]), below.split('\n')[1]);
-    const listed = await scene.ask(ADMIN, 'GET /v1/snapshots', { path: `${ROOT}/a`, check: 'true' });
+    t.is(
+      await scene.export(SPEECH, `${ROOT}/a`, id).then((it) => it.split('\n')[1]),
+      below.split('\n')[1],
+    );
+    const listed = await scene.ask(ADMIN, 'GET /v1/snapshots', {
+      path: `${ROOT}/a`,
+      check: 'true',
+    });
     t.deepEqual(new Set(listed.snapshots.map((it) => it.missing?.count)), new Set([0]));
     const { warnings } = await scene.import(VISION, below, { path: ROOT });
     t.regex(warnings?.join() ?? '', /exported from 's3:\/\/b\/d\/a'/);

@@ -20,7 +20,7 @@ const upTo = (max: number) => (input: CommandInput, name: string) =>
   input.integer(name, { min: 1, max });
 
 export const LOAD_FLAGS: Flags<
-  Exclude<keyof SubmitRequest, OwnField | 'path' | 'paths' | 'index'>
+  Exclude<keyof SubmitRequest, OwnField | 'hold' | 'path' | 'paths' | 'index'>
 > = {
   replicas: {
     flags: '--replicas <count>',

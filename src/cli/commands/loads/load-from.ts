@@ -1,5 +1,4 @@
 /** `load --from`. Its standard output is the id of the snapshot, so that a script can hand it to a mount. */
-import { shell } from '../../../base/text/shell.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { SubmitAnswer } from '../../../client/responses.ts';
@@ -41,14 +40,13 @@ export async function untilImported(
   { path, submit, wait, waitMaxMs }: Import,
 ): Promise<{ readonly answer: SubmitAnswer; readonly failed?: JobStatus }> {
   const { terminal } = context;
-  const answer = await client
-    .submit(await withSentLock(client, submit))
-    .catch((thrown: unknown) => {
-      // The cluster does not know the name of a local file.
-      const { code, message, details } = toRingloadError(thrown);
-      const named = message.replace(/(?<=--from |,from=)FILE/, () => shell`${submit.from ?? ''}`);
-      throw named === message ? thrown : new RingloadError(code, named, { details });
-    });
+  const request = await withSentLock(client, submit);
+  const answer = await client.submit(request).catch((thrown: unknown) => {
+    const { hold, ...others } = request;
+    // A peer of the previous release refuses the field.
+    if (hold === undefined || toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
+    return client.submit(others);
+  });
   const { outcome, snapshot, warnings: said, followUpJobId: jobId = answer.jobId } = answer;
   printWarnings(terminal, said);
   const source = snapshot === undefined ? `job ${jobId}` : `snapshot ${snapshot}`;

@@ -57,10 +57,13 @@ function earlierSelections({ rules, snapshots, jobs }: ClusterState): readonly S
   const pinned = [...rules.values()].filter((rule) => rule.pinned === true);
   return newest([
     ...pinned.map(({ path }) => ({ paths: [path], on: [EVERY_PEER] })),
-    ...snapshots.values().filter(isPublished).flatMap((set) => {
-      const { on } = currentOf(set);
-      return on ? { paths: [set.root], on } : [];
-    }),
+    ...snapshots
+      .values()
+      .filter(isPublished)
+      .flatMap((set) => {
+        const { on } = currentOf(set);
+        return on ? { paths: [set.root], on } : [];
+      }),
     ...[...jobs.values()].flatMap(({ spec }) => selectionOf(spec) ?? []),
   ]);
 }

@@ -152,7 +152,8 @@ export function publish(
     holders: [],
   };
   const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const wayBack = isPublished(set) && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
+  const wayBack =
+    isPublished(set) && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
   const predecessor =
     state.format >= LOADS_FORMAT && (same ? same.predecessor : (wayBack ?? current)?.id);
   // Its versioned path may have readers, and it takes no room of its own.
@@ -304,7 +305,9 @@ export function withoutRoots(
   const schedules = new Map(
     [...state.schedules].filter(([, { spec }]) => !spec.snapshot || !isMeant(spec.path)),
   );
-  const marks = ended.filter(isPublished).map(({ root }) => ({ kind: 'removal', path: root, isDeep: true }) as const);
+  const marks = ended
+    .filter(isPublished)
+    .map(({ root }) => ({ kind: 'removal', path: root, isDeep: true }) as const);
   const doubted = marks.length > 0 ? withChanges(state, marks) : state;
   return withLaterWrites(
     withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs),

@@ -10,7 +10,12 @@ import { knowsDataSets } from '../cluster-format.ts';
 import type { Change, ChangeLog, LaterWrite } from '../records/changes.ts';
 import type { JobRecord } from '../records/job-record.ts';
 import { folded, isLaterThan, writeOf, type SnapshotTime } from '../records/later-write.ts';
-import { setsAround, snapshotJobs, type SnapshotSet, publishedSetOf } from '../records/snapshot-record.ts';
+import {
+  setsAround,
+  snapshotJobs,
+  type SnapshotSet,
+  publishedSetOf,
+} from '../records/snapshot-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 
 /** Of all paths together. Beyond it, one directory stands for the files of the root that has the most. */

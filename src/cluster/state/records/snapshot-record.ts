@@ -21,7 +21,13 @@ import type { PublishedSet, SnapshotRecord, SnapshotSet, SnapshotTag } from './s
 import type { SnapshotSets } from './snapshot-sets.ts';
 
 export { isPublished } from './snapshot-set.ts';
-export type { IdSeries, PublishedSet, SnapshotHolder, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+export type {
+  IdSeries,
+  PublishedSet,
+  SnapshotHolder,
+  SnapshotRecord,
+  SnapshotSet,
+} from './snapshot-set.ts';
 
 /** The part of the cluster state that this module looks at. */
 export interface SnapshotState {

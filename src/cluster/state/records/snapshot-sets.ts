@@ -9,7 +9,12 @@
  */
 import { SortedMap, type Difference } from '../../../base/collections/sorted-map.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import { isPublished, type PublishedSet, type SnapshotRecord, type SnapshotSet } from './snapshot-set.ts';
+import {
+  isPublished,
+  type PublishedSet,
+  type SnapshotRecord,
+  type SnapshotSet,
+} from './snapshot-set.ts';
 
 export interface ChangedSet {
   readonly root: string;
@@ -98,7 +103,9 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
   covering(path: string): SnapshotSet[] {
     if (this.size === this.#published.size) return [this.at(path) ?? []].flat();
     const slashes = Array.from(prefixOf(path).matchAll(/\//g), ({ index }) => index).reverse();
-    return slashes.flatMap((at) => this.#indexes.byRoot.get(prefixOf(path).slice(0, at + 1))?.set ?? []);
+    return slashes.flatMap(
+      (at) => this.#indexes.byRoot.get(prefixOf(path).slice(0, at + 1))?.set ?? [],
+    );
   }
 
   /** All sets whose roots are at, above or below the path. */

@@ -51,7 +51,8 @@ export class CallerJobs {
 
   async submit(asked: JobSpec): ReturnType<Jobs['submit']> {
     // The role read gets an import that the cluster has.
-    const onlyFinds = asked.from && !asked.from.mayPublish && roleAt(this.#use.caller, asked.path) === 'read';
+    const onlyFinds =
+      asked.from && !asked.from.mayPublish && roleAt(this.#use.caller, asked.path) === 'read';
     const spec: JobSpec = onlyFinds ? { ...asked, ifMissing: true } : asked;
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };

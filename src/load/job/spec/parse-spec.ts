@@ -133,8 +133,17 @@ function asImport(request: Request, given: Given): Request {
 }
 
 /** The version is a placeholder, and the role is the least, until the job is submitted. */
-function unpinnedLock(file: string, { snapshot: mayPublish, hold }: Request): NonNullable<JobSpec['from']> {
-  return { file, ...UNPINNED_INDEX, role: 'load', ...(mayPublish && { mayPublish }), ...(hold !== undefined && { holders: [hold] }) };
+function unpinnedLock(
+  file: string,
+  { snapshot: mayPublish, hold }: Request,
+): NonNullable<JobSpec['from']> {
+  return {
+    file,
+    ...UNPINNED_INDEX,
+    role: 'load',
+    ...(mayPublish && { mayPublish }),
+    ...(hold !== undefined && { holders: [hold] }),
+  };
 }
 
 function isFlag(field: string): boolean {

@@ -202,6 +202,15 @@ const from = pathText
   .describe(
     'a lock file: its path in a store, or the `from` of `POST /v1/snapshots/locks`. The load makes a snapshot of exactly its files, which readers of `path` do not get. With `snapshot`, it publishes them if `path` has no current snapshot',
   );
+const HOLD_RULE = 'must be a name of 1 to 256 characters';
+const hold = z
+  .string(HOLD_RULE)
+  .min(1, HOLD_RULE)
+  .max(256, HOLD_RULE)
+  .optional()
+  .describe(
+    'with `from`: a holder that keeps the snapshot from its first moment, for 5 minutes or until its release',
+  );
 
 /** A schedule does not take these. */
 const SINGLE_FIELDS = { keep, ifMissing, from, hold };

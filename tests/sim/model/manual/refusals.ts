@@ -264,7 +264,11 @@ function lastJobOf(model: Model, path: string): Job | undefined {
   return all.find(({ id }) => model.passes.has(id)) ?? all.at(-1);
 }
 
-function ofImport(model: Model, { path, by }: StepOf<'import' | 'rebuild'>, sinceMs: number): Causes {
+function ofImport(
+  model: Model,
+  { path, by }: StepOf<'import' | 'rebuild'>,
+  sinceMs: number,
+): Causes {
   const conflict = model.rules.of(path, 'freshness') === 'skip';
   return { ...ofLoad(model, { path }, by, sinceMs), conflict };
 }
