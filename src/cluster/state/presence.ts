@@ -9,7 +9,6 @@ import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { mayLackFreesAfter } from './apply/apply-free.ts';
 import { TEAMS_FORMAT } from './cluster-format.ts';
 import { newestJobOf, type ClusterState } from './cluster-state.ts';
-import { TEAMS_FORMAT } from './cluster-format.ts';
 import {
   isActiveState,
   mayPublish,
