@@ -2,6 +2,7 @@
 import { type Clock, pollUntil } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
+import type { Pauses } from '../write/once/pauses.ts';
 import type { Renamer } from '../write/renames/renamer.ts';
 import type { ClusterParts } from './cluster-parts.ts';
 import { HOLD_MS } from '../cluster/membership/guests/guest-calls.ts';
@@ -10,6 +11,7 @@ import { HOLD_MS } from '../cluster/membership/guests/guest-calls.ts';
 export function renamerOfHost(
   { calls, guests: { follower } }: ClusterParts,
   clock: Clock,
+  pauses: Pick<Pauses, 'requireNoneSince'>,
 ): Pick<Renamer, 'ready' | 'rename'> {
   const host = async (): Promise<PeerId> => {
     await pollUntil(clock, HOLD_MS, () => follower?.host !== undefined);
@@ -19,6 +21,18 @@ export function renamerOfHost(
   };
   return {
     ready: async (mayWait) => calls.renameReady.ask(await host(), mayWait ?? true),
-    rename: async (rename, principal) => calls.rename.ask(await host(), { rename, principal }),
+    rename: async (rename, principal, gone) => {
+      const arrivedMs = clock.nowMs();
+      const to = await host();
+      await pauses.requireNoneSince(arrivedMs);
+      if (gone?.aborted) throw new RingloadError('cancelled', 'the client disconnected');
+      const leave = (): void => void calls.renameLeft.send(to, rename);
+      gone?.addEventListener('abort', leave);
+      try {
+        return await calls.rename.ask(to, { rename, principal });
+      } finally {
+        gone?.removeEventListener('abort', leave);
+      }
+    },
   };
 }

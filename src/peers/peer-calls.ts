@@ -197,6 +197,8 @@ export const PEER_CALLS = {
     'rename.run',
     10_000,
   ),
+  /** The client of that rename has closed its connection. */
+  renameLeft: message<RenameOrder>('rename.left'),
   /** Whether the rename with that number makes progress at its runner. */
   renameAdvances: call<number, boolean>('rename.advances', 2000),
   /** Where the bytes of written files are held for their loads. */

@@ -8,8 +8,8 @@
 import type { StopSignal } from '../base/stop-signal.ts';
 import { throwIfCancelled } from './cancel.ts';
 
-/** What it throws ends the write. @param isRepeat an earlier attempt has failed */
-type ChangeCheck = (isRepeat: boolean) => Promise<void>;
+/** What it throws ends the write. */
+type ChangeCheck = () => Promise<void>;
 
 const checks = new WeakMap<StopSignal, ChangeCheck>();
 
@@ -20,7 +20,7 @@ export function checkedSignal(check: ChangeCheck, source?: AbortSignal): AbortSi
   return signal;
 }
 
-export async function checkChange(signal: StopSignal, isRepeat = false): Promise<void> {
+export async function checkChange(signal: StopSignal): Promise<void> {
   throwIfCancelled(signal);
-  await checks.get(signal)?.(isRepeat);
+  await checks.get(signal)?.();
 }

@@ -80,7 +80,11 @@ export class InterruptedCall {
   #before: State = {};
   #trap: Trap | undefined;
   #succeeds = Promise.resolve(false);
-  #lateKeys: string[] = [];
+  /** A request that had left the peer may yet change them. */
+  readonly #lateKeys: string[] = [];
+  /** Their copies were deleted while nothing ran the rename. */
+  readonly #keptKeys: string[] = [];
+  #isStopped = false;
 
   constructor(world: World, story: Story) {
     this.#world = world;
@@ -98,7 +102,9 @@ export class InterruptedCall {
     const { atS3, script }: Call = CALLS[this.#name];
     await this.#prepare();
     const countsReads = chance.hit(0.2) && !this.#usesRest;
-    const lastCount = (countsReads ? 4 : 0) + (this.#name.startsWith('rename') ? 2 : 0);
+    // A rename copies and deletes each file.
+    const changeCount = this.#name.startsWith('rename') ? Object.keys(this.#effect()).length : 0;
+    const lastCount = (countsReads ? 4 : 0) + changeCount;
     const plan = {
       countsReads,
       passedCount: chance.whole(0, lastCount),
@@ -106,6 +112,7 @@ export class InterruptedCall {
     };
     story.lines.push(`${this.#name} ${Object.values(operands).join(' ')} ${JSON.stringify(plan)}`);
     this.#trap = this.#world.traps.set(story.key, plan, story.lines);
+    this.#isStopped = this.#usesRest && peer !== this.#world.guest;
     // A mount would wait at another peer until that has finished the rename.
     this.#succeeds = this.#usesRest
       ? renameAt(peer, operands, signal)
@@ -127,14 +134,23 @@ export class InterruptedCall {
     story.lines.push(`it ${result}`);
     const effect = this.#effect();
     for (const key of [...Object.keys(effect), `${this.#operands.D}/later`]) {
-      // Nothing tells a copy that was deleted from one that a rename has yet to make.
       const isCopy = this.#name === 'rename a directory' && effect[key] !== undefined;
-      const deletes = story.chance.hit(0.2) && !isCopy;
-      if (!story.chance.hit(isCopy ? 0.3 : 0.7)) continue;
+      const deletes = story.chance.hit(isCopy ? 0.5 : 0.2);
+      if (!story.chance.hit(isCopy ? 0.5 : 0.7)) continue;
+      if (isCopy && deletes) await this.#beforeDeletingCopy(key);
       await direct.set(key, (this.#later[key] = deletes ? undefined : story.newText()));
       story.lines.push(`later: ${key} ${this.#later[key] ?? 'is deleted'}`);
     }
-    this.#lateKeys = (await this.#trap?.deliverLate()) ?? [];
+    this.#lateKeys.push(...((await this.#trap?.deliverLate()) ?? []));
+  }
+
+  async #beforeDeletingCopy(key: string): Promise<void> {
+    const { D, E } = this.#operands;
+    const source = D + key.slice(E.length);
+    // Until then the copy may be on its way.
+    if (!this.#trap?.hasSeenDelete) this.#lateKeys.push(key);
+    else if (this.#isStopped && (await this.#world.buckets.direct.get(source)))
+      this.#keptKeys.push(source);
   }
 
   /** When the cluster is at rest again. @throws if the rule is broken */
@@ -144,7 +160,8 @@ export class InterruptedCall {
     const after = { ...before, ...effect };
     const [stored, hasSucceeded] = [await this.#story.stored(), await this.#succeeds];
     for (const key of Object.keys({ ...stored, ...after, ...later })) {
-      const allowed = key in later ? [later[key]] : [after[key]];
+      const isKept = this.#keptKeys.includes(key);
+      const allowed = key in later ? [later[key]] : [isKept ? before[key] : after[key]];
       if (!(key in later) && !hasSucceeded) allowed.push(before[key]);
       if (this.#lateKeys.includes(key)) allowed.push(after[key]);
       // An append that comes after all goes behind the later write, and undoes nothing.

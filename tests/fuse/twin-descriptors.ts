@@ -80,10 +80,15 @@ export class Descriptor {
     this.#isChanged ||= state[this.key] !== this.#opened;
   }
 
-  /** Descriptors of one mount share a file, which gets the appends of no other host. */
-  seeAppend(other: Descriptor, text: string): void {
-    if (other.holder !== this.holder || other.mode !== 'append') return;
-    for (const old of [...this.#texts]) this.#texts.add(`${old}${text}`);
+  /** Descriptors of one mount share a file. It gets the appends of no other host, and keeps what the store refuses. */
+  seeWrite(other: Descriptor, text: string): void {
+    if (other.holder !== this.holder || other.mode === 'read') return;
+    if (other.mode === 'update' && other.key !== this.key && !other.mayHaveMoved) return;
+    for (const old of [...this.#texts]) this.#texts.add(other.#written(old ?? '', text));
+  }
+
+  #written(old: string, text: string): string {
+    return this.mode === 'append' ? old + text : text + old.slice(text.length);
   }
 
   /** @throws unless it gets a whole version. One that follows a log may lose it */
@@ -103,13 +108,10 @@ export class Descriptor {
     const { error } = await this.holder.call('write', this.#fd, text);
     if (error === 'ESTALE' && this.mode === 'update' && this.#isChanged) return [before];
     if (error) throw new Error(`the descriptor of ${this.key} cannot be written: ${error}`);
-    const changed = (key: string): State => {
-      const old = before[key] ?? '';
-      return {
-        ...before,
-        [key]: this.mode === 'append' ? old + text : text + old.slice(text.length),
-      };
-    };
+    const changed = (key: string): State => ({
+      ...before,
+      [key]: this.#written(before[key] ?? '', text),
+    });
     if (!this.mayHaveMoved) return [changed(this.key)];
     const keys = new Set([this.key, ...Object.keys(before)]);
     // It may have been moved to a name that has no file by now.

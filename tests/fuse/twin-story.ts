@@ -125,7 +125,7 @@ export class Story {
     await descriptor.read();
     const allowed = text ? await descriptor.write(text, this.state) : [this.state];
     await descriptor.close();
-    if (text) for (const other of this.#descriptors) other.seeAppend(descriptor, text);
+    if (text) for (const other of this.#descriptors) other.seeWrite(descriptor, text);
     const stored = await this.stored();
     assert.deepEqual(stored, allowed.find((it) => isDeepStrictEqual(it, stored)) ?? allowed[0]);
     await this.adopt(stored);

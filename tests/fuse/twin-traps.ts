@@ -22,6 +22,8 @@ const THROTTLED = 429;
 export class Trap {
   /** Resolves when it has stopped a request. */
   readonly sprung = Promise.withResolvers<void>();
+  /** A delete has come before the fault, so a rename knows the outcome of all its copies. */
+  hasSeenDelete = false;
   readonly #lines: string[];
   readonly #plan: TrapPlan;
   readonly #endpoint: string;
@@ -41,6 +43,7 @@ export class Trap {
   see(message: IncomingMessage): Promise<number | undefined> | undefined {
     const isRead = message.method === 'GET' || message.method === 'HEAD';
     this.#lines.push(`  ${message.method} ${message.url}`);
+    this.hasSeenDelete ||= message.method === 'DELETE' && !this.#isOpen;
     if (this.#isOpen || (isRead && !this.#plan.countsReads)) return undefined;
     if (this.#count++ < this.#plan.passedCount) return undefined;
     this.#lines.push('  is stopped');

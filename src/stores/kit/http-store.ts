@@ -201,9 +201,8 @@ export abstract class HttpStore implements UnderStore {
     const sizeBytes = Number(request.headers?.['content-length']);
     const retries = this.client.retriesFor(0);
     let withheld: RingloadError | undefined;
-    let isRepeat = false;
     const beforeBody = (): Promise<void> =>
-      checkChange(signal, isRepeat).catch((thrown: unknown) => {
+      checkChange(signal).catch((thrown: unknown) => {
         throw (withheld = toRingloadError(thrown));
       });
     const beforeLast = async (): Promise<void> => {
@@ -239,7 +238,6 @@ export abstract class HttpStore implements UnderStore {
         if (!canSendAgain(body)) throw isCured(failure) ? sendAgain(error) : error;
         await retries.waitOrThrow(failure, outer.signal);
         hasArrived ||= !leftUntouched(error);
-        isRepeat = true;
       } finally {
         scope.release();
         outer.release();

@@ -1,17 +1,15 @@
 /**
  * Keeps *abandoned* writes from the store: those whose client has left, and those that have waited through a
  * pause of this peer (`pauses.ts`). Their client has got an error, and may have made later writes.
+ *
+ * A client that closes only its own side has left too, because nothing tells that from a close of both.
  */
-import type { Clock } from '../../base/clock.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { overriding } from '../../stores/wrap-stores.ts';
 import type { Arrival, Writes } from './writes.ts';
 import type { Pauses } from '../once/pauses.ts';
 import type { WriteNotices } from './object-writes.ts';
 import { refusal } from './refusals.ts';
-
-/** Some clients close their side right after a request, and wait. So a first attempt may leave for so long. */
-const PROMPT_MS = 1000;
 
 /** The writes of one request. @param gone aborts when its client has closed its side */
 export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Writes {
@@ -31,14 +29,12 @@ export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Write
 
 export function refusingAbandoned(
   pauses: Pick<Pauses, 'requireNoneSince'>,
-  clock: Pick<Clock, 'nowMs'>,
   begin: WriteNotices['begin'],
 ): WriteNotices {
-  const requireWanted = async (arrival: Arrival | undefined, isRepeat = false): Promise<void> => {
+  const requireWanted = async (arrival: Arrival | undefined): Promise<void> => {
     if (!arrival) return;
     await pauses.requireNoneSince(arrival.atMs);
-    const isLate = isRepeat || clock.nowMs() - arrival.atMs > PROMPT_MS;
-    if (isLate && Atomics.load(arrival.hasLeft, 0) === 1)
+    if (Atomics.load(arrival.hasLeft, 0) === 1)
       throw refusal(
         'abandoned',
         'The client has closed its connection before the store had the write.',

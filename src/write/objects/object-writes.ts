@@ -48,7 +48,7 @@ export interface WriteNotices {
   /** Resolves when the store may be touched. @throws as `requireWanted` */
   begin(paths: readonly string[], kind: NoticeKind, arrival?: W.Arrival): Promise<WriteNotice>;
   /** Before each request to the store. @throws peer_paused; a refusal if the client has left */
-  requireWanted(arrival: W.Arrival | undefined, isRepeat: boolean): Promise<void>;
+  requireWanted(arrival: W.Arrival | undefined): Promise<void>;
 }
 export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
@@ -283,7 +283,7 @@ export class ObjectWrites implements W.Writes {
 
   /** It never aborts, because the log has to learn the outcome of a request that has left. */
   #signalOf({ arrival }: W.ByPrincipal): AbortSignal {
-    return checkedSignal((isRepeat) => this.#options.notices.requireWanted(arrival, isRepeat));
+    return checkedSignal(() => this.#options.notices.requireWanted(arrival));
   }
 
   #writerOf(path: string, { principal }: W.ByPrincipal): StoreWriter {

@@ -4,13 +4,14 @@
  * A store that can do so renames it. Otherwise all files are copied, and only then deleted, each in the
  * version that was copied. A copy replaces no file, and a source whose new name has other bytes stays.
  *
- * An attempt is *late* if it follows another one, or has waited for the store, a quorum or its own paused peer.
- * Its client may have got an error, and may have written to both names since. So a late attempt compares the
- * source with the first listing (`listed-tree.ts`) before it takes anything away, and takes no copy back.
+ * An attempt is *late* if it follows another one, has lost its client, or has waited for the store, a quorum or its
+ * own paused peer. Its client may have got an error, and may have written to both names since. So a late attempt
+ * compares the source with the first listing (`listed-tree.ts`) before it takes anything away, and takes no copy back.
+ * It ends if a copy has been deleted (`made-copies.ts`): whoever removes the new name relies on the old one.
  */
 import { backoff, sleep } from '../../base/clock.ts';
 import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Listed, Rename } from '../../cluster/state/records/renames.ts';
+import type { Listed, Rename, RenameRecord } from '../../cluster/state/records/renames.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import { browseStore } from '../../stores/browse.ts';
 import { NO_BYTES } from '../../stores/copy-object.ts';
@@ -19,11 +20,13 @@ import { PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
 import { allOf, fileCountIn, listedOf, treeOf, unchangedIn, type Tree } from './listed-tree.ts';
+import { MadeCopies } from './made-copies.ts';
 import {
   interrupted,
   isOutdated,
   Move,
   unlessOutdated,
+  type Change,
   type MoveParts,
   type Request,
 } from './move.ts';
@@ -83,10 +86,20 @@ export class DirectoryMove extends Move {
   /** Absent: another process has opened the rename, in a cluster format that keeps no listing. */
   readonly #listed: Listed | undefined;
   readonly #firstTree: Tree | undefined;
+  readonly #copies: MadeCopies;
   #isLate: boolean;
+  /** When it has found all its copies. Absent: it has waited since. */
+  #lookedAtMs: Promise<number> | undefined;
 
-  constructor(rename: Rename, parts: MoveParts, listed?: Listed) {
+  constructor(
+    rename: Rename,
+    parts: MoveParts,
+    { listed, copies = '' }: Pick<RenameRecord, 'listed' | 'copies'>,
+  ) {
     super(rename, parts);
+    this.#copies = new MadeCopies(copies, async (hashes) => {
+      if (listed) await this.#withQuorum(() => parts.recordCopies(hashes));
+    });
     const { checked } = parts;
     this.#firstTree = checked && 'files' in checked ? checked : undefined;
     this.#listed = listed ?? (this.#firstTree && listedOf(this.#firstTree));
@@ -99,6 +112,7 @@ export class DirectoryMove extends Move {
     const tree = this.#firstTree ?? (await this.#unchanged(listed));
     if (!(await this.#renameAtOnce(tree, listed))) {
       const copied = await this.#copyAll(tree);
+      this.#lookedAtMs = undefined;
       await this.#deleteFiles(copied);
       await this.#deleteDirectories(this.#isLate ? await this.#unchanged(listed) : tree);
     }
@@ -127,13 +141,13 @@ export class DirectoryMove extends Move {
   async #renameAtOnce({ files }: Tree, listed: Listed): Promise<boolean> {
     const { source, target } = this.rename;
     if (!this.parts.store().writer.renameDirectory) return false;
-    const rename: Request<boolean | undefined> = async ({ writer }, signal) => {
+    const rename: Change<boolean | undefined> = async ({ writer }, signal) => {
       const now = this.#isLate ? listedOf(await this.#list(source)) : listed;
       if (now.files !== listed.files || now.directories !== listed.directories) return;
       return writer.renameDirectory?.(source, target, signal);
     };
     const paths = files.flatMap(({ path }) => [path, this.moved(path)]);
-    const isRenamed = await this.noticed([source, target, ...paths], () => this.ask(rename)).catch(
+    const isRenamed = await this.noticed([source, target, ...paths], () => this.change(rename)).catch(
       (thrown: unknown) => {
         // The source was there when the rename began, and a request whose response is lost has taken it.
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
@@ -159,20 +173,15 @@ export class DirectoryMove extends Move {
     const times = await this.#timesToKeep(tree);
     const copies = new Map<UfsObject, string>();
     const copy = async (file: UfsObject): Promise<void> => {
-      try {
-        copies.set(file, await this.copy(file));
-      } catch (thrown) {
-        if (!isOutdated(thrown)) throw thrown;
-        const there = await this.stat(this.moved(file.path));
-        if (there && (await this.#isCopy(file, there))) copies.set(file, `"${there.version}"`);
-        // Its client still waits, and can begin a rename that lists the new version.
-        else if (!there && !this.#isLate && (await this.stat(file.path))) throw thrown;
-      }
+      const etag = await this.#copyOnce(file);
+      if (etag === undefined) return;
+      copies.set(file, etag);
+      await this.#copies.add(this.moved(file.path));
     };
     const mark = async (path: string): Promise<void> => {
       const mtimeMs = times.get(path);
       const fields = mtimeMs === undefined ? [] : [keptTimeField(mtimeMs)];
-      const written = await this.ask(({ writer }, checked) =>
+      const written = await this.change(({ writer }, checked) =>
         writer.put({ path, ...NO_BYTES, fields }, checked),
       );
       this.left.set(path, { sizeBytes: 0, etag: etagOf(written) });
@@ -186,6 +195,7 @@ export class DirectoryMove extends Move {
       return [...copies.keys()];
     } catch (thrown) {
       if (this.#isLate || signal.aborted) throw thrown;
+      this.#copies.clear();
       const made = [...copies].map(([{ path }, etag]) => {
         return { path: this.moved(path), version: versionIn(etag) };
       });
@@ -197,6 +207,23 @@ export class DirectoryMove extends Move {
         });
       throw thrown;
     }
+  }
+
+  /** @returns the ETag of its copy, or undefined if the file stays */
+  async #copyOnce(file: UfsObject): Promise<string | undefined> {
+    const path = this.moved(file.path);
+    let refusal: unknown;
+    try {
+      if (!this.#copies.has(path)) return await this.copy(file);
+    } catch (thrown) {
+      if (!isOutdated(thrown)) throw thrown;
+      refusal = thrown;
+    }
+    const there = await this.stat(path);
+    if (there) return (await this.#isCopy(file, there)) ? `"${there.version}"` : undefined;
+    // Its client still waits, and can begin a rename that lists the new version.
+    if (!this.#isLate && (await this.stat(file.path))) throw refusal;
+    return undefined;
   }
 
   /** By their new paths, the times of the marked directories that the copies would make younger. */
@@ -228,11 +255,12 @@ export class DirectoryMove extends Move {
 
   async #deleteFiles(files: readonly Deleted[]): Promise<void> {
     const remove = async (file: Deleted): Promise<void> => {
-      const isGone = await this.ask(async (store, signal) => {
+      const isGone = await this.ask(async (store) => {
         await this.confirm();
+        const { signal } = this.parts;
         const now = this.#isLate && (await store.stat(file.path, signal).catch(unlessOutdated));
         const isNewer = now && now.mtimeMs - (file.mtimeMs ?? -Infinity) >= TIME_ERROR_MS;
-        return isNewer !== true && this.remove(store, file, signal);
+        return isNewer !== true && this.remove(store, file, await this.changeSignal());
       });
       if (isGone) return;
       this.parts.logger.warn('a file was replaced in the store during a rename, and stays', {
@@ -248,7 +276,7 @@ export class DirectoryMove extends Move {
       const depthOf = (path: string): number => path.split('/').length;
       for (const depth of new Set(directories.map(depthOf).reverse())) {
         const level = directories.filter((path) => depthOf(path) === depth);
-        await allOf(level, (path) => this.ask(({ writer }, signal) => writer.delete(path, signal)));
+        await allOf(level, (path) => this.change(({ writer }, signal) => writer.delete(path, signal)));
         for (const path of level) this.left.set(path, null);
       }
     });
@@ -272,8 +300,7 @@ export class DirectoryMove extends Move {
     for (let round = 1; ; round++) {
       signal.throwIfAborted();
       try {
-        const sinceMs = this.#isLate ? clock.nowMs() : this.parts.sinceMs;
-        const result = await request(store(), this.signalSince(sinceMs));
+        const result = await request(store());
         this.isStalled = false;
         return result;
       } catch (thrown) {
@@ -285,14 +312,36 @@ export class DirectoryMove extends Move {
       }
       await sleep(clock, backoff(round, 200, 10_000), signal);
       await this.confirm();
+      this.#lookedAtMs = undefined;
     }
   }
 
-  protected async confirm(): Promise<void> {
-    const { confirm, clock, signal } = this.parts;
-    while (!(await confirm())) {
+  protected async changeSignal(): Promise<AbortSignal> {
+    if (!this.#isLate) return this.signalSince(this.parts.sinceMs, true);
+    return this.signalSince(await (this.#lookedAtMs ??= this.#lookAtCopies()), false);
+  }
+
+  /** @throws partially_failed */
+  async #lookAtCopies(): Promise<number> {
+    const { source, target } = this.rename;
+    const atMs = this.parts.clock.nowMs();
+    const count = await this.#copies.missingCount(async () => (await this.#list(target)).files);
+    if (count === 0) return atMs;
+    const message = `${source} keeps the files that it still has, because ${target} has lost ${count} of its copies while the rename was interrupted`;
+    throw new RingloadError('partially_failed', message);
+  }
+
+  protected confirm(): Promise<void> {
+    return this.#withQuorum(this.parts.confirm);
+  }
+
+  /** @param attempt false without a quorum */
+  async #withQuorum(attempt: () => Promise<boolean>): Promise<void> {
+    const { clock, signal } = this.parts;
+    while (!(await attempt())) {
       this.isStalled = this.#isLate = true;
       await sleep(clock, QUORUM_POLL_MS, signal);
+      this.#lookedAtMs = undefined;
     }
   }
 }

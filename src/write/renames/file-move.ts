@@ -5,8 +5,8 @@
  * opposite directions each would delete the other's copy. The log lets only one of them run at a time, and
  * the copy changes the version of its target, which a mount without a quorum may be about to delete.
  *
- * It waits for neither store nor quorum, and no other peer finishes it. Its client may have given up by
- * then. A copy that is late all the same replaces only the version that the target had at the beginning.
+ * It waits for neither store nor quorum, no other peer finishes it, and it goes on only while its client
+ * waits. A copy that is late all the same replaces only the version that the target had at the beginning.
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
@@ -46,17 +46,21 @@ export class FileMove extends Move {
         throw this.#overtaken();
       });
       await this.confirm();
-      await this.ask((store, signal) => this.remove(store, file, signal));
+      await this.change((store, signal) => this.remove(store, file, signal));
     });
   }
 
   protected async ask<T>(request: Request<T>): Promise<T> {
     try {
-      return await request(this.parts.store(), this.signalSince(this.parts.sinceMs));
+      return await request(this.parts.store());
     } catch (thrown) {
       const { retryable, message } = toRingloadError(thrown);
       throw retryable ? interrupted(message) : thrown;
     }
+  }
+
+  protected changeSignal(): Promise<AbortSignal> {
+    return Promise.resolve(this.signalSince(this.parts.sinceMs, true));
   }
 
   protected async confirm(): Promise<void> {

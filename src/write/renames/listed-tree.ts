@@ -42,9 +42,7 @@ export function fileCountIn({ files }: Listed): number {
 
 /** The entries that are as they were listed. */
 export function unchangedIn(tree: Tree, listed: Listed): Tree {
-  const hashes = new Set(
-    (listed.files + listed.directories).match(RegExp(`.{${HASH_LENGTH}}`, 'g')),
-  );
+  const hashes = hashesIn(listed.files + listed.directories);
   const isListed = (path: string): boolean => hashes.has(hashOfDirectory(tree, path));
   return {
     files: tree.files.filter((file) => hashes.has(hashOfFile(file))),
@@ -52,6 +50,14 @@ export function unchangedIn(tree: Tree, listed: Listed): Tree {
     marked: tree.marked.filter(isListed),
     markedAtMs: tree.markedAtMs,
   };
+}
+
+export function hashesIn(joined: string): Set<string> {
+  return new Set(joined.match(RegExp(`.{${HASH_LENGTH}}`, 'g')));
+}
+
+export function hashOfPath(path: string): string {
+  return hashOf([path]);
 }
 
 function hashOfFile({ path, version, mtimeMs }: UfsObject): string {

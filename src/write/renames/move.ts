@@ -2,7 +2,7 @@
  * What the attempts to rename a file and a directory share: the steps in the store, and their results.
  *
  * A rename moves only the versions that it saw before it was opened. No request leaves after a pause of this
- * peer unless the attempt has looked again, since its client may have given up and written the same bytes anew.
+ * peer, or after its client has left, unless the attempt has looked again. The client may have written since.
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -43,6 +43,10 @@ export interface MoveParts {
   readonly writes: Pick<WriteOrder, 'begin'>;
   /** Whether the rename is still this attempt's at some time after the call. False without a quorum. */
   readonly confirm: () => Promise<boolean>;
+  /** See `waiting-clients.ts`. */
+  readonly clientWaits: () => Promise<boolean>;
+  /** Adds hashes to the `copies` of the rename in the log. False without a quorum. */
+  readonly recordCopies: (hashes: string) => Promise<boolean>;
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -57,8 +61,8 @@ export interface NewVersion {
   readonly etag: string;
 }
 
-/** @param signal for a change */
-export type Request<T> = (store: WritableStore, signal: AbortSignal) => Promise<T>;
+export type Request<T> = (store: WritableStore) => Promise<T>;
+export type Change<T> = (store: WritableStore, signal: AbortSignal) => Promise<T>;
 
 export abstract class Move {
   /** The store or the quorum has failed since the last request that has succeeded. */
@@ -82,13 +86,25 @@ export abstract class Move {
 
   protected abstract ask<T>(request: Request<T>): Promise<T>;
 
-  /** For changes that rely on what was true at that time. After a pause they fail with `cancelled`. */
-  protected signalSince(sinceMs: number): AbortSignal {
-    const { pauses, signal } = this.parts;
-    const check = (): Promise<void> =>
-      pauses.requireNoneSince(sinceMs).catch(() => {
+  /** The signal for a change that is about to be sent. */
+  protected abstract changeSignal(): Promise<AbortSignal>;
+
+  protected change<T>(change: Change<T>): Promise<T> {
+    return this.ask(async (store) => change(store, await this.changeSignal()));
+  }
+
+  /**
+   * For changes that rely on what was true at that time. After a pause they fail with `cancelled`.
+   * @param needsClient so they do after the client has left
+   */
+  protected signalSince(sinceMs: number, needsClient: boolean): AbortSignal {
+    const { pauses, clientWaits, signal } = this.parts;
+    const check = async (): Promise<void> => {
+      if (needsClient && !(await clientWaits())) throw interrupted('its client has stopped asking');
+      await pauses.requireNoneSince(sinceMs).catch(() => {
         throw interrupted('its peer has stood still');
       });
+    };
     return checkedSignal(check, signal);
   }
 
@@ -106,12 +122,12 @@ export abstract class Move {
    */
   protected async copy(file: CopiedFile, facts: CopyFacts = {}): Promise<string> {
     const [path, { bytes }] = [this.moved(file.path), this.parts];
-    const etag = await this.ask((_, signal) => bytes.copy({ file, path, ...facts }, signal));
+    const etag = await this.change((_, signal) => bytes.copy({ file, path, ...facts }, signal));
     this.arrived(file, etag);
     return etag;
   }
 
-  /** A part of a {@link Request}. @returns false if the store has another version */
+  /** A part of a {@link Change}. @returns false if the store has another version */
   protected async remove(
     store: WritableStore,
     file: Pick<UfsObject, 'path' | 'version'>,

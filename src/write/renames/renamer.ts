@@ -15,6 +15,7 @@ import {
   toWireError,
 } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import {
@@ -36,6 +37,7 @@ import { checkDirectory, DirectoryMove } from './directory-move.ts';
 import { checkFile, FileMove } from './file-move.ts';
 import { listedOf } from './listed-tree.ts';
 import type { Move, MoveParts, NewVersion, WritableStore } from './move.ts';
+import { WaitingClients } from './waiting-clients.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 
@@ -70,13 +72,10 @@ export interface RenameProgress {
 
 /** How long a request waits for the end. */
 const RESPONSE_MS = 1000;
-/** A client that has not asked for so long has given up, and the source may have its later files. */
-const UNASKED_MAX_MS = 5000;
 const RETRY_MS = 250;
 /** Members claim one after the other, so that the first one mostly is the only one. */
 const CLAIM_STEP_MS = 500;
 const REMEMBERED_MAX_COUNT = 64;
-const ASKED_MAX_COUNT = 4096;
 /** Renames of principals that a peer has open. The state of every peer has them all. */
 const OPEN_MAX_COUNT = 64;
 
@@ -86,7 +85,7 @@ export class Renamer {
   readonly #unsubscribe: () => void;
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
-  readonly #askedAtMs = new BoundedMap<string, number>(ASKED_MAX_COUNT);
+  readonly #clients: WaitingClients;
   /** Renames whose proposal is under way, each with what the store has shown of its names. */
   readonly #proposing = new Map<string, Pick<MoveParts, 'checked' | 'sinceMs' | 'isExclusive'>>();
   /** By number: the attempts that this peer runs. */
@@ -99,6 +98,7 @@ export class Renamer {
 
   constructor(options: RenamerOptions) {
     this.#options = options;
+    this.#clients = new WaitingClients(options.clock);
     this.#limit = new WorkLimit(options.clock, { runningMaxCount: OPEN_MAX_COUNT });
     this.#unsubscribe = options.state.onChange(() => this.#follow());
     this.#follow();
@@ -117,13 +117,22 @@ export class Renamer {
 
   /**
    * Begins the rename unless it has begun, and waits for a short time.
+   * @param gone aborts when the client has closed its connection
    * @throws why it has failed
    */
-  async rename(rename: RenameOrder, principal?: string): Promise<RenameProgress> {
+  rename(rename: RenameOrder, principal?: string, gone?: StopSignal): Promise<RenameProgress> {
+    return this.#clients.during(keyOf(rename), gone, () => this.#progressOf(rename, principal));
+  }
+
+  /** Its client has closed its connection at a guest. */
+  leave(rename: Rename): void {
+    this.#clients.leave(keyOf(rename));
+  }
+
+  async #progressOf(rename: RenameOrder, principal: string | undefined): Promise<RenameProgress> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
     const key = keyOf(rename);
-    this.#askedAtMs.set(key, clock.nowMs());
     const opening = this.#opening.getOrInsertComputed(key, () =>
       this.#openInTurn(rename, principal),
     );
@@ -193,7 +202,8 @@ export class Renamer {
         (source) => void (checked = source),
         (thrown: unknown) => ({ thrown, after }),
       );
-      if (clock.nowMs() - (this.#askedAtMs.get(keyOf(rename)) ?? -Infinity) > UNASKED_MAX_MS)
+      // The source may have the later files of a client that has given up.
+      if (!(await this.#clients.waits(keyOf(rename), signal)))
         throw new RingloadError('deadline_exceeded', 'the rename has not begun: ask again at once');
       this.#proposing.set(keyOf(rename), { checked, sinceMs, isExclusive });
       const listed = checked && 'files' in checked && { listed: listedOf(checked) };
@@ -275,13 +285,16 @@ export class Renamer {
       bytes,
       cachedBelow,
       confirm,
+      clientWaits: () => this.#clients.waits(keyOf(renameRecord), signal),
+      recordCopies: (copies: string) =>
+        this.#isTaken({ kind: 'rename.copied', number, attempt, copies }),
       signal,
       clock,
       logger,
     };
     const rename = { id, source, target, version };
     const [kind, move] = isOfDirectory(rename)
-      ? ['directory', new DirectoryMove(rename, parts, renameRecord.listed)]
+      ? ['directory', new DirectoryMove(rename, parts, renameRecord)]
       : ['file', new FileMove(rename, parts)];
     // The end of the rename aborts it too.
     signal.addEventListener(
@@ -306,9 +319,11 @@ export class Renamer {
 
   /** However long the quorum is away. */
   async #commit(command: RenameCommand, signal: AbortSignal): Promise<void> {
-    const { commit, clock } = this.#options;
-    const isTaken = () => commit(command).then(Boolean, () => false);
-    while (!(await isTaken())) await sleep(clock, RETRY_MS, signal);
+    while (!(await this.#isTaken(command))) await sleep(this.#options.clock, RETRY_MS, signal);
+  }
+
+  #isTaken(command: RenameCommand): Promise<boolean> {
+    return this.#options.commit(command).then(Boolean, () => false);
   }
 
   async #catchUp(): Promise<void> {

@@ -77,12 +77,11 @@ for (const { moment, cause } of CASES) {
       if (name !== moment) return;
       if (cause === 'a pause') return void after(9000);
       client.abort();
-      clock.advance(2000);
     };
     const { under } = new ReadWorld();
     under.takeWrites();
     let [openCount, callCount] = [0, 0];
-    const notices = refusingAbandoned(pauses, clock, async () => {
+    const notices = refusingAbandoned(pauses, async () => {
       reach('intent');
       openCount++;
       return { end: async () => openCount-- > 0 };

@@ -94,11 +94,11 @@ function withCheckpoint(format?: number) {
     );
     return objects.map(({ path }) => path.slice('s3://b/'.length)).join(' ');
   };
-  /** Runs the fault at the first such call of the store. */
-  const at = (operation: string, fault: () => Promise<void> | void): Promise<void> =>
-    new Promise((resolve) => {
+  /** Runs the fault at such a call of the store, after so many others. */
+  const at = (operation: string, fault: () => Promise<void> | void, passedCount = 0) =>
+    new Promise<void>((resolve) => {
       world.under.onCall = (call) => {
-        if (call.operation !== operation) return;
+        if (call.operation !== operation || passedCount-- > 0) return;
         world.under.onCall = undefined;
         resolve();
         return fault();
@@ -161,6 +161,60 @@ test('renames: the rename of a file ends with a pause of its peer', async (t) =>
   t.is(await outcomeOf(renamer, file), 'cancelled');
   t.is(await keys(), 'step tmp/config tmp/kept tmp/model tmp/new');
 });
+
+for (const operation of ['write', 'delete']) {
+  test(`renames: after a crash at the last ${operation}, a deleted copy is not made again`, async (t) => {
+    const { under, start, at, during, keys, outcomeOf } = withCheckpoint();
+    const first = start(1);
+    const crashed = at(operation, () => new Promise(() => undefined), 2);
+    void first.rename(DIRECTORY).catch(() => null);
+    await crashed;
+    await turn();
+    first.close();
+    for (const name of ['config', 'kept', 'model']) under.delete(`s3://b/step/${name}`);
+    const before = await during(keys());
+    const next = start(2);
+    t.teardown(() => next.close());
+    t.is(await outcomeOf(next), 'partially_failed');
+    t.is(await keys(), before);
+    t.regex(before, /tmp\/model$/);
+  });
+}
+
+for (const cause of ['a pause', 'its client has left']) {
+  test(`renames: after ${cause}, the source of a deleted copy stays`, async (t) => {
+    const { under, start, at, clock, keys, outcomeOf, state, during } = withCheckpoint();
+    const renamer = start(1);
+    t.teardown(() => renamer.close());
+    const client = new AbortController();
+    void at('delete', () => {
+      if (cause === 'a pause') clock.stall(LATER_MS);
+      else client.abort();
+      for (const name of ['config', 'kept', 'model']) under.delete(`s3://b/step/${name}`);
+    });
+    await during(renamer.rename(DIRECTORY, undefined, client.signal).catch(() => null));
+    t.is(await outcomeOf(renamer), 'partially_failed');
+    t.is(await keys(), 'tmp/config tmp/kept tmp/model');
+    t.is(state.current.renames.records[0]?.copies, undefined);
+  });
+}
+
+for (const [operation, left] of [
+  ['stat', ''],
+  ['write', ''],
+  ['delete', 'step '],
+] as const) {
+  test(`renames: that of a file ends when its client leaves at a ${operation}`, async (t) => {
+    const { start, at, keys, during } = withCheckpoint();
+    const renamer = start(1);
+    t.teardown(() => renamer.close());
+    const client = new AbortController();
+    void at(operation, () => client.abort());
+    const file = { ...DIRECTORY, source: 's3://b/tmp/config', version: 'config-1' };
+    await t.throwsAsync(during(renamer.rename(file, undefined, client.signal)));
+    t.is(await keys(), `${left}tmp/config tmp/kept tmp/model`);
+  });
+}
 
 test('renames: a store that renames directories by itself takes no later file along', async (t) => {
   const { under, start, writeNext, keys, outcomeOf } = withCheckpoint();

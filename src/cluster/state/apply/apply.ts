@@ -183,6 +183,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return checked(state, command);
     case 'rename.begin':
     case 'rename.claim':
+    case 'rename.copied':
     case 'rename.end': {
       const renames = renamesAfter(state.renames, command, state.format);
       return { state: renames ? { ...state, renames } : state, result: { ok: true, value: {} } };

@@ -37,6 +37,8 @@ export interface Listed {
 export interface RenameRecord extends Rename {
   /** Only while the rename of a directory is open. */
   readonly listed?: Listed | undefined;
+  /** Likewise: a hash of the path of each copy that was made. See `made-copies.ts`. */
+  readonly copies?: string;
   readonly number: number;
   readonly runner: Runner;
   /** From 1, and one more for each runner that has taken it over. */
@@ -62,6 +64,7 @@ export type RenameCommand =
   | ({ readonly kind: 'rename.begin'; readonly runner: Runner; readonly after: number } & Rename &
       Pick<RenameRecord, 'listed'>)
   | ({ readonly kind: 'rename.claim'; readonly runner: Runner } & Attempt)
+  | ({ readonly kind: 'rename.copied'; readonly copies: string } & Attempt)
   | ({ readonly kind: 'rename.end'; readonly failure?: WireError } & Attempt);
 
 type Attempt = Pick<RenameRecord, 'number' | 'attempt'>;
@@ -113,6 +116,10 @@ export function renamesAfter(
   const renameRecord = log.records.find(({ number }) => number === command.number);
   if (!renameRecord || renameRecord.end || renameRecord.attempt !== command.attempt) return;
   const others = log.records.filter((each) => each !== renameRecord);
+  if (command.kind === 'rename.copied') {
+    const copies = (renameRecord.copies ?? '') + command.copies;
+    return { ...log, records: [...others, { ...renameRecord, copies }] };
+  }
   if (command.kind === 'rename.claim') {
     const claimed = { ...renameRecord, runner: command.runner, attempt: renameRecord.attempt + 1 };
     return { ...log, records: [...others, claimed] };
@@ -120,7 +127,7 @@ export function renamesAfter(
   const ended = others.filter((it) => it.end && isOfDirectory(it) === isOfDirectory(renameRecord));
   const dropped = ended.length < ENDED_MAX_COUNT ? undefined : ended[0];
   const end = command.failure ? { failure: command.failure } : {};
-  const { listed: _, ...kept } = renameRecord;
+  const { listed: _listed, copies: _copies, ...kept } = renameRecord;
   return {
     ...log,
     forgotten: Math.max(log.forgotten, dropped && isOfDirectory(dropped) ? dropped.number : 0),

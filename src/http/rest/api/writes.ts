@@ -19,6 +19,7 @@ import { senderOf, threadOf } from '../doors/send.ts';
 import { clientGone } from '../reply.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
 import { fields } from '../../../load/job/spec/fields.ts';
+import type { StopSignal } from '../../../base/stop-signal.ts';
 import { renamed, written } from '../../../contract/schemas/files.ts';
 import type { WriteOutcome } from '../../../contract/values.ts';
 import { checkPreconditions } from '../../../contract/conditions.ts';
@@ -260,7 +261,7 @@ export const WRITE_ROUTES = [
         await links.require({ path });
       }
       const rename = { id, source, target, version, ...(exclusive && { isExclusive: true }) };
-      return services.renames.rename(rename, call.caller.name);
+      return services.renames.rename(rename, call.caller.name, goneOf(call));
     },
   }),
 
@@ -284,14 +285,19 @@ export const WRITE_ROUTES = [
 
 type Operation<T> = (writes: Writes, principal: Principal) => T | Promise<T>;
 
+/** Aborts when the client has closed its side of the connection. */
+function goneOf({ ctx }: Call): StopSignal {
+  return threadOf(ctx)?.gone ?? clientGone(ctx.res);
+}
+
 /** Admits the client. The result runs an operation that writes `path`, and gives its errors their codes. */
-function operationOn({ ctx, deps, caller }: Call, path: string, ...sources: string[]) {
+function operationOn(call: Call, path: string, ...sources: string[]) {
+  const { ctx, deps, caller } = call;
   for (const each of [path, ...sources]) requireUse(caller, each);
   const writes = deps.services.write([path, ...sources], isOverLoopback(ctx.req.socket));
   return async <T>(operation: Operation<T>): Promise<T> => {
     try {
-      const gone = threadOf(ctx)?.gone ?? clientGone(ctx.res);
-      return await operation(arrivedAt(writes, ctx.state.arrivedMs, gone), caller);
+      return await operation(arrivedAt(writes, ctx.state.arrivedMs, goneOf(call)), caller);
     } catch (thrown) {
       throw writeErrorOf(thrown);
     }

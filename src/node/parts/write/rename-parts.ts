@@ -28,8 +28,8 @@ export function openRenameParts(context: Context): RenameParts {
   const { order, reads, pauses } = context;
   const { local, cluster } = context.wiring;
   return {
-    renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock) : openRenamer(context),
-    notices: refusingAbandoned(pauses, local.clock, (paths, kind) =>
+    renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock, pauses) : openRenamer(context),
+    notices: refusingAbandoned(pauses, (paths, kind) =>
       reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
     ),
   };
@@ -70,5 +70,6 @@ function openRenamer(context: Context): Renamer {
   calls.renameReady.handle((mayWait) => renamer.ready(mayWait));
   calls.renameAdvances.handle((number) => renamer.advances(number));
   calls.rename.handle(({ rename, principal }) => renamer.rename(rename, principal));
+  calls.renameLeft.handle((rename) => renamer.leave(rename));
   return closer.own('renames', renamer);
 }
