@@ -15,7 +15,7 @@
  *
  * A child leaves all that to the process from which it has the descriptor, as long as that one has it.
  * An abandoned file is stored only for a further change. A spoiled one fails every call until it is
- * emptied.
+ * emptied. SQLite's journals have a rule of their own (`journals.ts`).
  *
  * Drafts die with the daemon. Their ids are not used again, so the next daemon fails every request that
  * names one: an open writer gets an error, at the latest from `close`, unless the store has all its changes.
@@ -48,6 +48,11 @@ export interface DraftParts extends ContentParts {
 }
 
 export interface DraftOwner {
+  readonly journals: {
+    isHeldBack(draft: Draft): Promise<boolean>;
+    beforeClose(draft: Draft): Promise<boolean>;
+    beforeUnsynced(draft: Draft): Promise<void>;
+  };
   findStored(draft: Draft): Promise<Node | undefined>;
   /** The store may have another version of its path. */
   onStored(draft: Draft): void;
@@ -210,8 +215,12 @@ export class Draft implements Attributes {
   }
 
   /** For `fsync`. */
-  sync(): Promise<void> {
+  async sync(): Promise<void> {
     this.#isHeeded = true;
+    if (!(await this.#owner.journals.isHeldBack(this))) await this.store();
+  }
+
+  store(): Promise<void> {
     return this.#store(() => true);
   }
 
@@ -250,6 +259,7 @@ export class Draft implements Attributes {
     { isLast, isLeftToParent }: { isLast: boolean; isLeftToParent: boolean },
   ): Promise<void> {
     try {
+      if (isLast && !isLeftToParent && this.#authors.has(closer)) await this.#settleJournals(fate);
       if (isLeftToParent) {
         if (fate === 'killed' && !this.#isOutput && this.#authors.has(closer)) this.#spoil(closer);
       } else if (this.#isOutput || fate === 'running' || fate === 'exited') {
@@ -265,6 +275,17 @@ export class Draft implements Attributes {
       // A reader may keep the draft for long.
       if (this.isLost) this.content.dropParts();
       this.#owner.onSettled(this);
+    }
+  }
+
+  async #settleJournals(fate: ProcessFate): Promise<void> {
+    const { journals } = this.#owner;
+    try {
+      if (await journals.beforeClose(this)) await this.#calls.run(() => this.content.resize(0));
+      if (fate === 'running' || fate === 'exited') await journals.beforeUnsynced(this);
+    } catch (thrown) {
+      this.#isAbandoned = true;
+      throw thrown;
     }
   }
 

@@ -22,6 +22,7 @@ import type { Entry } from '../nodes/tree.ts';
 import type { Renaming } from './content.ts';
 import type { DirectoryTimes } from './directory-times.ts';
 import { Draft, type DraftOwner, type DraftParts } from './draft.ts';
+import { Journals } from './journals.ts';
 import { Questions } from './questions.ts';
 import { processOf } from '../kernel/processes.ts';
 
@@ -50,6 +51,7 @@ interface Upload {
 
 export class Drafts implements DraftOwner {
   readonly questions = new Questions();
+  readonly journals = new Journals(this);
   readonly #parts: DraftParts & ReadingParts;
   readonly #times: Pick<DirectoryTimes, 'written' | 'logged'>;
   /** By id, with the number of handles and reopens that keep each. */
@@ -382,6 +384,7 @@ export class Drafts implements DraftOwner {
     const by = { handleId, threadId: request.pid };
     this.#hold(draft, 1);
     this.endReopen(by.threadId);
+    this.journals.opened(draft, flags);
     try {
       this.#parts.ledger.note(draft);
       if ((flags & O_TRUNC) !== 0) await draft.resize(by, 0);

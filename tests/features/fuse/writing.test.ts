@@ -477,6 +477,35 @@ same(sqlite3.connect('db').execute('select v from t').fetchall(), [(1,), (2,), (
 );
 
 story(
+  'no journal of SQLite rolls back what another host has committed',
+  `
+def connect(path, *pragmas):
+    db = sqlite3.connect(path)
+    for pragma in pragmas: db.execute('pragma ' + pragma)
+    return db
+def rows(path):
+    db = connect(path); same(db.execute('pragma integrity_check').fetchall(), [('ok',)])
+    try: return [v for v, in db.execute('select v from t')]
+    finally: db.close()
+for name, sync in ('delete', 'full'), ('delete', 'normal'), ('persist', 'full'):
+    pragmas = f'journal_mode={name}', f'synchronous={sync}'; name += sync
+    loser = connect(name, *pragmas); loser.execute('create table t (v)'); loser.execute('insert into t values (0)')
+    winner = connect(f'{N}/{name}', *pragmas); winner.execute('insert into t values (1)'); winner.commit(); winner.close()
+    try: loser.commit(); raise AssertionError('both have committed')
+    except sqlite3.OperationalError: loser.close()
+    same((rows(f'{N}/{name}'), rows(name)), ([1], [1]))
+def spill():
+    db = connect(name, 'cache_size=1'); db.execute('update t set v = 2')
+    db.executemany('insert into t values (?)', [(bytes(4000),)] * 30); return db
+db = spill(); assert read(name + '-journal')[0] and not (stored(name + '-journal') or [0])[0]; db.close()
+for end in (lambda db: os._exit(0)), (lambda db: die()):
+    child(lambda: end(spill())); same(rows(f'{N}/{name}'), [1])
+    other = connect(name); child(lambda: end(spill()))
+    same(other.execute('select v from t').fetchall(), [(1,)]); other.close(); same(rows(f'{N}/{name}'), [1])
+`,
+);
+
+story(
   'of two hosts that create a file with O_EXCL, one gets an error',
   `
 for count, (flags, data) in enumerate([(0, b''), (os.O_TRUNC, b''), (os.O_APPEND, b''), (os.O_APPEND, b'pid')]):

@@ -67,7 +67,7 @@ export async function linkFile(
 async function storedOf(drafts: Drafts, id: number): Promise<Node> {
   const draft = drafts.get(id) ?? drafts.ended(id);
   if (draft?.isUnlinked === true) throw new Refusal(ERRNO.ENOENT);
-  if (draft?.isIdle === false && !draft.isLost) await draft.sync();
+  if (draft?.isIdle === false && !draft.isLost) await draft.store();
   const stored = draft && (await drafts.findStored(draft));
   if (stored && draft.content.continues(stored)) return stored;
   // The kernel looks the name up again.
