@@ -190,7 +190,12 @@ const consensusCount = Math.ceil(minutes * 25);
 // Each keeps both cores busy, or has many real peers that are to be heard in time.
 const ALONE = [
   // With the seed of `.ci/run`, which has to find them.
-  { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
+  {
+    name: 'planted defects',
+    command: ['env', '-u', 'SEED', ...npm('planted')],
+    programs: ['fuse', 'seaweedfs'],
+    seconds: 480,
+  },
   {
     name: 'unit tests, all cases of this seed',
     programs: ['promtool', 'unit-tools'],

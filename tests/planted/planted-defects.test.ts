@@ -15,13 +15,14 @@ test('planted defects: each names one place of the source, and tests that exist'
   }
 });
 
-test('planted defects: their tests are among the unit tests of .ci/run', async (t) => {
+test('planted defects: their tests are among the unit tests or the mounts of .ci/run', async (t) => {
   const { matchingFiles } = await import(pathToFileURL('scripts/matching-files.mjs').href);
   const files = new Set<string>();
   for (const name of ['unit-core', 'unit-more']) {
     const config = await import(pathToFileURL(`tests/configs/${name}.js`).href);
     for (const file of matchingFiles(config.default.files)) files.add(file);
   }
+  for (const file of matchingFiles(['build/tests/fuse/*.test.js'])) files.add(file);
   const isLeftOut = (path: string): boolean => !files.has(`build/tests/${path}`);
   t.true(isLeftOut('ring/balance.test.js'));
   t.deepEqual(PLANTED_DEFECTS.flatMap(({ tests }) => tests).filter(isLeftOut), []);

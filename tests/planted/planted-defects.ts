@@ -8,6 +8,7 @@
 import { GUEST_DEFECTS } from './guest-defects.ts';
 import { SNAPSHOT_DEFECTS } from './snapshot-defects.ts';
 import { KEPT_DEFECTS } from './kept-defects.ts';
+import { WRITE_DEFECTS } from './write-defects.ts';
 
 export interface PlantedDefect {
   readonly name: string;
@@ -20,12 +21,15 @@ export interface PlantedDefect {
   readonly tests: readonly string[];
   /** Titles of tests that are run, where all of them would take long; absent: all. */
   readonly match?: string;
+  /** Its tests start the bundled program, and need what `npm run test:fuse` needs. */
+  readonly isInProgram?: boolean;
 }
 
 export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   ...GUEST_DEFECTS,
   ...SNAPSHOT_DEFECTS,
   ...KEPT_DEFECTS,
+  ...WRITE_DEFECTS,
   {
     name: 'raft: an entry is acknowledged before it is synced',
     breaks: 'S4 S5',
