@@ -87,7 +87,8 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
     read && activity.waitMs >= leastMs
       ? unlessGuessed(await reasonAt(station, read, around), around)
       : writeReason(activity, around);
-  if (around.isPast && !failed && activity.waitMs < GLANCE_MS && UNPROVED_CAUSES.includes(cause))
+  const isGlance = share * activity.spanMs < GLANCE_MS;
+  if (around.isPast && !failed && isGlance && UNPROVED_CAUSES.includes(cause))
     return ['program', `${waits}: less than a second in all`];
   if (failed && cause === 'writing') return ['failing', `${has} ${failed.text}`];
   return [cause, `${waits}: ${text}${failed ? `; it ${has} ${failed.text}` : ''}`, remedy];

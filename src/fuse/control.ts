@@ -37,21 +37,24 @@ export { keep };
 export { runWatchdog } from './watchdog.ts';
 
 /**
- * `unresponsive`: no status within 5 s. `dead`: both processes have ended, and the mount has to be
+ * `waiting`: the daemon responds, but the kernel lets no lookup of the status pass a call that changes a name in the
+ * top directory. `unresponsive`: no response within 5 s. `dead`: both processes have ended, and the mount has to be
  * unmounted or mounted again. `forbidden`: it is another user's.
  */
-type Trouble = 'unresponsive' | 'dead' | 'forbidden';
+type Trouble = 'waiting' | 'unresponsive' | 'dead' | 'forbidden';
 
 export type FuseMountStatus = Omit<FuseMountEntry, 'root'> &
   (DaemonStatus | { readonly state: Trouble });
 
 const STATUS_TIMEOUT_MS = 5000;
 
+export function isMounted(path: string): boolean {
+  return listFuseMounts().some(({ mountpoint }) => mountpoint === path);
+}
+
 /** As the kernel lists it. A mount that is dead or hangs is not touched for this. */
 export function mountpointOf(typed: string): string {
   const absolute = resolve(typed);
-  const isMounted = (path: string) =>
-    listFuseMounts().some(({ mountpoint }) => mountpoint === path);
   try {
     const inParent = join(realpathSync(dirname(absolute)), basename(absolute));
     return isMounted(inParent) ? inParent : realpathSync(absolute);
@@ -146,29 +149,47 @@ export async function waitsOf(mount: FuseMountStatus): Promise<WaitStatus | unde
   return 'reader' in status ? status : undefined;
 }
 
-/** Another process reads the status: a thread that waits for a mount would keep this one from ending. */
-function readStatus<Status>(file: string): Promise<Status | { state: Trouble }> {
+async function readStatus<Status>(file: string): Promise<Status | { state: Trouble }> {
+  let probe: Promise<Output | undefined> | undefined;
+  // `statfs` reaches the daemon without a lock.
+  const timer = setTimeout(() => {
+    probe = outputOf('stat', ['-f', dirname(file)], STATUS_TIMEOUT_MS / 2);
+  }, STATUS_TIMEOUT_MS / 2);
+  const output = await outputOf('cat', [file], STATUS_TIMEOUT_MS);
+  clearTimeout(timer);
+  if (!output) return { state: (await probe)?.isOk === true ? 'waiting' : 'unresponsive' };
+  const { isOk, text, why } = output;
+  if (isOk && text.endsWith('\n')) return JSON.parse(text) as Status;
+  if (/not connected|connection abort/i.test(why)) return { state: 'dead' };
+  return { state: why.includes('denied') ? 'forbidden' : 'unresponsive' };
+}
+
+interface Output {
+  readonly isOk: boolean;
+  readonly text: string;
+  readonly why: string;
+}
+
+/** A thread that waits for a mount would keep this process from ending. Undefined: the program is late. */
+function outputOf(program: string, words: string[], maxMs: number): Promise<Output | undefined> {
   return new Promise((done) => {
     const options = { env: { ...process.env, LC_ALL: 'C' }, maxBuffer: Infinity };
-    const child = execFile('cat', [file], options, (error, text, why) => {
+    const child = execFile(program, words, options, (error, text, why) => {
       clearTimeout(timer);
-      if (!error && text.endsWith('\n')) done(JSON.parse(text) as Status);
-      else if (/not connected|connection abort/i.test(why)) done({ state: 'dead' });
-      else done({ state: why.includes('denied') ? 'forbidden' : 'unresponsive' });
+      done({ isOk: !error, text, why });
     });
     const timer = setTimeout(() => {
       child.kill('SIGKILL');
       for (const stream of child.stdio) stream?.destroy();
       child.unref();
-      done({ state: 'unresponsive' });
-    }, STATUS_TIMEOUT_MS);
+      done(undefined);
+    }, maxMs);
   });
 }
 
 /** The processes of the mount end by themselves. @throws not_found, conflict */
 export function unmount(mountpoint: string, how: { isLazy: boolean; isForced: boolean }): void {
-  if (!listFuseMounts().some((entry) => entry.mountpoint === mountpoint))
-    throw notMounted(mountpoint);
+  if (!isMounted(mountpoint)) throw notMounted(mountpoint);
   const device = deviceAt(mountpoint);
   if (!how.isForced) {
     unmountDevice(mountpoint, how.isLazy);

@@ -179,6 +179,14 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'idle',
     /had no reads/,
   ],
+  'a run whose write has waited for the store': [
+    {
+      mount: activityOf([entry('write', 4700, { ...taking(9), waitMs: 0 })]),
+      around: { isPast: true, storeOf: () => ({ failsAt: 'guest' }) },
+    },
+    'store',
+    /waited 94% .* writes to .* cannot use that store/,
+  ],
   'a run whose cluster ends': [
     { guest: fetching(60), around: { isPast: true } },
     'not-loaded',

@@ -5,7 +5,7 @@ import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { startAzure } from '../support/stores/azure.ts';
-import { Folder, lacks, NO_FUSE, SHORT_TIMEOUT } from './folder.ts';
+import { Folder, lacks, NO_FUSE, ringload, SHORT_TIMEOUT } from './folder.ts';
 import { python } from './renames.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');
@@ -83,6 +83,18 @@ further('a file in parts and a rename go through another peer if theirs hangs', 
   await python(folder, `write('tmp/large', b'x' * 40_000_000); os.rename('tmp', 'step')`);
   for (const peer of cluster.peers) if (peer.paused) peer.resume();
   t.deepEqual([textOf('step/large')?.length, textOf('tmp/large')], [40_000_000, undefined]);
+});
+
+further('a mount whose rename waits for the store is not said to hang', async (t) => {
+  await using world = await open(1);
+  const { store, folder, textOf, throttle } = world;
+  const throttled = throttle('latest');
+  const saving = python(folder, `write('tmp', b'100'); os.rename('tmp', 'latest')`);
+  await throttled;
+  t.regex((await ringload(['fuse', 'status', folder.path])).stdout, / waiting\n.* responds, but/);
+  store.intercept = undefined;
+  await saving;
+  t.is(textOf('latest'), '100');
 });
 
 further('the write of a killed program is not sent again', async (t) => {

@@ -24,6 +24,7 @@ async function open(first: string, then = 'true') {
   return {
     site,
     job,
+    flags,
     status,
     async killDaemon(): Promise<void> {
       const { daemonPid, restarts } = await status();
@@ -92,6 +93,10 @@ further('run: a mount that is detached below an open file fails the job at its e
   execFileSync('fusermount3', ['-u', '-z', world.site.at('mnt-out')]);
   t.is(await world.end(), 1, world.job.logs());
   t.regex(world.job.logs(), /mount \S+mnt-out has ended: it was unmounted/);
+  t.notRegex(world.job.logs(), /the mount hides/);
+  const next = await world.site.start('2', world.flags, 'true');
+  t.is((await next.exited).code, 0, next.logs());
+  t.regex(next.logs(), /the mount hides what the local disk has in \S+mnt-out: model\./);
 });
 
 further('run: a job outlives the keeper of its mount, but not the daemon too', async (t) => {

@@ -251,12 +251,20 @@ function linesOf(
     .map(({ mountpoint }) =>
       printable(`the peer of ${mountpoint} is cut off: files may be out of date`),
     );
+  const waiting = mounts
+    .filter(({ state }) => state === 'waiting')
+    .map(({ mountpoint }) =>
+      printable(
+        `${mountpoint} responds, but a change of a name in it waits for the store or the peers: see ringload top`,
+      ),
+    );
   const readers = mounts.flatMap(({ mountpoint: name, reader }) =>
     reader && reader.cause !== 'idle' ? { ...reader, name } : [],
   );
   return [
     ...tableLines(columns, rows),
     ...cutOff,
+    ...waiting,
     ...errors,
     ...unstoredOf(mounts).map((it) => printable(it)),
     ...(readers.length > 0 ? ['', ...readerTable(readers, 'DIRECTORY')] : []),

@@ -5,10 +5,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, readdir } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
 import { printable, systemWords } from '../text/format.ts';
+import { printWarnings } from '../text/warn.ts';
 import { Terminal } from '../terminal.ts';
 import type { ClusterPlan } from './cluster-plan.ts';
 import { runOn } from './cpus.ts';
@@ -182,7 +183,14 @@ class Steward {
     });
     this.#traces.mounts.push({ mountpoint });
     noteTraces(workspace, this.#traces);
+    const hidden = await localNamesAt(mountpoint);
     await this.#mounts?.mount(folder, snapshot);
+    if (hidden.length === 0) return;
+    const more = hidden.length > 1 ? ` and ${hidden.length - 1} more` : '';
+    printWarnings(
+      this.#terminal,
+      `the mount hides what the local disk has in ${mountpoint}: ${hidden[0]}${more}. If an earlier job has saved that there, it is not in the store.`,
+    );
   }
 
   async #stayForOthers(): Promise<void> {
@@ -205,4 +213,10 @@ class Steward {
 function newSecrets(): Secrets {
   const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
   return { secret: draw(), token: `rl_${draw()}` };
+}
+
+/** A mount that is already there may hang, and has no local files. */
+async function localNamesAt(mountpoint: string): Promise<string[]> {
+  const { isMounted, mountpointOf } = await import('../../fuse/control.ts');
+  return isMounted(mountpointOf(mountpoint)) ? [] : readdir(mountpoint).catch(() => []);
 }

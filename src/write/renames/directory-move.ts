@@ -147,12 +147,12 @@ export class DirectoryMove extends Move {
       return writer.renameDirectory?.(source, target, signal);
     };
     const paths = files.flatMap(({ path }) => [path, this.moved(path)]);
-    const isRenamed = await this.noticed([source, target, ...paths], () => this.change(rename)).catch(
-      (thrown: unknown) => {
-        // The source was there when the rename began, and a request whose response is lost has taken it.
-        if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
-      },
-    );
+    const isRenamed = await this.noticed([source, target, ...paths], () =>
+      this.change(rename),
+    ).catch((thrown: unknown) => {
+      // The source was there when the rename began, and a request whose response is lost has taken it.
+      if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+    });
     if (isRenamed) for (const file of files) this.arrived(file, `"${file.version}"`);
     // Copies in a file system would follow symbolic links.
     return isRenamed ?? kindOf(source)?.isDirectory === true;
@@ -276,7 +276,9 @@ export class DirectoryMove extends Move {
       const depthOf = (path: string): number => path.split('/').length;
       for (const depth of new Set(directories.map(depthOf).reverse())) {
         const level = directories.filter((path) => depthOf(path) === depth);
-        await allOf(level, (path) => this.change(({ writer }, signal) => writer.delete(path, signal)));
+        await allOf(level, (path) =>
+          this.change(({ writer }, signal) => writer.delete(path, signal)),
+        );
         for (const path of level) this.left.set(path, null);
       }
     });

@@ -28,7 +28,9 @@ export function openRenameParts(context: Context): RenameParts {
   const { order, reads, pauses } = context;
   const { local, cluster } = context.wiring;
   return {
-    renamer: cluster.guests.follower ? renamerOfHost(cluster, local.clock, pauses) : openRenamer(context),
+    renamer: cluster.guests.follower
+      ? renamerOfHost(cluster, local.clock, pauses)
+      : openRenamer(context),
     notices: refusingAbandoned(pauses, (paths, kind) =>
       reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
     ),
