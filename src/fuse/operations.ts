@@ -62,6 +62,7 @@ export interface Overlay {
   attributesOf(node: Node): Attributes;
   /** Whether its spool has the bytes of that version. */
   hasBytesOf(node: Node): boolean;
+  bytesOf(node: Node): Promise<Buffer> | undefined;
   /** Whether this mount writes a file of that name, or has written one. */
   hasOwn(node: Node): boolean;
 }
@@ -90,12 +91,18 @@ export function readingOperations(parts: ReadingParts): Operations {
   };
   const hasBytes = async (node: Node): Promise<boolean> =>
     overlay?.hasBytesOf(node) === true || reader.hasAhead(node);
+  const keepsSpooled = async (node: Node): Promise<boolean> => {
+    const bytes = await overlay?.bytesOf(node)?.catch(() => undefined);
+    if (bytes) parts.opened.keep(node, bytes);
+    return bytes !== undefined;
+  };
   const find = async (request: FuseRequest, parent: Node, name: string): Promise<Found> => {
     const found: Found = overlay
       ? await overlay.lookup(request, parent, name)
       : { entry: await tree.lookup(parent, name, request.deadlineMs) };
+    // A draft reads its base neither from a log nor from what was read ahead.
     if (found.base)
-      await parts.opened.secure(request, { node: found.base, name, isLoaded: false }, hasBytes);
+      await parts.opened.secure(request, { node: found.base, name, isLoaded: false }, keepsSpooled);
     return found.entry
       ? { entry: await parts.opened.secure(request, found.entry, hasBytes) }
       : found;

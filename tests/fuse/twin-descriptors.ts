@@ -62,6 +62,8 @@ export class Descriptor {
   /** What any file has had since the open. */
   readonly #texts = new Set<string | undefined>();
   #isChanged = false;
+  /** Its file has a change in place that the store has refused. */
+  #isRefused = false;
 
   private constructor(holder: Holder, key: string, mode: Mode, fd: unknown, text: string) {
     [this.holder, this.key, this.mode, this.#fd, this.#opened] = [holder, key, mode, fd, text];
@@ -84,6 +86,7 @@ export class Descriptor {
   seeWrite(other: Descriptor, text: string): void {
     if (other.holder !== this.holder || other.mode === 'read') return;
     if (other.mode === 'update' && other.key !== this.key && !other.mayHaveMoved) return;
+    this.#isRefused ||= other.#isRefused;
     for (const old of [...this.#texts]) this.#texts.add(other.#written(old ?? '', text));
   }
 
@@ -106,7 +109,8 @@ export class Descriptor {
   async write(text: string, before: State): Promise<State[]> {
     if (this.mode === 'read') return [before];
     const { error } = await this.holder.call('write', this.#fd, text);
-    if (error === 'ESTALE' && this.mode === 'update' && this.#isChanged) return [before];
+    this.#isRefused ||= error === 'ESTALE' && this.mode === 'update' && this.#isChanged;
+    if (error === 'ESTALE' && this.#isRefused) return [before];
     if (error) throw new Error(`the descriptor of ${this.key} cannot be written: ${error}`);
     const changed = (key: string): State => ({
       ...before,

@@ -45,6 +45,10 @@ export class OpenedFiles {
     return this.#kept.use(id);
   }
 
+  keep({ id }: Node, bytes: Buffer): void {
+    this.#kept.set(id, bytes);
+  }
+
   /**
    * Never rejects: a read reports its own failure.
    * @param hasBytes whether the mount has them elsewhere

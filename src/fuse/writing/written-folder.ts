@@ -111,6 +111,10 @@ export class WrittenFolder implements Overlay {
     return this.#parts.logs.has(id);
   }
 
+  bytesOf({ id, sizeBytes }: Node): Promise<Buffer> | undefined {
+    return this.#parts.logs.read(id, 0, sizeBytes);
+  }
+
   hasOwn({ path }: Node): boolean {
     return this.#drafts.at(path) !== undefined || this.#drafts.hasStored(path);
   }
