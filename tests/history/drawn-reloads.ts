@@ -4,16 +4,19 @@ import { readersOf } from './scene.ts';
 
 const FAULTS = ['kill', 'pause', 'cut'] as const;
 const STEP_COUNT = 14;
+const IMMUTABLE_SHARE = 0.3;
+
+const isChecked = (it: Reloads): boolean => !it.isImmutable && it.away.length === 0;
 
 /** Drawn steps, and then the end of all faults. */
 export async function playDrawnReloads(it: Reloads): Promise<void> {
+  if (it.tally.random.next() < IMMUTABLE_SHARE) await it.turnChecksOff();
   await it.load({ copies: it.pick([1, 2]) });
   for (let count = 0; count < STEP_COUNT; count++) {
     await drawStep(it);
     const lot = it.tally.random.next();
-    if (lot < 0.1 || (lot > 0.5 && lot < 0.8))
-      await it.readDirectory(it.pick([OUTER, INNER]), [it.pick(it.running)]);
-    if (lot < 0.4) await it.readInRanges();
+    if (lot > 0.6 && lot < 0.8 && isChecked(it)) await it.checkByListing(it.pick([OUTER, INNER]));
+    if (lot < 0.4 && it.isImmutable) await it.readInRanges();
     if (lot > 0.2 && lot < 0.6) await it.list();
     // Reads can mend what a step has left behind, so some steps have none.
     if (lot < 0.8) await it.readEverywhere();
@@ -30,6 +33,7 @@ function drawStep(it: Reloads): Promise<unknown> {
     [hasQuorum ? (away.length === 0 ? 10 : 3) : 0, strike],
     [away.length === 0 ? 3 : 0, () => missLoad(it)],
     [5, () => rewrite(it)],
+    [isChecked(it) ? 2 : 0, () => it.outwaitRound().then(() => it.readEverywhere())],
     [hasQuorum ? 3 : 0, () => it.damage(it.pick(['newest', 'compacted']), it.pick(standing))],
     [6 * away.length, () => it.bringBack(it.pick(away))],
     [3, () => scene.sleep(1_100).then(() => change(it))],
@@ -83,7 +87,7 @@ async function rewrite(it: Reloads): Promise<void> {
     it.pick(['compaction', ...Object.keys(REWRITES)] as Rewrite[]),
     it.pick([OUTER, INNER]),
   );
-  await it.readDirectory(it.pick([OUTER, INNER]), [it.pick(it.running), it.running.at(-1)!]);
+  await (isChecked(it) ? it.checkByListing(it.pick([OUTER, INNER])) : it.list());
 }
 
 async function missLoad(it: Reloads): Promise<void> {

@@ -3,13 +3,14 @@
  *
  * - After a load has SUCCEEDED, no peer serves a state from before its submit, unless the response says
  *   that the peer is cut off.
- * - A peer does not go back behind a state that it has served. If the file is loaded, no member does.
+ * - The same holds for what a listing or a round of checks has seen.
+ * - A peer does not go back behind a state that it has served. No member goes back to a loaded version.
  *   A load replaces a file at one metadata owner after the other, so reads during a load bind nobody,
- *   and reads after an unfinished load bind only their own peer.
+ *   and reads after an unfinished load bind only their own peer. While a member is away, a read may get the
+ *   store's state in place of the loaded one, which binds nobody either.
  */
 import { nameOf, Timeline, type Verdict } from './checker.ts';
 import { ABSENT, type Value } from './contents.ts';
-import type { DirectoryEntry } from './directory-checker.ts';
 
 /** `succeeded blind`: the store was away for a while, so the load may have kept deleted files. */
 export type LoadEnd = 'succeeded' | 'succeeded blind' | 'unfinished';
@@ -21,10 +22,15 @@ interface File {
   readonly served: Map<number | 'members', number>;
   /** The last load has SUCCEEDED, and the store had the file all through it. */
   isLoaded: boolean;
-  seen: Pick<DirectoryEntry, 'loaded' | 'load'>;
+  /** The position that a check has seen. */
+  checked: number;
+  /** The positions of the store when the last load began and ended. */
+  loaded: readonly [from: number, to: number];
 }
 
 export class LoadChecker {
+  /** Whether a member may fail to respond. */
+  isMemberAway = false;
   readonly #files = new Map<string, File>();
   readonly #memberCount: number;
   readonly #verdict: Verdict;
@@ -44,9 +50,15 @@ export class LoadChecker {
     return this.#file(key).isLoaded;
   }
 
-  statesOf(key: string): Omit<DirectoryEntry, 'got' | 'isReadable'> {
-    const { states, seen } = this.#file(key);
-    return { key, stored: states.current, ...seen };
+  /** Whether the store has had one state since the last load began. */
+  isUnchanged(key: string): boolean {
+    const { states, loaded } = this.#file(key);
+    return states.position === loaded[0];
+  }
+
+  /** A check has seen what the store has now. */
+  check(keys: readonly string[]): void {
+    for (const key of keys) this.#file(key).checked = this.of(key).position;
   }
 
   /** Call it before the load is submitted, resumed or retried, and its result when the job has ended. */
@@ -58,21 +70,20 @@ export class LoadChecker {
       for (const [file, position] of begun) {
         const wasAbsent = file.states.find(position, (state) => state === ABSENT) >= 0;
         file.isLoaded = end !== 'unfinished' && !wasAbsent;
-        const isKnown = end === 'succeeded' && position === file.states.position;
-        file.seen = { loaded: isKnown ? file.states.current : undefined, load: this.#endedCount };
+        file.loaded = [position, file.states.position];
         if (file.isLoaded || end === 'succeeded') file.states.promise(position);
       }
     };
   }
 
-  /** Call it before the request is sent, and its result with the response. One that says it is unsure binds nobody. */
-  read(peer: number, key: string): (value: Value, isCutOff: boolean, isUnsure?: boolean) => void {
-    const { states, served, isLoaded } = this.#file(key);
+  /** Call it before the request is sent, and its result with the response. */
+  read(peer: number, key: string): (value: Value, isCutOff: boolean) => void {
+    const { states, served, isLoaded, loaded } = this.#file(key);
     const isMember = peer < this.#memberCount;
-    const proved = states.promisedAt(peer);
+    const [proved, { checked }] = [states.promisedAt(peer), this.#file(key)];
     const seen = Math.max(served.get(peer) ?? 0, isMember ? (served.get('members') ?? 0) : 0);
-    const endedCount = this.#endedCount;
-    return (value, isCutOff, isUnsure = false) => {
+    const [endedCount, wasMemberAway] = [this.#endedCount, this.isMemberAway];
+    return (value, isCutOff) => {
       const find = (from: number): number => states.find(from, (state) => state === value);
       const holds = (promise: string, from: number): boolean => {
         const message = () =>
@@ -81,10 +92,16 @@ export class LoadChecker {
         return find(from) >= 0;
       };
       if (!holds('one version', 0) || isCutOff || !holds('a load stays true', proved)) return;
-      if (!holds('no way back', seen) || isUnsure || this.#begunCount > endedCount) return;
-      const position = find(Math.max(proved, seen));
-      for (const bound of isMember && isLoaded ? ([peer, 'members'] as const) : [peer])
-        served.set(bound, Math.max(served.get(bound) ?? 0, position));
+      if (!holds('a little late', checked)) return;
+      if (!holds('no way back', seen) || this.#begunCount > endedCount) return;
+      const position = find(Math.max(proved, checked, seen));
+      const isSurelyLoaded = position <= loaded[0];
+      if (!isSurelyLoaded && (wasMemberAway || this.isMemberAway)) return;
+      const bind = (who: number | 'members', from: number): unknown =>
+        served.set(who, Math.max(served.get(who) ?? 0, from));
+      bind(peer, position);
+      // Each peer looks up for itself what is no longer loaded.
+      if (isMember && isLoaded) bind('members', Math.min(position, loaded[1] + 1));
     };
   }
 
@@ -93,7 +110,8 @@ export class LoadChecker {
       states: new Timeline(),
       served: new Map(),
       isLoaded: false,
-      seen: { loaded: undefined, load: 0 },
+      checked: 0,
+      loaded: [0, 0],
     };
     this.#files.set(key, file);
     return file;

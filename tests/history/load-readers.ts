@@ -1,7 +1,6 @@
 /** Clients that read loaded files whole and in ranges, and hold listings against reads. */
 import { nameOf } from './checker.ts';
 import { ABSENT, type Contents, type Value } from './contents.ts';
-import { judgeDirectory, type DirectoryEntry } from './directory-checker.ts';
 import type { LoadChecker } from './load-checker.ts';
 import type { Scene, Served } from './scene.ts';
 import type { Tally } from './tally.ts';
@@ -32,9 +31,8 @@ export class LoadReaders {
     try {
       const served = await scene.read(peer, key);
       const value = contents.valueIn(served.bytes);
-      check(value, served.isCutOff, served.isUnsure);
+      check(value, served.isCutOff);
       tally.count(served.isCutOff ? 'reads.cutOff' : 'reads');
-      if (served.isUnsure && checker.isLoaded(key)) tally.count('reads.unsure');
       return { ...served, value };
     } catch (error) {
       tally.count('reads.failed');
@@ -92,38 +90,21 @@ export class LoadReaders {
     }
   }
 
-  /**
-   * Lists, and then reads. A program is warned by an error, by a response with a caveat, and by another ETag than
-   * the listed one. Nobody may load or change the files meanwhile.
-   */
-  async readDirectory(
-    peer: number,
-    directory: string,
-    keys: readonly string[],
-    isUndisturbed: boolean,
-  ): Promise<void> {
+  /** A listing has the store's files, and reads then get those. Nobody may load or change them meanwhile. */
+  async check(peer: number, directory: string, keys: readonly string[]): Promise<void> {
     const { scene, tally, checker } = this.#options;
-    const warned = async (why: string): Promise<void> => {
-      tally.count('directories.warned');
-      tally.verdict('a directory is readable', !isUndisturbed, () => `peer ${peer} ${why}`);
-    };
-    const listing = await scene.list(peer, directory).catch(() => undefined);
-    if (!listing || listing.isCutOff || listing.isUnsure) return warned('has no sure listing');
-    const entries: DirectoryEntry[] = [];
-    const results = await Promise.all(keys.map((key) => this.read(peer, key)));
-    for (const [at, result] of results.entries()) {
-      const listed = listing.files.get(keys[at]!);
-      const read =
-        result instanceof Error || result.isCutOff || result.isUnsure ? undefined : result;
-      if (listed && listed.stamp !== read?.stamp)
-        return warned(`lists ${keys[at]} as ${listed.stamp}, and serves ${read?.stamp}`);
-      const got = listed ? read!.value : ABSENT;
-      entries.push({ ...checker.statesOf(keys[at]!), got, isReadable: read?.bytes !== undefined });
-    }
-    const [isMixed, isAtGuest] = [listing.isMixed, peer >= scene.peerCount];
-    const isOld = entries.some(({ got, stored }) => got !== stored);
-    tally.count(`directories.${isMixed ? 'mixed' : isOld ? 'loaded' : 'stored'}`);
-    judgeDirectory({ peer, entries, isMixed, isUndisturbed, isAtGuest }, tally.verdict);
+    const { files, isCutOff } = await scene.list(peer, directory);
+    if (isCutOff) return;
+    tally.count('listings.checking');
+    checker.check(keys);
+    await Promise.all(
+      keys.map(async (key) => {
+        const [got, listed] = [await this.read(peer, key), files.get(key)?.stamp ?? ''];
+        const read = got instanceof Error ? got.message : got.bytes ? got.stamp : '';
+        const message = () => `peer ${peer} lists ${key} as "${listed}", and serves "${read}"`;
+        tally.verdict('listed as read', listed === read, message);
+      }),
+    );
   }
 
   /** Undefined: the program gets an error. */
@@ -135,7 +116,7 @@ export class LoadReaders {
         const served = await scene.read(peer, key, { offset, length: 4 });
         if (!served.bytes) break;
         const value = Buffer.from(served.bytes).readUInt32BE();
-        check(value, served.isCutOff, served.isUnsure);
+        check(value, served.isCutOff);
         tally.count('ranges');
         return { ...served, value };
       } catch (error) {

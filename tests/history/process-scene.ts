@@ -33,7 +33,6 @@ import type { HttpServices } from '../../src/http/rest/services.ts';
 
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
-const UNSURE = 'x-ringload-unsure';
 const CUT_OFF = 'x-ringload-cut-off';
 const LABEL = 'pool=a';
 /** With a read-only store, the first peer's cache is so small that it alone evicts. */
@@ -141,7 +140,7 @@ export class ProcessScene implements Scene, AsyncDisposable {
     };
     const { body, headers } = await this.#ask(peer, `/${this.#prefix}${key}`, init);
     const stamp = stampOf(headers.get('etag'), headers.get('last-modified'));
-    return { bytes: body, stamp, isCutOff: headers.has(CUT_OFF), isUnsure: headers.has(UNSURE) };
+    return { bytes: body, stamp, isCutOff: headers.has(CUT_OFF) };
   }
 
   isRepeated(error: unknown): boolean {
@@ -164,8 +163,6 @@ export class ProcessScene implements Scene, AsyncDisposable {
     return {
       files,
       isCutOff: headers.has(CUT_OFF),
-      isUnsure: headers.has(UNSURE),
-      isMixed: headers.has('x-ringload-mixed'),
     };
   }
 
@@ -248,6 +245,11 @@ export class ProcessScene implements Scene, AsyncDisposable {
     };
     const { api } = this.cluster.peers[0]!;
     await this.cluster.waitFor(() => api.json('POST', '/v1/schedules', request), 'a schedule');
+  }
+
+  async declareImmutable(): Promise<void> {
+    const rule = { path: this.#store.root, freshness: 'immutable' };
+    await this.cluster.waitFor(() => this.#post(0, '/v1/cache/rules', rule), 'a rule');
   }
 
   async publish(directory: string, replicas: number): Promise<string> {

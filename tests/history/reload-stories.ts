@@ -1,5 +1,5 @@
 /** Histories of a read-only store that changes directly: one for each known way to go wrong. */
-import { INNER, type Reloads, type Rewrite } from './reloads.ts';
+import { INNER, OUTER, type Reloads, type Rewrite } from './reloads.ts';
 
 type Story = (it: Reloads) => Promise<void>;
 
@@ -117,13 +117,15 @@ export const RELOAD_STORIES = {
     await it.load({ copies: 1, meanwhile });
     await it.readEverywhere();
   },
-  'loaded files are overwritten, and listed': async (it) => {
+  'immutable files are overwritten, and listed': async (it) => {
+    await it.turnChecksOff();
     await it.load({ copies: 1 });
     it.change({ written: 0.8, deleted: 0.1 });
     await it.list();
     await it.withoutStore(() => it.list());
   },
   'a guest outlives a member, the ring and the store': async (it) => {
+    await it.turnChecksOff();
     const guest = it.scene.peerCount;
     await it.scene.addGuests(1);
     await it.load({ copies: 1 });
@@ -215,6 +217,7 @@ export const RELOAD_STORIES = {
     await watch(it);
   },
   'overwritten files are evicted in part': async (it) => {
+    await it.turnChecksOff();
     // One drawn eviction may leave no file with only its beginning.
     for (let count = 0; count < 2; count++) {
       await it.load({ copies: 1 });
@@ -225,6 +228,7 @@ export const RELOAD_STORIES = {
     await watch(it);
   },
   'deleted files are evicted in part': async (it) => {
+    await it.turnChecksOff();
     await it.load({ copies: 1 });
     await it.evict();
     it.change({ deleted: 1 });
@@ -239,19 +243,45 @@ export const RELOAD_STORIES = {
     await it.scene.sleep(1_100);
     it.change({ written: 0.8, deleted: 0.2 });
     const absent = await it.strike('kill');
-    await it.readInRanges();
     await watch(it);
-    const count = it.tally.counts['reads.unsure'] ?? 0;
-    it.tally.verdict('one absence leaves no doubt', count === 0, () => `${count} reads are unsure`);
     await it.bringBack(absent);
-    await watch(it);
+    await it.outwaitRound();
+    await it.readEverywhere();
   },
   'a table is pruned, rebuilt, compacted and appended to': async (it) => {
     await it.scene.addGuests(1);
     for (const kind of ['pruning', 'rebuild', 'compaction', 'append'] satisfies Rewrite[]) {
       await it.load({ copies: 1 });
       it.rewrite(kind);
-      await it.readDirectory();
+      await it.checkByListing();
+      await it.readEverywhere();
+    }
+  },
+  'the store changes in an outage, and nobody lists': async (it) => {
+    await it.scene.addGuests(1);
+    await it.load({ copies: 1 });
+    await it.withoutStore(async () => {
+      it.change({ written: 0.5, deleted: 0.2 });
+      await it.list();
+      await it.readEverywhere();
+    });
+    await it.outwaitRound();
+    await it.readEverywhere();
+    await it.withoutStore(() => it.readEverywhere());
+  },
+  'a load overtakes the page of a listing, and that of a round': async (it) => {
+    await it.load({ copies: 1 });
+    for (const list of [() => it.scene.list(it.pick(it.present), OUTER), () => undefined]) {
+      await it.scene.sleep(3_000);
+      const [held, listing] = [it.scene.holdPage?.(), list()];
+      const release = await held;
+      it.change({ written: 1 });
+      await it.load({ copies: 1 });
+      await release?.();
+      await listing;
+      await it.scene.sleep(1_000);
+      await it.withoutStore(() => it.readEverywhere());
+      await it.list();
     }
   },
   'a version returns, and a member has only seen the one in between': async (it) => {

@@ -25,6 +25,8 @@ const KEYS = [
 ];
 /** Beyond the second for which a peer reuses the lookup of a file that is not loaded. */
 const LOOKUP_AGE_MS = 1_200;
+/** A minute, and a second for each of the loaded paths and their pages. */
+const LATE_MAX_MS = 65_000;
 const EVENT_MAX_MS = 10_000;
 const READ_PAUSE_MS = 40;
 
@@ -62,10 +64,9 @@ export class Reloads {
   >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
-  /** Of faults, evictions and loads: now, and when the last load began that nothing has disturbed. */
-  readonly #eventCounts = { now: 0, atCalmLoad: -1 };
-  /** Since the last whole load. A peer cannot tell whether a loss during the next one was of its files. */
-  #hasEvicted = false;
+  #isImmutable = false;
+  /** During an outage: the files that had changed before it, so that the cluster may know them to be replaced. */
+  #outdated: ReadonlySet<string> | undefined;
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -110,6 +111,17 @@ export class Reloads {
 
   pick<T>(choices: readonly T[]): T {
     return choices[randomInt(this.tally.random, choices.length)]!;
+  }
+
+  get isImmutable(): boolean {
+    return this.#isImmutable;
+  }
+
+  /** Loaded files then keep their versions until the next load. */
+  async turnChecksOff(): Promise<void> {
+    this.#note('immutable');
+    await this.scene.declareImmutable();
+    this.#isImmutable = true;
   }
 
   /** Writes and deletes these shares of the files directly in the store. */
@@ -187,7 +199,7 @@ export class Reloads {
   async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
     this.#note(`faults.${fault}`, `of peer ${peer}`);
     this.#faultCount++;
-    this.#eventCounts.now++;
+    if (peer < this.scene.peerCount) this.#checker.isMemberAway = true;
     const tookQuorum = this.isNeeded(peer);
     this.#away.set(peer, { fault, tookQuorum, undo: await this.scene.strike(fault, peer) });
     return peer;
@@ -214,7 +226,9 @@ export class Reloads {
     // A read gives up a version whose copies are all away, if the store has another one.
     if (!this.#hasCopy() && this.#changedAtMs > this.#loadedAtMs) this.#sureCopies = 0;
     this.#away.delete(peer);
-    if (this.#away.size === 0) await scene.calm();
+    if (this.#away.size > 0) return;
+    await scene.calm();
+    this.#checker.isMemberAway = false;
   }
 
   /** The peer is killed, and starts without a table of its catalogue. */
@@ -228,8 +242,6 @@ export class Reloads {
 
   async evict(): Promise<void> {
     this.#note('evictions');
-    this.#hasEvicted = true;
-    this.#eventCounts.now++;
     this.#sureCopies = 0;
     await this.scene.evict(OUTER);
   }
@@ -246,10 +258,12 @@ export class Reloads {
   async withoutStore(step: () => Promise<void>): Promise<void> {
     this.#note('faults.store');
     this.#outageCount++;
-    this.#eventCounts.now++;
     const undo = await this.scene.takeStoreAway();
+    const isOutdated = (key: string) => !this.#isImmutable && !this.#checker.isUnchanged(key);
+    this.#outdated = new Set(KEYS.filter(isOutdated));
     await step();
     await undo();
+    this.#outdated = undefined;
     this.tally.say('the store is back');
   }
 
@@ -260,6 +274,7 @@ export class Reloads {
     const read = async (peer: number, key: string): Promise<void> => {
       const got = await this.#readers.read(peer, key);
       if (!hasCopy || !present.includes(peer) || !this.#checker.isLoaded(key)) return;
+      if (this.#outdated?.has(key)) return;
       const message = () => `peer ${peer} fails for ${key}: ${(got as Error).message}`;
       tally.verdict('loaded stays readable', !(got instanceof Error), message);
     };
@@ -294,6 +309,7 @@ export class Reloads {
     };
   }
 
+  /** Only without checks does a file keep its version from one range to the next. */
   async readInRanges(): Promise<void> {
     await this.#outwaitLookups();
     await Promise.all(KEYS.map((key) => this.#readers.readInRanges(this.pick(this.present), key)));
@@ -304,12 +320,17 @@ export class Reloads {
     await this.#readers.list(peer, OUTER, KEYS);
   }
 
-  /** Lists the directory and reads what is listed, at one peer after the other. */
-  async readDirectory(directory = OUTER, peers = this.running): Promise<void> {
+  /** Every listing is a check. It needs all members and the store. */
+  async checkByListing(directory = OUTER, peer = this.pick(this.running)): Promise<void> {
     await this.#outwaitLookups();
-    const { now, atCalmLoad } = this.#eventCounts;
-    for (const peer of peers)
-      await this.#readers.readDirectory(peer, directory, keysBelow(directory), now === atCalmLoad);
+    await this.#readers.check(peer, directory, keysBelow(directory));
+  }
+
+  /** The leader checks what nobody lists. It needs all members and the store. */
+  async outwaitRound(): Promise<void> {
+    this.#note('rounds');
+    await this.scene.sleep(LATE_MAX_MS);
+    this.#checker.check(KEYS);
   }
 
   /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */
@@ -335,7 +356,6 @@ export class Reloads {
   ): Promise<string> {
     const { scene } = this;
     const [faultCount, outageCount] = [this.#faultCount, this.#outageCount];
-    const eventCount = ++this.#eventCounts.now;
     const beganMs = scene.nowMs();
     const wasWhole = this.#away.size === 0;
     const end = this.#checker.load(keysBelow(directory));
@@ -356,8 +376,7 @@ export class Reloads {
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
-      if (isAll && wasWhole && !this.#hasEvicted) this.#eventCounts.atCalmLoad = eventCount;
-      if (isAll) [this.#hasEvicted, this.#loadedAtMs] = [false, beganMs];
+      if (isAll) this.#loadedAtMs = beganMs;
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
     await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);

@@ -15,8 +15,6 @@ export interface Served {
   readonly stamp: string;
   /** The response says that its peer is cut off. */
   readonly isCutOff: boolean;
-  /** The response says that members which may have a loaded version do not respond. */
-  readonly isUnsure: boolean;
 }
 
 export interface Listed {
@@ -24,9 +22,7 @@ export interface Listed {
   readonly stamp: string;
 }
 
-export interface Listing extends Pick<Served, 'isCutOff' | 'isUnsure'> {
-  /** The response says that it may mix two states of the directory. */
-  readonly isMixed: boolean;
+export interface Listing extends Pick<Served, 'isCutOff'> {
   /** By their keys. */
   readonly files: ReadonlyMap<string, Listed>;
 }
@@ -76,6 +72,8 @@ export interface Scene {
   /** Also to the guests. Resolves when the load has SUCCEEDED. */
   load(directory: string, replicas: number): Promise<void>;
   schedule(directory: string, options: { readonly snapshot?: true }): Promise<void>;
+  /** Turns the checks off. The versions of files that are only read through are kept from now on. */
+  declareImmutable(): Promise<void>;
   /** Loads the directory with a snapshot, and resolves to the id of that. @throws if the load fails */
   publish(directory: string, copies: number): Promise<string>;
   rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void>;
@@ -92,6 +90,8 @@ export interface Scene {
   /** The store lists the file, and refuses its bytes with that status. */
   refuse(key: string, status: 403 | 503): Undo;
   takeStoreAway(): Undo | Promise<Undo>;
+  /** The next page that the store makes stays on its way, until the result is called. Only the simulator can do that. */
+  holdPage?(): Promise<Undo>;
   /** Repair rests, as it does during a long rescue of last copies. Only the simulator can do that. */
   holdRepair?(): Undo;
 

@@ -160,6 +160,8 @@ export class SimUfs {
   readonly listedMs = new Map<string, number>();
   /** By root, when a request for a page has last failed. */
   readonly failedListingMs = new Map<string, number>();
+  /** A page that has been made leaves the store when the result resolves. */
+  onPage: (() => Promise<void>) | undefined;
   /** Makes the changes that peers ask for. Undefined bytes: a delete. */
   onWrite: (path: string, bytes: Uint8Array | undefined, life: Life) => void = () => undefined;
 
@@ -229,6 +231,7 @@ export class SimUfs {
     this.#checkMount(request.root);
     if (request.after === undefined) this.listedMs.set(request.root, this.#world.time.nowMs);
     const page = await this.#now.list(request, signal);
+    if (this.onPage) await this.onPage();
     if (!this.#chance.hit(this.weather.stale)) return page;
     this.#world.count('ufs.staleListing');
     return this.#asItWas(page, request);

@@ -31,7 +31,6 @@ import type { Services, SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
-import { isUnsureError } from '../../../src/base/http/unsure.ts';
 import { watchThreadCutOff, readAsThread } from '../cluster/thread-reads.ts';
 
 const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] };
@@ -127,18 +126,14 @@ export class SimScene extends SimCluster implements Scene {
     return this.#ask(peer, async ({ reader, order }) => {
       const wasCutOff = order.currency.watch();
       const request = { prefix: `${pathOf(directory)}/`, delimiter: '', limit: 1000 };
-      const {
-        objects,
-        isUnsure = false,
-        isMixed = false,
-      } = (await reader.browse(request)) as NameLevel & { isMixed?: true };
+      const { objects } = (await reader.browse(request)) as NameLevel;
       const files = new Map(
         objects.map((each) => [
           keyOf(each.path),
           { sizeBytes: each.sizeBytes, stamp: stampOf(each) },
         ]),
       );
-      return { files, isCutOff: wasCutOff(), isUnsure, isMixed };
+      return { files, isCutOff: wasCutOff() };
     });
   }
 
@@ -147,18 +142,16 @@ export class SimScene extends SimCluster implements Scene {
       const wasCutOff = watchThreadCutOff(services);
       const opened = await readAsThread(services, pathOf(key), range).catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
-        return isUnsureError(thrown);
+        return undefined;
       });
       const isCutOff = wasCutOff();
-      if (typeof opened === 'boolean')
-        return { bytes: undefined, stamp: '', isCutOff, isUnsure: opened };
+      if (!opened) return { bytes: undefined, stamp: '', isCutOff };
       const chunks: Uint8Array[] = [];
       for await (const chunk of opened.body) chunks.push(chunk.slice());
       return {
         bytes: Buffer.concat(chunks),
         stamp: stampOf(opened.record),
         isCutOff,
-        isUnsure: 'isUnsure' in opened.record,
       };
     });
   }
@@ -260,7 +253,6 @@ export class SimScene extends SimCluster implements Scene {
     await this.#waitFor(set, 'a schedule');
   }
 
-  /** The versions of files that are only read through are kept from now on. */
   async declareImmutable(): Promise<void> {
     const set = () => this.#ask(0, ({ cache }) => cache.setRule(MOUNT, { freshness: 'immutable' }));
     await this.#waitFor(set, 'a rule');
@@ -347,6 +339,17 @@ export class SimScene extends SimCluster implements Scene {
     for (const { services } of this.peers)
       services?.repair.loop.add({ isUrgent: true, round: () => released }).request();
     return release;
+  }
+
+  holdPage(): Promise<Undo> {
+    const [made, released] = [Promise.withResolvers<Undo>(), Promise.withResolvers<void>()];
+    const { ufs } = this.world;
+    ufs.onPage = () => {
+      ufs.onPage = undefined;
+      made.resolve(released.resolve);
+      return released.promise;
+    };
+    return made.promise;
   }
 
   takeStoreAway(): () => void {

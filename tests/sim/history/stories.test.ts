@@ -2,7 +2,6 @@
 import test from 'ava';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
-import { AbsentRecords } from '../../../src/read/engine/records/absent-records.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
@@ -15,11 +14,9 @@ import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { runStory } from './run-history.ts';
-import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { GuestMarks } from '../../../src/versions/loads/guest-marks.ts';
 import { KeptNames } from '../../../src/guests/kept-names.ts';
-import { DurableCatalog } from '../cluster/sim-catalog.ts';
 import { RunNews } from '../../../src/versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../../src/versions/loads/unfinished-runs.ts';
 
@@ -69,14 +66,6 @@ function plantLiveBytes(): () => void {
   return () => undos.forEach((undo) => undo());
 }
 
-function plantNoWitness(): () => void {
-  const undos = [
-    replaced(Witnesses.prototype, 'tell', () => () => undefined)(),
-    replaced(Witnesses.prototype, 'repair', () => () => Promise.resolve())(),
-  ];
-  return () => undos.forEach((undo) => undo());
-}
-
 const TABLE: Story = 'a table is pruned, rebuilt, compacted and appended to';
 
 function plantListing(
@@ -90,24 +79,6 @@ function plantListing(
   });
 }
 
-const DIRECTORY_DEFECTS: readonly Omit<Defect, 'stories'>[] = [
-  {
-    name: 'a listing lacks its first file',
-    breaks: 'a directory that has existed',
-    plant: plantListing((objects) => objects.slice(1)),
-  },
-  {
-    name: 'a listing has only loaded files',
-    breaks: 'added files are listed',
-    plant: plantListing((objects) => objects.filter(({ loadedBy }) => loadedBy)),
-  },
-  {
-    name: 'a listing has versions that no read gets',
-    breaks: 'a directory is readable',
-    plant: plantListing((objects) => objects.map((object) => ({ ...object, version: 'other' }))),
-  },
-];
-
 const DEFECTS: readonly Defect[] = [
   {
     name: 'a missed load puts no record in doubt',
@@ -118,7 +89,24 @@ const DEFECTS: readonly Defect[] = [
     breaks: 'a load stays true',
     plant: replaced(MarkTable.prototype, 'over', () => () => []),
   },
-  ...DIRECTORY_DEFECTS.map((defect) => ({ ...defect, stories: [TABLE] })),
+  {
+    name: 'a listing lacks its first file',
+    stories: [TABLE],
+    breaks: 'listed as read',
+    plant: plantListing((objects) => objects.slice(1)),
+  },
+  {
+    name: 'a listing has only loaded files',
+    stories: [TABLE],
+    breaks: 'listed as read',
+    plant: plantListing((objects) => objects.filter(({ loadedBy }) => loadedBy)),
+  },
+  {
+    name: 'a listing is no check',
+    stories: [TABLE],
+    breaks: 'a little late',
+    plant: replaced(ServedLevels.prototype, 'of', () => (page) => Promise.resolve(page)),
+  },
   {
     name: 'a member keeps the version that the store has taken back',
     stories: ['a version returns, and a member has only seen the one in between'],
@@ -132,17 +120,6 @@ const DEFECTS: readonly Defect[] = [
     plant: replaced(MarkTable.prototype, 'with', (original) => {
       return function (this: MarkTable) {
         return original.call(this, []);
-      };
-    }),
-  },
-  {
-    name: 'a repaired catalogue vouches for the absence of a record',
-    stories: ['a catalogue loses records while their other owner is away'],
-    breaks: 'no way back',
-    plant: replaced(DurableCatalog.prototype, 'loseTable', (original) => {
-      return async function (this: DurableCatalog, ...damage) {
-        await original.apply(this, damage);
-        await this.repairs.noteChecked(0);
       };
     }),
   },
@@ -198,7 +175,7 @@ const DEFECTS: readonly Defect[] = [
   },
   {
     name: "a listing has the store's sizes",
-    stories: ['loaded files are overwritten, and listed'],
+    stories: ['immutable files are overwritten, and listed'],
     breaks: 'listed as read',
     plant: replaced(ServedLevels.prototype, 'of', () => (page) => Promise.resolve(page)),
   },
@@ -211,18 +188,6 @@ const DEFECTS: readonly Defect[] = [
         return original.call(this, { ...wanted, isBareRange: false });
       };
     }),
-  },
-  {
-    name: "the store's version is served only while the metadata owner is away",
-    stories: ['the only holder of overwritten files goes and returns'],
-    breaks: 'no way back',
-    plant: replaced(AbsentRecords.prototype, 'of', () => () => Promise.resolve(new Map())),
-  },
-  {
-    name: 'no witness knows the version of a file whose metadata owner is away',
-    stories: ['the only holder of overwritten files goes and returns'],
-    breaks: 'one absence leaves no doubt',
-    plant: plantNoWitness,
   },
   {
     name: "a cut-off peer serves the store's version below a snapshot",

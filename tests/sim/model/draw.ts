@@ -12,7 +12,8 @@ import { StepDrawer, type DrawnKind } from './draw-steps.ts';
 import { withHandOvers } from './hand-over.ts';
 import { withImports } from './draw-imports.ts';
 import { withTags } from './draw-tags.ts';
-import { BUCKET, BULK, DIRECTORIES, isWithin, slotCountOf } from './manual/steps.ts';
+import { LATE_MAX_MS } from './manual/checks.ts';
+import { ABSENT, BUCKET, BULK, DIRECTORIES, FILES, isWithin, slotCountOf } from './manual/steps.ts';
 import type { Load, Request, Run, Step, StepOf } from './manual/steps.ts';
 
 const ROUND_MAX_COUNT = 3;
@@ -51,6 +52,7 @@ const LIVE_STEP = 5;
 const REFUSED_WRITE_SHARE = 0.1;
 const WRITES: readonly Step['kind'][] = ['put', 'delete', 'download', 'copy', 'move', 'rename'];
 const TRIAL_SHARE = 0.4;
+const LAPSE_SHARE = 0.25;
 
 const RELIEF: readonly Step[] = [
   { kind: 'rest', followsRemedies: false },
@@ -69,7 +71,10 @@ export function drawRun(seed: number): Run {
   const handed = withHandOvers(drawn, new Chance(seed, 33));
   const tagged = withImports(withTags(handed, new Chance(seed, 31)), new Chance(seed, 32));
   const switched = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
-  const steps = withLiveWrites(switched, new Chance(seed, 41));
+  const steps = [
+    ...withLiveWrites(switched, new Chance(seed, 41)),
+    ...drawLapse(new Chance(seed, 42)),
+  ];
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }
 
@@ -131,6 +136,18 @@ function drawTrial(chance: Chance, hostCount: number): Step[] {
     rest,
     { kind: 'outage', seconds: 2 },
     { ...request, kind: 'read' },
+  ];
+}
+
+/** Whatever the run has loaded changes in the store, and nobody lists it until a round of checks is due. */
+function drawLapse(chance: Chance): Step[] {
+  if (!chance.hit(LAPSE_SHARE)) return [];
+  const changed = FILES.filter(() => chance.hit(0.5));
+  const contents = changed.map((path, at) => [path, chance.hit(0.3) ? ABSENT : 2000 + at] as const);
+  return [
+    { kind: 'change', contents: Object.fromEntries(contents) },
+    { kind: 'wait', seconds: LATE_MAX_MS / 1000 + 1 },
+    { kind: 'read', path: BUCKET, by: 'admin', at: chance.whole(0, 4) },
   ];
 }
 

@@ -61,6 +61,9 @@ export class FileRequests {
   /** Lists the directory, and reads each name in it and in its oldest snapshot, at one peer after the other. */
   async readAll(caller: Caller, root: string): Promise<void> {
     const [stage, model] = [this.#stage, this.#model];
+    // The listing would hide that no round has checked these.
+    for (const { path } of model.filesIn(root).filter((it) => it.outdatedMs > -Infinity))
+      await this.#read(caller.at, path);
     const check = beginListing(model, root);
     await stage.ask(caller, 'GET /v1/files/children', { path: root, recursive: 'true' }).then(
       ({ files, ...marks }) =>
@@ -104,9 +107,11 @@ export class FileRequests {
 
   async #read(at: number, path: string): Promise<Content> {
     const check = beginRead(this.#model, path);
+    const { asked } = this.#stage.bucket;
+    asked.delete(path);
     const got = await this.#stage.read(at, path);
     this.#stage.world.say(`read ${path}: ${JSON.stringify(got)}`);
-    check(got);
+    check(got, asked.has(path));
     if (typeof got === 'string') return ABSENT;
     return got.value;
   }
@@ -183,7 +188,7 @@ export class FileRequests {
     const isFile = filesIn(source)[0] === source;
     const causes = (ms: number) => ({
       ...causesOfRead(model, source, model.shownOf(source), ms),
-      ufs_not_found: model.mayGet(source, ms, model.hosts.awayCount(ms) > 0).has(ABSENT),
+      ufs_not_found: model.mayGet(source, ms).has(ABSENT),
       forbidden: this.#isForbidden,
     });
     const lookUp = () => stage.ask(caller, 'GET /v1/files', { path: source });

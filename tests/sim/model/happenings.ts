@@ -122,7 +122,10 @@ export class Happenings {
     const [stage, { bucket }] = [this.#stage, this.#model];
     bucket.awayUntilMs = Math.max(bucket.awayUntilMs, stage.nowMs() + ms);
     stage.bucket.isDead = true;
-    void stage.sleep(ms).then(() => (stage.bucket.isDead = stage.nowMs() + 1 < bucket.awayUntilMs));
+    void stage.sleep(ms).then(() => {
+      stage.bucket.isDead = stage.nowMs() + 1 < bucket.awayUntilMs;
+      this.#model.weigh();
+    });
   }
 
   #roomInFiles(): number {

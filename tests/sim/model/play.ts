@@ -1,4 +1,5 @@
 /** Plays a run on a simulated cluster and in the model. It ends at the first broken promise. */
+import { changesAfter } from '../../../src/cluster/state/records/change-search.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { commandOf } from './commands.ts';
 import { LOAD_OPTIONS } from './declared.ts';
@@ -6,6 +7,7 @@ import { FileRequests } from './file-requests.ts';
 import { Happenings } from './happenings.ts';
 import { endImportsBefore } from './import-requests.ts';
 import { inspect } from './inspection.ts';
+import { checkEntered } from './manual/checks.ts';
 import { checkEnd } from './manual/effects.ts';
 import { Model } from './manual/model.ts';
 import type { Broken } from './manual/reports.ts';
@@ -44,6 +46,8 @@ export async function play(run: Run, { log }: Options = {}): Promise<Outcome> {
     if (state.members !== seen.members)
       for (const { id, state: it } of state.members.values()) if (it === 'down') model.loseHost(id);
     if (state.jobs !== seen.jobs || state.snapshots !== seen.snapshots) tell(model, state);
+    for (const { kind, path } of changesAfter(state.changes, seen.changes.last))
+      if (kind === 'write' || kind === 'delete') checkEntered(model, path);
     seen = state;
     if (world.violation)
       model.require(false, '4 the simulator finds nothing', '', world.violation.message);

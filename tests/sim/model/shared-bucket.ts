@@ -25,6 +25,10 @@ export function contentOf(bytes: Uint8Array): Content {
 
 export class SharedBucket extends SimUfs {
   isVersioned = false;
+  /** The files for whose metadata or bytes a peer has asked. */
+  readonly asked = new Set<string>();
+  /** How long a page is on its way back. */
+  pageDelayMs = (): number => 0;
   /** Has to make the change. */
   onPeerWrite: (path: string, content: Content) => void = () => undefined;
 
@@ -39,11 +43,21 @@ export class SharedBucket extends SimUfs {
       });
     });
     const versionOf = this.versionOf.bind(this);
+    const { asked } = this;
     return {
       ...plain,
-      browse: (request, signal) => browseByList((list) => plain.list(list, signal), request),
+      browse: async (request, signal) => {
+        const page = await browseByList((list) => plain.list(list, signal), request);
+        await sleep(life.clock, this.pageDelayMs(), signal);
+        return page;
+      },
+      stat: (path, ...rest) => {
+        asked.add(path);
+        return plain.stat(path, ...rest);
+      },
       ...(isLive && { writer: this.#writerFor(life) }),
       async *readRange(range: RangeRequest, signal: AbortSignal) {
+        asked.add(range.path);
         try {
           yield* plain.readRange(range, signal);
         } catch (thrown) {

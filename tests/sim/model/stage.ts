@@ -1,7 +1,6 @@
 /** The simulated cluster of a run: its hosts, its bucket, and the ways in which people reach them. */
 import { AccessList, hashOf } from '../../../src/auth/access-list.ts';
 import { toRingloadError } from '../../../src/base/errors.ts';
-import { isUnsureError } from '../../../src/base/http/unsure.ts';
 import { call, type Routes } from '../../../src/client/route-calls.ts';
 import { WALL_ORIGIN_MS } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
@@ -38,6 +37,8 @@ const PASSING = new Set([
   'deadline_exceeded',
 ]);
 const PATIENCE_MS = 90_000;
+/** So that loads and writes overtake the pages of listings and checks. */
+const SLOW_PAGE_SHARE = 0.2;
 
 const ACCESS = new AccessList(
   Object.entries(PEOPLE).map(([name, { role, paths, reads, maxKept }]) => ({
@@ -98,6 +99,8 @@ export class Stage extends SimCluster {
       log ? { log } : {},
     );
     this.bucket = this.world.ufs = new SharedBucket(this.world, new Chance(seed, 4), 10);
+    const slow = new Chance(seed, 5);
+    this.bucket.pageDelayMs = () => (slow.hit(SLOW_PAGE_SHARE) ? slow.between(100, 900) : 0);
     this.bucket.isVersioned = isVersioned;
     this.world.history.checksFiles = false;
     for (let count = 0; count < hostCount; count++) this.addPeer();
@@ -232,19 +235,17 @@ export class Stage extends SimCluster {
     const { services, life } = (await this.hostAt(at)).running!;
     const wasCutOff = watchThreadCutOff(services!);
     const read = async (): Promise<Got<Content>> => {
-      const { record, body } = await readAsThread(services!, path);
+      const { body } = await readAsThread(services!, path);
       const chunks: Uint8Array[] = [];
       for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
       return {
         value: contentOf(Buffer.concat(chunks)),
-        isUnsure: 'isUnsure' in record,
         isCutOff: wasCutOff(),
       };
     };
     return Promise.race([read(), life.ended]).catch((thrown: unknown) => {
       const { code, message } = toRingloadError(thrown);
-      if (code === 'ufs_not_found')
-        return { value: ABSENT, isUnsure: isUnsureError(thrown), isCutOff: wasCutOff() };
+      if (code === 'ufs_not_found') return { value: ABSENT, isCutOff: wasCutOff() };
       return code === 'ufs_changed' && attemptCount > 1
         ? this.read(at, path, attemptCount - 1)
         : `${code}: ${message}`;

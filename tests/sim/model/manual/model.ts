@@ -6,6 +6,7 @@
  */
 import { Asked, rootsOfSpec } from './asked.ts';
 import { Bucket, type Version } from './bucket.ts';
+import { mayBeChecked, OUTAGE_NOTICED_MS, REMEMBERED_MS, weighChecks } from './checks.ts';
 import { Hosts } from './hosts.ts';
 import type { Broken, Job, ListedSnapshot, Spec } from './reports.ts';
 import { Rules } from './rules.ts';
@@ -53,6 +54,10 @@ export interface File extends Held {
   writtenMs: number;
   touchedMs: number;
   forgottenMs: number;
+  /** Since when nothing has kept the checks away from it. */
+  checkedFromMs: number;
+  /** When it last may have had a loaded version that the store lacks. */
+  outdatedMs: number;
 }
 
 export const isKept = ({ holders, tags }: Snapshot): boolean => holders.size + tags.size > 0;
@@ -76,12 +81,8 @@ export interface Snapshot {
   mayGo?: 'now' | 'unless held' | undefined;
 }
 
-/** `ufs.metadataMaxAgeMs`, and the way of a response. */
-const REMEMBERED_MS = 1200;
 /** The job of a schedule takes the listing that the run has made before. */
 const SCHEDULE_LEAD_MS = 10_000;
-/** Until all peers know that the store is back. */
-const OUTAGE_NOTICED_MS = 15_000;
 const NEVER = -Infinity;
 
 export const only = ({ versions }: Held): Content =>
@@ -192,7 +193,8 @@ export class Model {
     this.hosts = new Hosts(nowMs);
     for (const path of FILES) {
       const times = { writtenMs: NEVER, touchedMs: NEVER, forgottenMs: NEVER };
-      const held = { versions: new Set([ABSENT]), deathCount: 0 };
+      const checks = { checkedFromMs: NEVER, outdatedMs: NEVER };
+      const held = { versions: new Set([ABSENT]), deathCount: 0, ...checks };
       this.files.set(path, { path, roots: new Set(), mostCopies: 1, ...times, ...held });
     }
   }
@@ -266,14 +268,15 @@ export class Model {
   }
 
   /** What a read of the file may get that has begun at that time. */
-  mayGet(path: string, sinceMs: number, isUnsure = false): Set<Content> {
+  mayGet(path: string, sinceMs: number): Set<Content> {
+    weighChecks(this, this.files.get(path)!);
     const { held, mayBePlain } = this.shownOf(path);
-    if (this.rules.isLive) return new Set(this.#plain(path, sinceMs, isUnsure));
+    if (this.rules.isLive) return new Set(this.#plain(path, sinceMs));
     if (sinceMs > this.hosts.unsettledUntilMs) this.unordered.clear();
     return new Set([
       ...(this.unordered.get(path) ?? []),
       ...[...(held?.versions ?? [])].filter((it) => !this.#isOverwritten(path, it)),
-      ...(mayBePlain ? this.#plain(path, sinceMs, isUnsure) : []),
+      ...(mayBePlain ? this.#plain(path, sinceMs) : []),
     ]);
   }
 
@@ -355,6 +358,7 @@ export class Model {
     for (const file of this.files.values()) {
       const { path } = file;
       const isPressed = this.isFull || this.rules.expires(path) || this.rules.of(path, 'quota');
+      weighChecks(this, file);
       if (file.isCompared && !file.versions.has(this.bucket.has(path))) file.versions.add(ABSENT);
       if (isPressed && this.rules.pinsOf(path).length === 0) file.risk ??= 'bytes';
     }
@@ -385,7 +389,7 @@ export class Model {
     return [...this.files, ...inSnapshots.map(([path, held]) => [path, held, true] as const)];
   }
 
-  #plain(path: string, sinceMs: number, isUnsure: boolean): Content[] {
+  #plain(path: string, sinceMs: number): Content[] {
     const file = this.files.get(path)!;
     const stored = (ms: number): Content[] =>
       this.bucket.since(path, Math.max(ms, file.forgottenMs)).map(({ content }) => content);
@@ -397,7 +401,8 @@ export class Model {
     const loaded = [...file.versions, ...loading];
     const asksStore =
       loaded.includes(ABSENT) ||
-      isUnsure ||
+      (mayBeChecked(this, path) && loading.some((it) => it !== this.bucket.has(path))) ||
+      this.hosts.mayHideAll(file.pass?.spec.replicaCount ?? 1, sinceMs) ||
       file.risk === 'name' ||
       file.mayBeLost ||
       file.isCompared;
@@ -492,6 +497,7 @@ export class Model {
         ...(isComplete ? [] : file.versions),
       ]);
       for (const root of roots) file.roots.add(root);
+      file.checkedFromMs = Math.max(file.checkedFromMs, this.nowMs());
       file.mostCopies = Math.max(
         file.mostCopies,
         spec.on || !spec.segmented ? Infinity : spec.replicaCount,

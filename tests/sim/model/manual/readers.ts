@@ -1,10 +1,10 @@
 /** Promise 1: readers get the names and versions of `semantics/versions.md`, `snapshots.md` and `listings.md`. */
+import { noteShown } from './checks.ts';
 import type { Held, Model, Snapshot } from './model.ts';
 import type { Causes } from './refusals.ts';
 import { ABSENT, filesIn, type Content } from './steps.ts';
 
 export interface Marks {
-  readonly isUnsure?: boolean | undefined;
   readonly isCutOff?: boolean | undefined;
 }
 
@@ -28,6 +28,17 @@ function causesInSnapshot(model: Model, path: string, held: Held, sinceMs: numbe
   };
 }
 
+function mayAskStore(model: Model, path: string, sinceMs: number): boolean {
+  const file = model.files.get(path)!;
+  return (
+    model.mayMiss(file, sinceMs) ||
+    model.passesOver(path).length > 0 ||
+    !!file.isCompared ||
+    file.versions.has(ABSENT) ||
+    (model.rules.of(path, 'freshness') ?? 'immutable') !== 'immutable'
+  );
+}
+
 /** Why a read of an ordinary path may fail. */
 export function causesOfRead(
   model: Model,
@@ -39,11 +50,7 @@ export function causesOfRead(
   if (!mayBePlain) return ofSnapshot;
   const file = model.files.get(path)!;
   const mayMiss = model.mayMiss(file, sinceMs) || model.passesOver(path).length > 0;
-  const asksStore =
-    mayMiss ||
-    file.isCompared ||
-    file.versions.has(ABSENT) ||
-    (model.rules.of(path, 'freshness') ?? 'immutable') !== 'immutable';
+  const asksStore = mayAskStore(model, path, sinceMs);
   // The file keeps its version while a member that may have it is not yet down.
   const keepsOlder =
     mayMiss &&
@@ -57,13 +64,17 @@ export function causesOfRead(
   };
 }
 
-/** Call it before a read, and the result with what the read has got. */
-export function beginRead(model: Model, path: string): (got: Got<Content>) => void {
+/** Call it before a read, and the result with what the read has got, and whether the store was asked for the file. */
+export function beginRead(
+  model: Model,
+  path: string,
+): (got: Got<Content>, isAsked: boolean) => void {
   const sinceMs = model.nowMs();
   const before = model.mayGet(path, sinceMs);
   const shown = model.shownOf(path);
+  const mayAskBefore = mayAskStore(model, path, sinceMs);
   model.readMs = Infinity;
-  return (got) => {
+  return (got, isAsked) => {
     model.readMs = model.nowMs();
     const file = model.files.get(path)!;
     if (typeof got === 'string') {
@@ -74,12 +85,22 @@ export function beginRead(model: Model, path: string): (got: Got<Content>) => vo
       return;
     }
     if (got.isCutOff) return;
-    const allowed = [...before, ...model.mayGet(path, sinceMs, got.isUnsure)];
+    const allowed = [...before, ...model.mayGet(path, sinceMs)];
     const text = `a reader gets ${named([got.value])}, not ${named(allowed)}`;
     model.require(allowed.includes(got.value), '1 a reader gets the promised version', path, text);
+    // Repair and the care for snapshots may fetch the file meanwhile.
+    const isBusy = !model.isCalm(sinceMs) || model.snapshotsOf(path).length > 0;
+    const mayAsk = isBusy || mayAskBefore || mayAskStore(model, path, sinceMs);
+    model.require(
+      mayAsk || !isAsked,
+      '1 a loaded file costs the store nothing',
+      path,
+      'it is asked',
+    );
     // The file may have changed to the store's version, and then counts as never loaded.
-    if (shown.mayBePlain && file.risk && !got.isUnsure && !file.versions.has(got.value))
-      file.mayBeLost = true;
+    if (shown.mayBePlain && file.risk && !file.versions.has(got.value)) file.mayBeLost = true;
+    // Versions do not go back.
+    if (got.value === model.bucket.has(path)) noteShown(model, file, sinceMs);
   };
 }
 
@@ -90,6 +111,7 @@ export function beginListing(
 ): (got: Got<ReadonlyMap<string, Content>>) => void {
   const sinceMs = model.nowMs();
   const before = new Map(filesIn(root).map((path) => [path, model.mayGet(path, sinceMs)]));
+  const hadLoad = new Set(filesIn(root).filter((path) => model.passesOver(path).length > 0));
   return (got) => {
     const isCalm = model.isCalm(sinceMs - 15_000) && model.hosts.faultCount === 0;
     if (typeof got === 'string') {
@@ -107,8 +129,11 @@ export function beginListing(
     }
     if (got.isCutOff) return;
     for (const [path, earlier] of before) {
-      const allowed = [...earlier, ...model.mayGet(path, sinceMs, got.isUnsure)];
-      const { versions } = model.files.get(path)!;
+      const file = model.files.get(path)!;
+      const { versions } = file;
+      // Every listing is a check.
+      const isCheck = noteShown(model, file, sinceMs) && !hadLoad.has(path);
+      const allowed = [...(isCheck ? [] : earlier), ...model.mayGet(path, sinceMs)];
       if (model.shownOf(path).mayBePlain && !model.rules.isLive) {
         // With the store, a listing has its names. Without it, a listing has what the last load has seen.
         const seen = model.bucket

@@ -1,0 +1,80 @@
+/**
+ * An ordinary path shows the store, a little late (`semantics/versions.md`). A loaded version that the store no
+ * longer has may go at any moment, and is gone after a listing or a round of checks.
+ */
+import type { File, Model } from './model.ts';
+import { ABSENT, overlaps, type Content } from './steps.ts';
+
+/** A minute, and a second for each loaded path of a run. */
+export const LATE_MAX_MS = 75_000;
+/** `ufs.metadataMaxAgeMs`, and the way of a response. */
+export const REMEMBERED_MS = 1200;
+/** Until all peers know that the store is back. */
+export const OUTAGE_NOTICED_MS = 15_000;
+/** From a page of the store to its entry in the log. */
+const ENTERED_MS = 15_000;
+/** A write without a quorum is entered later. */
+const WRITE_ENTERED_MS = 120_000;
+
+/** The loaded versions that the store does not have. */
+function outdatedOf({ bucket }: Model, { path, versions }: File): Content[] {
+  return [...versions].filter((it) => it !== ABSENT && it !== bucket.has(path));
+}
+
+/** Whether a page of the store may end a loaded version now. An outage drops nothing. */
+export function mayBeChecked({ rules, bucket, nowMs }: Model, path: string): boolean {
+  return rules.of(path, 'freshness') !== 'immutable' && bucket.awayUntilMs <= nowMs() + 1;
+}
+
+function isChecked(model: Model, path: string): boolean {
+  return !model.rules.of(path, 'freshness') && model.snapshotsOf(path).length === 0;
+}
+
+/** Takes note of what checks may have done by now, and of what they must have done. */
+export function weighChecks(model: Model, file: File): void {
+  const [{ bucket, hosts }, nowMs] = [model, model.nowMs()];
+  if (!isChecked(model, file.path)) file.checkedFromMs = Infinity;
+  else file.checkedFromMs = Math.min(file.checkedFromMs, nowMs);
+  if (outdatedOf(model, file).length === 0) return;
+  file.outdatedMs = nowMs;
+  if (mayBeChecked(model, file.path)) file.versions.add(ABSENT);
+  const ableMs = Math.max(file.checkedFromMs, bucket.awayUntilMs, hosts.unsettledUntilMs);
+  if (ableMs + LATE_MAX_MS < nowMs) dropReplaced(model, file, nowMs - LATE_MAX_MS);
+}
+
+/** A request that began at that time has shown the store's state of the file. Returns whether that binds all peers. */
+export function noteShown(model: Model, file: File, sinceMs: number): boolean {
+  const isCalm = model.isCalm(sinceMs) && !model.isStoreAway(sinceMs);
+  return (
+    isCalm &&
+    file.checkedFromMs <= sinceMs &&
+    isChecked(model, file.path) &&
+    dropReplaced(model, file, sinceMs - REMEMBERED_MS)
+  );
+}
+
+/** Promise 1: a quiet round writes no log entry. */
+export function checkEntered(model: Model, path: string): void {
+  const [file, nowMs] = [model.files.get(path), model.nowMs()];
+  if (!file || model.rules.isLive) return;
+  const sinceMs = nowMs - ENTERED_MS;
+  const hasCause =
+    outdatedOf(model, file).length > 0 ||
+    file.outdatedMs > sinceMs ||
+    file.touchedMs > nowMs - WRITE_ENTERED_MS ||
+    model.hosts.unsettledUntilMs > sinceMs ||
+    model.passesOver(path).length > 0 ||
+    model.touches.some((it) => it.atMs > sinceMs && overlaps(it.path, path));
+  model.require(hasCause, '1 a quiet round writes no log entry', path, 'it is entered as changed');
+}
+
+/** Drops the versions that the store has not had from that time on. False while a load may bring them back. */
+function dropReplaced(model: Model, file: File, ms: number): boolean {
+  if (model.passesOver(file.path).length > 0) return false;
+  const recent = model.bucket.since(file.path, ms).map(({ content }) => content);
+  for (const version of outdatedOf(model, file).filter((it) => !recent.includes(it))) {
+    file.versions.delete(version);
+    file.versions.add(ABSENT);
+  }
+  return true;
+}
