@@ -1,6 +1,8 @@
 /** The stories of reloads and of undone changes hold, and find each of these defects with every seed. */
 import test from 'ava';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
+import { CheckRounds } from '../../../src/read/engine/checks/check-rounds.ts';
+import { Differences } from '../../../src/read/engine/checks/differences.ts';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
@@ -80,6 +82,18 @@ function plantListing(
 }
 
 const DEFECTS: readonly Defect[] = [
+  {
+    name: 'checks never run',
+    stories: ['the store changes in an outage, and nobody lists'],
+    breaks: 'a little late',
+    plant: replaced(CheckRounds.prototype, 'lead', () => () => undefined),
+  },
+  {
+    name: 'a page that is older than a record undoes a load',
+    stories: ['a load overtakes the page of a listing, and that of a round'],
+    breaks: 'loaded stays readable',
+    plant: replaced(Differences.prototype, 'horizonAt', () => () => Infinity),
+  },
   {
     name: 'a missed load puts no record in doubt',
     stories: [
@@ -233,7 +247,7 @@ for (const story of sampled(MAIN_STORIES, VARIANTS)) {
   });
 }
 
-for (const { name, stories, breaks, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.slice(1))) {
+for (const { name, stories, breaks, plant } of sampled(DEFECTS.slice(0, 3), DEFECTS.slice(3))) {
   test.serial(`stories: the checker finds that ${name}`, async (t) => {
     t.timeout(600_000);
     t.teardown(plant());
