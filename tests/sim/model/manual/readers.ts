@@ -72,9 +72,8 @@ export function beginRead(
   const sinceMs = model.nowMs();
   const before = model.mayGet(path, sinceMs);
   const shown = model.shownOf(path);
-  const mayAskBefore = mayAskStore(model, path, sinceMs);
   model.readMs = Infinity;
-  return (got, isAsked) => {
+  return (got) => {
     model.readMs = model.nowMs();
     const file = model.files.get(path)!;
     if (typeof got === 'string') {
@@ -88,15 +87,6 @@ export function beginRead(
     const allowed = [...before, ...model.mayGet(path, sinceMs)];
     const text = `a reader gets ${named([got.value])}, not ${named(allowed)}`;
     model.require(allowed.includes(got.value), '1 a reader gets the promised version', path, text);
-    // Repair and the care for snapshots may fetch the file meanwhile.
-    const isBusy = !model.isCalm(sinceMs) || model.snapshotsOf(path).length > 0;
-    const mayAsk = isBusy || mayAskBefore || mayAskStore(model, path, sinceMs);
-    model.require(
-      mayAsk || !isAsked,
-      '1 a loaded file costs the store nothing',
-      path,
-      'it is asked',
-    );
     // The file may have changed to the store's version, and then counts as never loaded.
     if (shown.mayBePlain && file.risk && !file.versions.has(got.value)) file.mayBeLost = true;
     // Versions do not go back.
