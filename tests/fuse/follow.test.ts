@@ -22,7 +22,7 @@ const NAMES = ['deleted', 'replaced', 'same'];
 const FOLLOWED = ['404', 'newer', 'old'];
 const IN_PYTHON = `
 import sys
-from ringload import RingloadFileSystem
+from ringload.fs import RingloadFileSystem
 fs = RingloadFileSystem()
 print(*(fs.cat_file(path).decode() for path in sorted(fs.find(sys.argv[1]))))`;
 

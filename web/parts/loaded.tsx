@@ -90,7 +90,7 @@ function useCachedAmong(files: readonly LoadedPath[], occasion: unknown): Loaded
 }
 
 function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
-  const { path, jobId, pathState, reason, isWhole = true, paths, bytes = 0 } = loaded;
+  const { path, jobId, pathState, reason, isWhole = true, paths, bytes = 0, checkedAtMs } = loaded;
   const job = useCell(book).jobs.find((it) => (jobId ? it.id === jobId : it.path === path));
   return (
     <li class="loaded-row">
@@ -108,6 +108,7 @@ function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
       <a class="soft when" href={to(job ? `loads/${job.id}` : 'loads')}>
         {pathState}
         {job && `, ${ago(job.endedAtMs ?? job.createdAtMs)}`}
+        {checkedAtMs !== undefined && `, checked ${ago(checkedAtMs)}`}
       </a>
     </li>
   );

@@ -26,6 +26,7 @@ import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
 import { hasLackedRoom } from '../../findings/failed-jobs.ts';
 import { checkRoom } from '../../findings/room-checks.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
+import { checkFollowing } from '../../findings/store-checks.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -111,7 +112,7 @@ export class DoctorService {
   }
 
   async #run(depth: 'light' | null): Promise<ClusterChecks> {
-    const { self, announcement, state, clock, cluster, calls } = this.#options;
+    const { self, announcement, state, clock, cluster, calls, leader } = this.#options;
     const { members } = state.current;
     const addressOf = (peer: PeerId): string => members.get(peer)?.address ?? announcement.address;
     const offsets = new Map<string, number>();
@@ -132,10 +133,11 @@ export class DoctorService {
       );
       return checks;
     };
-    const [{ responses, failed }, view] = await Promise.all([
+    const [{ responses, failed }, view, ofLeader] = await Promise.all([
       // A guest checks itself too.
       gather([...new Set([...presentIds(members), self])], checksOf),
       cluster.view(),
+      calls.checks.askAll([leader() ?? []].flat(), null),
     ]);
     return {
       atMs: clock.wallMs(),
@@ -144,6 +146,7 @@ export class DoctorService {
         ...checkQuorum(view, machines),
         ...checkSchedules(this.#options.schedules()),
         ...checkVersionedPins(state.current),
+        ...checkFollowing([...ofLeader.responses.values()].flat()),
         ...checkTeams(this.#options.principals(), state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),

@@ -264,6 +264,10 @@ export const METRIC_TABLE = {
     type: 'gauge',
     help: '1 while this peer is cut off: it reaches no majority of the voters, so its files may be out of date. Else 0.',
   },
+  store_checks_failing: {
+    type: 'gauge',
+    help: 'At the leader: the loaded paths that cannot be compared with their store. Their readers may get old versions.',
+  },
   rest_open: {
     type: 'gauge',
     help: '1 if other machines reach the REST port and are admins without a token (`access.anonymousRole`, `cluster.insecure`), else 0.',

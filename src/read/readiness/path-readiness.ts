@@ -49,7 +49,8 @@ import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-span
 import { unfinishedAmong } from './unfinished-files.ts';
 import type { MissedWrites } from '../../versions/leases/missed-writes.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import { changesWithin } from '../../cluster/state/records/change-search.ts';
+import type { ChangeMark } from '../../cluster/state/records/changes.ts';
+import { changesWithin, marksAround } from '../../cluster/state/records/change-search.ts';
 
 /** The first page tells who responds, and mostly whether this peer has nothing to do with the path. */
 const PAGE = { firstCount: 4, factor: 8, maxCount: 1000 };
@@ -213,6 +214,8 @@ export class PathReadiness {
     { wasWhole }: Probed,
   ): Promise<string | undefined> {
     const { state: stateNow, guest, names } = this.#options;
+    const replaced = this.#replacedAt(root);
+    if (replaced) return replaced;
     const counted = this.#countedLoadAt(root);
     if (counted) {
       const found = await names.wholenessOf(counted);
@@ -231,6 +234,21 @@ export class PathReadiness {
     const mayLack = !wasWhole && (lost.length > 0 || mayHaveLost(load, state));
     if (!mayLack || (await guest.hasAllNames(root))) return undefined;
     return `files of job ${load.jobId} may be lost with a member`;
+  }
+
+  /** A file that the store has replaced is read through, so no listing of the caches has it. */
+  #replacedAt(root: string): string | undefined {
+    const state = this.#options.state();
+    if (snapshotSetAt(state, livePathOf(root))) return undefined;
+    const isUnloaded = ({ path, lastWrite = 0 }: ChangeMark): boolean =>
+      !snapshotSetAt(state, path) &&
+      lastWrite > (provedLoadOf(state, isWithin(root, path) ? path : root)?.number ?? Infinity);
+    const seen = changesWithin(state.changes, [root]).filter(({ isSeen }) => isSeen);
+    const file = seen.find((change) => change.kind === 'write' && isUnloaded(change));
+    if (file) return `the store has replaced ${file.path}`;
+    const isLive = this.#options.stores.storeOf(root).writer !== undefined;
+    const hasMany = !isLive && marksAround(state.changes, [root]).some(isUnloaded);
+    return hasMany ? 'the store has changed files since the last load' : undefined;
   }
 
   async #mixtureAmong(root: string, files: readonly FileRecord[]): Promise<string | undefined> {

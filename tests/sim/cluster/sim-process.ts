@@ -87,6 +87,7 @@ function servicesOf(peer: Peer, { counts }: SimMetrics) {
     /** The main thread's. Clients read with `readAsThread`. */
     reader: reads.files,
     guest: reads.guest,
+    checks: reads.checks,
     records: local.shared,
     ailments: local.ailments,
     /** A write is `renames.notices.begin`, a change of the store, and the `end` of the notice. */

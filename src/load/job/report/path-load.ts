@@ -12,6 +12,8 @@ import {
 import type { JobState } from './job-status.ts';
 import { commonDirectoryOf, isWithin, reachOf } from '../../../cluster/state/records/guests.ts';
 import type { PathCondition } from '../../../base/model/path-state.ts';
+import type { PathCheck } from '../../../base/model/path-check.ts';
+import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 
 export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly jobId: JobId;
@@ -21,6 +23,8 @@ export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly bytes: number;
   /** The load has cached the bytes of all files at its paths, and no free has touched them since. */
   readonly isWhole: boolean;
+  /** When the last whole comparison with the store began. */
+  readonly checkedAtMs?: number;
   readonly lack?: { readonly text: string; readonly remedy?: string };
 }
 
@@ -28,6 +32,23 @@ export function pathLoadOf(record: PathRecord, condition: PathCondition): PathLo
   const { jobId, state, paths, fileCount, bytes, proof, metadataOnly } = record;
   const isWhole = proof?.lastFree === 0 && takesAllFiles(record) && !metadataOnly;
   return { jobId, state, paths, fileCount, bytes, ...copiesOf(record), isWhole, ...condition };
+}
+
+const timesOfChecks = new WeakMap<readonly PathCheck[], ReadonlyMap<string, number | undefined>>();
+
+/** A load of several paths is as late as the least recently checked of them. */
+export function lastCheckOf(
+  paths: readonly string[],
+  checks: readonly PathCheck[],
+): Pick<PathLoad, 'checkedAtMs'> {
+  const times = timesOfChecks.getOrInsertComputed(
+    checks,
+    () => new Map(checks.map(({ path, checkedAtMs }) => [path, checkedAtMs])),
+  );
+  const timeOf = (path: string): number =>
+    times.get(pathsUpwards(path).find((above) => times.has(above)) ?? path) ?? 0;
+  const checkedAtMs = paths.reduce((earliest, path) => Math.min(earliest, timeOf(path)), Infinity);
+  return checkedAtMs > 0 && paths.length > 0 ? { checkedAtMs } : {};
 }
 
 /** It names nothing outside the path that was asked for. */

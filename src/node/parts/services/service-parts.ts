@@ -160,7 +160,7 @@ export function openServices(context: Context): ServiceParts {
       defaultSegmentSizeBytes: load.segmentSizeBytes,
     },
   };
-  watchMetrics({ wiring, order, repair, coordinator, schedules });
+  watchMetrics({ wiring, order, repair, coordinator, schedules, rounds: context.reads.checks.rounds });
   return {
     services,
     readiness: status.readiness,

@@ -8,6 +8,7 @@ import type { RepairParts } from '../caches/repair-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import { isSpace } from '../../../base/model/snapshot-path.ts';
+import type { CheckRounds } from '../../../read/engine/checks/check-rounds.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -15,6 +16,7 @@ interface Context {
   readonly repair: RepairParts;
   readonly coordinator: Coordinator;
   readonly schedules: ScheduleService;
+  readonly rounds: CheckRounds;
 }
 
 export function watchMetrics({
@@ -23,6 +25,7 @@ export function watchMetrics({
   repair,
   coordinator,
   schedules,
+  rounds,
 }: Context): void {
   const { settings, local, cluster, metrics } = wiring;
   const { self, state, ring, network, consensus } = cluster;
@@ -62,6 +65,7 @@ export function watchMetrics({
     }),
     keptPaths: () => repair.paths.report().keptPaths ?? [],
     snapshotsAtRisk: () => repair.risks.all(),
+    failingCheckCount: () => rounds.report()?.filter(({ failure }) => failure).length ?? 0,
     isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,
   });

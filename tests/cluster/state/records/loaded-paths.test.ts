@@ -5,7 +5,7 @@ import {
   LOADED_MAX_COUNT,
 } from '../../../../src/cluster/state/apply/apply-loaded.ts';
 import { RECENT_MAX_COUNT, withChanges } from '../../../../src/cluster/state/apply/apply-change.ts';
-import { startsOf } from '../../../../src/cluster/state/cluster-format.ts';
+import { CHECKS_FORMAT, startsOf } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import {
   isWrittenAfter,
@@ -26,6 +26,7 @@ import {
 import { CHECKPOINT, World } from '../support.ts';
 import { checkLeave } from '../../../../src/cluster/membership/leaving.ts';
 import { FakeConsensus } from '../../../node/support/fakes.ts';
+import { isSpared, sparedWithin } from '../../../../src/cluster/state/spared-pins.ts';
 
 const SET = 's3://b/set';
 
@@ -189,4 +190,28 @@ test('loaded paths: a drain leaves enough peers for their copies, until they are
   t.throws(drain, { message: /up to 2 copies.*s3:\/\/b\/set/ });
   w.value(w.free(SET));
   t.notThrows(drain);
+});
+
+test('loaded paths: checks spare what was pinned before their format, until its next load', (t) => {
+  const w = new Loads(CHECKS_FORMAT - 1);
+  const pin = (path: string) => w.value({ kind: 'rule.set', path, changes: { pinned: true } });
+  const spared = () => ['a/f', 'a/sub/f', 'b/f'].map((name) => isSpared(w.state, `${SET}/${name}`));
+  w.load();
+  pin(`${SET}/a`);
+  w.use(CHECKS_FORMAT);
+  pin(`${SET}/b`);
+  w.state = parseState(serializeState(w.state));
+  t.deepEqual([spared(), sparedWithin(w.state, SET)], [[true, true, false], [`${SET}/a`]]);
+  w.load({}, {}, 'FAILED');
+  w.load({ path: `${SET}/a/sub` });
+  t.deepEqual(spared(), [true, false, false]);
+  w.load();
+  t.deepEqual([spared(), sparedWithin(w.state, SET)], [[false, false, false], []]);
+});
+
+test('loaded paths: a write that a check has seen lies on top of no snapshot', (t) => {
+  const state = { ...new Loads(CHECKS_FORMAT).state, lastSnapshot: 1 };
+  const write = { kind: 'write', path: `${SET}/f` } as const;
+  const { recent } = withChanges(state, [write, { ...write, isSeen: true }]).changes;
+  t.deepEqual(recent.map(({ afterSnapshot }) => afterSnapshot), [1, undefined]);
 });

@@ -35,7 +35,7 @@ function list({ fleet, second }: Story, prefix = `${ROOT}/sub/`) {
 }
 
 function checkOf({ fleet }: Story, path = ROOT) {
-  return fleet.leader!.services!.reads.checks.rounds.report()?.find((it) => it.path === path);
+  return fleet.leader!.services!.checks.rounds.report()?.find((it) => it.path === path);
 }
 
 const seenIn = ({ state }: Story): string[] =>
@@ -143,20 +143,21 @@ test('checks: immutable keeps the loaded versions, and costs no request', async 
   const { requestCount } = story;
   await story.fleet.pass(2 * MINUTE_MS);
   t.is(story.requestCount, requestCount);
-  t.deepEqual(new Set((await list(story)).objects.map((it) => it.version)), new Set(versions));
+  t.deepEqual((await list(story)).objects.map((it) => it.version).sort(), versions.toSorted());
   await story.expect(t, versions);
 });
 
 test('checks: without a quorum a listing shows what reads get', async (t) => {
-  const story = await loaded(t);
-  const versions = await story.read(story.second);
+  const story = await Story.open(t);
+  story.inherits = true;
+  await story.load({ replicaCount: 3 });
+  const versions = story.stored;
   story.change();
   for (const peer of [story.leader, story.third]) peer.powerOff();
   await story.fleet.pass(10_000);
   const shown = new Map((await list(story)).objects.map((it) => [it.path, it.version]));
-  const read = await story.read(story.second);
-  t.deepEqual(PATHS.map((path) => shown.get(path)), read);
-  t.true(read.some((version) => versions.includes(version)));
+  t.deepEqual(PATHS.map((path) => shown.get(path)), versions);
+  await story.expect(t, versions);
 });
 
 test('checks: the files of a member are checked when it is back', async (t) => {
@@ -172,7 +173,7 @@ test('checks: the files of a member are checked when it is back', async (t) => {
 test('checks: new leaders begin a long path at different names, and see all of it', async (t) => {
   const story = await Story.open(t);
   const paths = await loadLarge(story);
-  const { rounds } = story.leader.services!.reads.checks;
+  const { rounds } = story.leader.services!.checks;
   const starts = new Set<string | undefined>();
   for (let count = 0; count < 6; count++) {
     const asked: ListRequest[] = [];
