@@ -43,6 +43,7 @@ runs=(
   'directories --seconds 5'
   'day --aged --counts 12800 --names nested'
   'lock-files --objects 1000000'
+  'checks --objects 1000000'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
 
   # From here on nothing is timed, so the host may do other work.
