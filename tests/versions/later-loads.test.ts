@@ -40,6 +40,8 @@ test.serial('later loads: changed files keep the copies of a load of only them',
   await story.load({ path: `${ROOT}/sub`, include: ['*.bin'], replicaCount: 3 });
   for (let round = 0; round < 2; round++) {
     story.change();
+    // A check takes the records first.
+    if (round > 0) await story.fleet.pass(70_000);
     await story.load();
     await story.expect(t);
     await story.fleet.pass(10_000);

@@ -17,6 +17,7 @@ import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ReadParts } from './read-parts.ts';
+import { copiesOfChanged } from '../../versions/loads/loaded-copies.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -49,6 +50,7 @@ export function openExecutor(
     demands: local.demands,
     leader: link,
     deadVersions,
+    copiesOfChanged: (path) => copiesOfChanged(state.current, changes, path),
     onReplaced: (path) => reads.checks.met.tell(path),
     surplus: new SurplusLeases({
       cache: local.cache,

@@ -63,6 +63,7 @@ export function executorStandIns() {
     onChanged: ignore,
     onThin: ignore,
     onReplaced: ignore,
+    copiesOfChanged: ignore,
     onNarrowed: nothing,
     onNew: nothing,
     versionAtStore: nothing,

@@ -43,9 +43,11 @@ export class Story {
   readCount = 0;
   #count = 0;
 
-  static async open(t: ExecutionContext): Promise<Story> {
+  /** @param checksPerSecond 0 for a story about what loads do by themselves */
+  static async open(t: ExecutionContext, { checksPerSecond = 1 } = {}): Promise<Story> {
     const story = new Story();
     const { fleet, ufs } = story;
+    fleet.config = { ...fleet.config, ufs: { ...fleet.config.ufs, checksPerSecond } };
     t.teardown(() => fleet.close());
     const storesFor = ufs.storesFor.bind(ufs);
     ufs.storesFor = (peer, life) => {

@@ -3,7 +3,7 @@
  * million small files do not need a million syncs.
  */
 import { withPart } from '../../../base/model/part.ts';
-import { isSameCopies, withCopiesOf } from '../../../base/model/copies.ts';
+import { isSameCopies, withCopiesOf, type Copies } from '../../../base/model/copies.ts';
 import type { JobId } from '../../../base/ids.ts';
 import { withAttributes } from '../../../base/model/object-attributes.ts';
 import {
@@ -43,6 +43,8 @@ export class RecordWriter {
   onThin: ((record: FileRecord) => void) | undefined;
   /** Gets one of the files whose record had another version. */
   onReplaced: ((path: string) => void) | undefined;
+  /** As `loaded-copies.ts` has it. */
+  copiesOfChanged: ((path: string) => Copies | undefined) | undefined;
   /** `put` resolves only after this. Never rejects. */
   onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
   /** Gets the records whose content is new here. As `onNarrowed`. */
@@ -118,7 +120,8 @@ export class RecordWriter {
           stored.push(before);
           return;
         }
-        const wide = before && keepsCopies ? withCopiesOf(wanted, before) : wanted;
+        const kept = keepsCopies && (before ?? this.copiesOfChanged?.(wanted.path));
+        const wide = kept ? withCopiesOf(wanted, kept) : wanted;
         const found = confirmed(changed(before, wide, reload), wanted);
         const merged = numbered(withComparability(found, before, wanted), before, wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));

@@ -20,6 +20,7 @@ export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
   readonly catalog: FileCatalog;
   readonly onChanged: RecordWriter['onChanged'];
+  readonly copiesOfChanged: RecordWriter['copiesOfChanged'];
   readonly onThin: RecordWriter['onThin'];
   readonly onNarrowed: RecordWriter['onNarrowed'];
   readonly onNew: RecordWriter['onNew'];
@@ -45,6 +46,7 @@ export class TaskRecords {
     this.#options = options;
     this.writer = new RecordWriter(options.catalog);
     this.writer.onChanged = options.onChanged;
+    this.writer.copiesOfChanged = options.copiesOfChanged;
     this.writer.onThin = options.onThin;
     this.writer.onReplaced = options.onReplaced;
     this.writer.onNarrowed = options.onNarrowed;
