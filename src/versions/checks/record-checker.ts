@@ -19,6 +19,7 @@ import type { ChangesInForce } from '../changes-in-force.ts';
 import { recordsInForce, type RingSearch } from '../loads/records-near.ts';
 import { fateByPeers, fateByStore, type DoubtCause, type Facts, type Stored } from './fate.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import { changesAt } from '../../cluster/state/records/change-search.ts';
 
 type Records = readonly FileRecord[];
 
@@ -117,7 +118,7 @@ export class RecordChecker {
         hasSilentPeer: unheard.has(path),
       };
       const byPeers = fateByPeers(facts);
-      const stored = byPeers ? undefined : await askStore(path);
+      const stored = byPeers ? undefined : (this.#seenAs(check, record) ?? (await askStore(path)));
       const fate = stored ? fateByStore(facts, stored) : byPeers;
       if (fate === 'replaced' && other) findings.taken.push(other);
       if (fate === 'stays')
@@ -130,6 +131,20 @@ export class RecordChecker {
         );
     });
     return findings;
+  }
+
+  /** A check and a running load have both found this version, so the store need not be asked a third time. */
+  #seenAs({ cause }: Check, record: FileRecord): UfsObject | undefined {
+    const { changes } = this.#options;
+    const { path, version, loadNumber = 0, afterChange = 0 } = record;
+    const { number = 0, knownTo = Infinity, result } = changesAt(changes.log, path).at(-1) ?? {};
+    const isOnlyDoubt =
+      cause === 'change' &&
+      number > afterChange &&
+      number === changes.numberOf(path) &&
+      !changes.isBehind(record);
+    const file = isOnlyDoubt && loadNumber >= knownTo ? result?.file : undefined;
+    return file?.version === version ? { path, ...file } : undefined;
   }
 
   #factsOf(

@@ -23,6 +23,7 @@ import { hasLinks } from '../../../stores/table.ts';
 import { checkedPathsOf } from './checked-paths.ts';
 import { randomName } from './random-name.ts';
 import { NAME_COST, PAGE_COUNT, Round, type CheckedPath, type RoundOptions } from './round.ts';
+import { activeJobsIn } from '../../../cluster/state/records/job-record.ts';
 
 const TICK_MS = 250;
 const DIRECTORY_PAUSE_FACTOR = 20;
@@ -122,7 +123,7 @@ export class CheckRounds {
   #takePaths(term: Term): void {
     const { state, stores, intervalMs, clock } = this.#options;
     const { loadedPaths, jobs } = state();
-    const seen = [loadedPaths, jobs, stores.mounts];
+    const seen = [loadedPaths, activeJobsIn(jobs).map(({ id }) => id).join(), stores.mounts];
     if (seen.every((part, at) => part === term.seen[at])) return;
     const isInherited = term.seen.length === 0;
     term.seen = seen;

@@ -9,6 +9,8 @@ import {
 import { mountOf } from '../../../stores/path.ts';
 import type { CheckedPath } from './round.ts';
 
+const fewPaths = new WeakMap<readonly string[], readonly string[]>();
+
 /** By root. `fileCount` is that of its largest load. */
 export function checkedPathsOf(
   state: LoadedState,
@@ -19,7 +21,7 @@ export function checkedPathsOf(
   );
   const found: ReturnType<typeof checkedPathsOf> = new Map();
   for (const { paths, fileCount } of [...loadedPathsOf(state), ...running]) {
-    const tops = paths.length > 1 ? fewPathsAbove(paths) : paths;
+    const tops = paths.length > 1 ? fewPaths.getOrInsertComputed(paths, fewPathsAbove) : paths;
     const inner = mounts.filter((mount) => tops.some((top) => isWithin(top, mount)));
     for (const root of [...tops, ...inner].map((path) => path.replace(/(?<=[^/])\/$/, ''))) {
       const mount = mountOf(root, mounts);

@@ -100,8 +100,9 @@ export class Differences {
       const record = records.get(object.path);
       return record && !hasSameBytes(record, object) && isOlder(record) ? { record, object } : [];
     });
-    const files = absent([...dropped].flatMap(([name, file]) => (name === file.path ? file : [])));
-    const groups = [...dropped].filter(([name, file]) => name !== file.path && isOlder(file));
+    const lacking = kindOf(mount)?.listsPartly ? [] : [...dropped];
+    const files = absent(lacking.flatMap(([name, file]) => (name === file.path ? file : [])));
+    const groups = lacking.filter(([name, file]) => name !== file.path && isOlder(file));
     if (replaced.length + files.length + groups.length === 0) return [];
     const entered: string[] = [];
     const enter = async (shown: readonly Difference[]): Promise<Difference[]> =>

@@ -198,9 +198,11 @@ test('checks: a reload that a check overtakes leaves a path that is listed in an
   await story.fleet.until('its pass', () => story.state.jobs.get(id)?.numbers !== undefined);
   await list(story);
   t.is(seenIn(story).length, PATHS.length);
+  const { statCount } = story.ufs;
   pageIsDue.resolve(undefined);
   await story.succeeded(id);
   await story.fleet.pass(5000);
+  t.is(story.ufs.statCount, statCount, 'no file is asked for again');
   story.ufs.isDead = true;
   t.is((await list(story)).objects.length, PATHS.length - 1);
   await story.expect(t);
