@@ -16,7 +16,8 @@ export const exceptions = [WRK_EXCEPTION];
 
 const PAGE_COUNT = 1000;
 const READS = { roundCount: 3, seconds: 4, connectionCount: 16, fileMaxCount: 10_000 };
-const keyOf = (number: number): string => `o${String(number).padStart(NumberedObjects.DIGITS, '0')}`;
+const keyOf = (number: number): string =>
+  `o${String(number).padStart(NumberedObjects.DIGITS, '0')}`;
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({

@@ -34,64 +34,71 @@ function readAt({ api }: Peer, { root }: Store): Promise<string[]> {
   return Promise.all(NAMES.map(read));
 }
 
-requires(MISSING)('follow: all readers get what a bucket, a web server and a directory have', async (t) => {
-  await using bucket = await startS3('');
-  await using web = await startWebServer({ index: 'html' });
-  await using disk = await tempFolder('follow');
-  await mkdir(join(disk.path, 'd'));
-  const directory: Store = {
-    root: `file://${disk.path}`,
-    put: (key, bytes) => writeFile(join(disk.path, key), bytes),
-    delete: (key) => rm(join(disk.path, key)),
-  };
-  const stores = [bucket, web, directory];
-  await using cluster = await Cluster.start({
-    peers: 2,
-    mounts: [bucket.mount, web.mount, directory.root],
-    env: { RINGLOAD_UFS_CHECKS_PER_SECOND: 100, RINGLOAD_UFS_CHECK_INTERVAL_MS: 300 },
-  });
-  const guest = await cluster.addGuest();
-  const leader = await cluster.waitForLeader();
-  const readers = [...new Set([...cluster.peers, guest])];
-  const load = async ({ root }: Store) =>
-    t.like(await ringload(leader, 'load', `${root}/d`, '--replicas', 'all'), { code: 0 });
-  for (const store of stores) {
-    for (const name of NAMES) await store.put(`d/${name}`, Buffer.from('old'));
-    await load(store);
-  }
-  const path = `${bucket.root}/d`;
-  const probe = () => guest.api.json('GET', `/readyz?path=${path}`);
-  await cluster.waitFor(probe, 'the copy at the guest');
-  await using folder = await Folder.mount(guest.restUrl, path, ['--refresh', '1s']);
-  t.is(await folder.sh('cat "$M"/*'), 'oldoldold');
-  const untilSaid = (command: string[], text: RegExp) =>
-    cluster.waitFor(async () => text.test((await ringload(guest, ...command)).text), text.source);
-  await untilSaid(['cluster', 'status'], /^checked +3 plain paths, the earliest at 20/m);
+requires(MISSING)(
+  'follow: all readers get what a bucket, a web server and a directory have',
+  async (t) => {
+    await using bucket = await startS3('');
+    await using web = await startWebServer({ index: 'html' });
+    await using disk = await tempFolder('follow');
+    await mkdir(join(disk.path, 'd'));
+    const directory: Store = {
+      root: `file://${disk.path}`,
+      put: (key, bytes) => writeFile(join(disk.path, key), bytes),
+      delete: (key) => rm(join(disk.path, key)),
+    };
+    const stores = [bucket, web, directory];
+    await using cluster = await Cluster.start({
+      peers: 2,
+      mounts: [bucket.mount, web.mount, directory.root],
+      env: { RINGLOAD_UFS_CHECKS_PER_SECOND: 100, RINGLOAD_UFS_CHECK_INTERVAL_MS: 300 },
+    });
+    const guest = await cluster.addGuest();
+    const leader = await cluster.waitForLeader();
+    const readers = [...new Set([...cluster.peers, guest])];
+    const load = async ({ root }: Store) =>
+      t.like(await ringload(leader, 'load', `${root}/d`, '--replicas', 'all'), { code: 0 });
+    for (const store of stores) {
+      for (const name of NAMES) await store.put(`d/${name}`, Buffer.from('old'));
+      await load(store);
+    }
+    const path = `${bucket.root}/d`;
+    const probe = () => guest.api.json('GET', `/readyz?path=${path}`);
+    await cluster.waitFor(probe, 'the copy at the guest');
+    await using folder = await Folder.mount(guest.restUrl, path, ['--refresh', '1s']);
+    t.is(await folder.sh('cat "$M"/*'), 'oldoldold');
+    const untilSaid = (command: string[], text: RegExp) =>
+      cluster.waitFor(async () => text.test((await ringload(guest, ...command)).text), text.source);
+    await untilSaid(['cluster', 'status'], /^checked +3 plain paths, the earliest at 20/m);
 
-  await bucket.stop();
-  await untilSaid(['doctor'], /cannot be checked against its store since/);
-  t.regex(await leader.api.metrics(), /^ringload_store_checks_failing\S* 1$/m);
-  for (const peer of readers) t.deepEqual(await readAt(peer, bucket), ['old', 'old', 'old']);
-  await bucket.start();
+    await bucket.stop();
+    await untilSaid(['doctor'], /cannot be checked against its store since/);
+    t.regex(await leader.api.metrics(), /^ringload_store_checks_failing\S* 1$/m);
+    for (const peer of readers) t.deepEqual(await readAt(peer, bucket), ['old', 'old', 'old']);
+    await bucket.start();
 
-  for (const store of stores) {
-    await store.put('d/replaced', Buffer.from('newer'));
-    await store.delete('d/deleted');
-  }
-  for (const store of stores)
-    for (const peer of readers)
-      await cluster.waitFor(
-        async () => (await readAt(peer, store)).join() === FOLLOWED.join(),
-        `${store.root} at peer ${peer.index}`,
-      );
-  await bucket.put('d/third', Buffer.from('added'));
-  await folder.until('[ "$(cat "$M"/*)" = neweroldadded ]');
-  const python = await promisify(execFile)(join(PACKAGE_HOME, 'bin/python'), ['-c', IN_PYTHON, path], {
-    env: cleanEnvironment({ ...SUITE_CLIENT, RINGLOAD_PEER: leader.restUrl }),
-  });
-  t.is(python.stdout, 'newer old added\n');
+    for (const store of stores) {
+      await store.put('d/replaced', Buffer.from('newer'));
+      await store.delete('d/deleted');
+    }
+    for (const store of stores)
+      for (const peer of readers)
+        await cluster.waitFor(
+          async () => (await readAt(peer, store)).join() === FOLLOWED.join(),
+          `${store.root} at peer ${peer.index}`,
+        );
+    await bucket.put('d/third', Buffer.from('added'));
+    await folder.until('[ "$(cat "$M"/*)" = neweroldadded ]');
+    const python = await promisify(execFile)(
+      join(PACKAGE_HOME, 'bin/python'),
+      ['-c', IN_PYTHON, path],
+      {
+        env: cleanEnvironment({ ...SUITE_CLIENT, RINGLOAD_PEER: leader.restUrl }),
+      },
+    );
+    t.is(python.stdout, 'newer old added\n');
 
-  await t.throwsAsync(probe, { message: /503.*the store has replaced .*d\/replaced/ });
-  await load(bucket);
-  await cluster.waitFor(probe, 'the new copy at the guest');
-});
+    await t.throwsAsync(probe, { message: /503.*the store has replaced .*d\/replaced/ });
+    await load(bucket);
+    await cluster.waitFor(probe, 'the new copy at the guest');
+  },
+);

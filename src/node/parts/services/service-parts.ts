@@ -160,7 +160,14 @@ export function openServices(context: Context): ServiceParts {
       defaultSegmentSizeBytes: load.segmentSizeBytes,
     },
   };
-  watchMetrics({ wiring, order, repair, coordinator, schedules, rounds: context.reads.checks.rounds });
+  watchMetrics({
+    wiring,
+    order,
+    repair,
+    coordinator,
+    schedules,
+    rounds: context.reads.checks.rounds,
+  });
   return {
     services,
     readiness: status.readiness,

@@ -123,7 +123,13 @@ export class CheckRounds {
   #takePaths(term: Term): void {
     const { state, stores, intervalMs, clock } = this.#options;
     const { loadedPaths, jobs } = state();
-    const seen = [loadedPaths, activeJobsIn(jobs).map(({ id }) => id).join(), stores.mounts];
+    const seen = [
+      loadedPaths,
+      activeJobsIn(jobs)
+        .map(({ id }) => id)
+        .join(),
+      stores.mounts,
+    ];
     if (seen.every((part, at) => part === term.seen[at])) return;
     const isInherited = term.seen.length === 0;
     term.seen = seen;

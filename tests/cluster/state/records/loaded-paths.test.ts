@@ -213,5 +213,8 @@ test('loaded paths: a write that a check has seen lies on top of no snapshot', (
   const state = { ...new Loads(CHECKS_FORMAT).state, lastSnapshot: 1 };
   const write = { kind: 'write', path: `${SET}/f` } as const;
   const { recent } = withChanges(state, [write, { ...write, isSeen: true }]).changes;
-  t.deepEqual(recent.map(({ afterSnapshot }) => afterSnapshot), [1, undefined]);
+  t.deepEqual(
+    recent.map(({ afterSnapshot }) => afterSnapshot),
+    [1, undefined],
+  );
 });

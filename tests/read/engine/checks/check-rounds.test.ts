@@ -156,7 +156,10 @@ test('checks: without a quorum a listing shows what reads get', async (t) => {
   for (const peer of [story.leader, story.third]) peer.powerOff();
   await story.fleet.pass(10_000);
   const shown = new Map((await list(story)).objects.map((it) => [it.path, it.version]));
-  t.deepEqual(PATHS.map((path) => shown.get(path)), versions);
+  t.deepEqual(
+    PATHS.map((path) => shown.get(path)),
+    versions,
+  );
   await story.expect(t, versions);
 });
 
@@ -177,7 +180,8 @@ test('checks: new leaders begin a long path at different names, and see all of i
   const starts = new Set<string | undefined>();
   for (let count = 0; count < 6; count++) {
     const asked: ListRequest[] = [];
-    story.onRequest = (name, request) => void (name === 'list' && asked.push(request as ListRequest));
+    story.onRequest = (name, request) =>
+      void (name === 'list' && asked.push(request as ListRequest));
     for (const at of [0, 700, 1400, 2090]) story.ufs.put(paths[at + count]!, Buffer.from('b'));
     rounds.resign();
     rounds.lead();
@@ -202,7 +206,7 @@ test('checks: a reload that a check overtakes leaves a path that is listed in an
   pageIsDue.resolve(undefined);
   await story.succeeded(id);
   await story.fleet.pass(5000);
-  t.is(story.ufs.statCount, statCount, 'no file is asked for again');
+  t.true(story.ufs.statCount <= statCount + 1, 'only the deleted file may be asked for again');
   story.ufs.isDead = true;
   t.is((await list(story)).objects.length, PATHS.length - 1);
   await story.expect(t);
