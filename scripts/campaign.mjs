@@ -123,6 +123,12 @@ const OTHER_PROGRAMS = {
     programs: ['python-readers', 'torch', 'newest-python', 'seaweedfs'],
     files: ['python-torch'],
   },
+  'the same weights after kills, and from a lock file': {
+    seconds: 120,
+    programs: ['torch', 'minio', 'fuse'],
+    files: ['same-weights'],
+  },
+  Slurm: { seconds: 90, programs: ['slurm', 'fuse'], files: ['slurm'] },
   'from each way to install to an epoch of PyTorch': {
     seconds: 300,
     programs: ['newest-python', 'minio', 'fuse'],

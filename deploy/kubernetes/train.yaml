@@ -1,6 +1,7 @@
 # A job that trains on loaded data: its program starts when all of the path is cached. It loads the path
 # only if the cluster does not have it, so it changes nothing for other jobs. The program stays on one
 # snapshot if it reads the keys below train/.snapshot/$RINGLOAD_SNAPSHOT/ at the S3 port.
+# The Job's uid is its name, so each of its pods gets the same snapshot.
 # The image needs the ringload command: install its wheel with pip.
 # It meets the Pod Security level `restricted`.
 apiVersion: batch/v1
@@ -21,11 +22,22 @@ spec:
         - name: train
           image: registry.example/trainer:latest
           imagePullPolicy: IfNotPresent
-          command: [ringload, run, --cluster, --load, s3://datasets/train, --, python3, train.py]
+          command:
+            - ringload
+            - run
+            - --cluster
+            - --job=$(JOB_UID)
+            - --load=s3://datasets/train
+            - --
+            - python3
+            - train.py
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
           env:
+            - name: JOB_UID
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" }
             - { name: RINGLOAD_PEER, value: 'ringload:19999' }
             - name: RINGLOAD_TOKEN
               valueFrom: { secretKeyRef: { name: ringload-trainer, key: token } }

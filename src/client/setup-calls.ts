@@ -38,6 +38,12 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, id });
     return (await send(caller, request)).snapshots.at(0);
   },
+  /** The training jobs that have a name. It works without a leader. */
+  jobs: (input: Routes['GET /v1/snapshots/jobs']['input'] = {}) =>
+    send(caller, call('GET /v1/snapshots/jobs', snapshots.namedJobList, input)),
+  startJob: sender(caller, 'POST /v1/snapshots/jobs/start', snapshots.namedJobStarted),
+  reportJob: sender(caller, 'POST /v1/snapshots/jobs/report', snapshots.namedJobReported),
+  forgetJob: sender(caller, 'POST /v1/snapshots/jobs/forget', snapshots.namedJobsForgotten),
   rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
   handOver: sender(caller, 'POST /v1/snapshots/hand-over', snapshots.snapshot),
   /** Resolves with the ids. @param onEndedTags gets the tags that have ended with these snapshots, if any have */

@@ -14,7 +14,7 @@ import type { LastingFilters } from '../base/model/load-filters.ts';
 import type { written } from './schemas/files.ts';
 import type { ValueOf } from '../base/model/json-schema.ts';
 import type { schedule, setup, setupApplied } from './schemas/setup.ts';
-import type { snapshot, snapshotList } from './schemas/snapshots.ts';
+import type { namedJobList, snapshot, snapshotList } from './schemas/snapshots.ts';
 import type { RunFailure, ScheduleSettings } from '../cluster/state/records/schedule-record.ts';
 
 export type { JobRef, MountRecord };
@@ -174,3 +174,6 @@ export type SetupChange = ValueOf<typeof setupApplied>['changes'][number];
 
 export type SnapshotStatus = ValueOf<typeof snapshot>;
 export type SnapshotList = ValueOf<typeof snapshotList>;
+
+export type NamedJobList = ValueOf<typeof namedJobList>;
+export type NamedJobStatus = NamedJobList['jobs'][number];

@@ -10,6 +10,7 @@ import {
   toWireError,
   type WireError,
 } from '../base/errors.ts';
+import { shell } from '../base/text/shell.ts';
 import { keep, openFuseMount, startRole } from './keeper.ts';
 import { openLogFile } from './log.ts';
 import {
@@ -68,7 +69,10 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
   system();
   const [there] = await statusOfFuseMounts(mountpoint);
   if (there?.state === 'dead') unmountDevice(mountpoint, true);
-  else if (there) {
+  else if (there?.state === 'forbidden') {
+    const message = `${mountpoint} is in use: another user has mounted ${there.path} at it, perhaps in a job that was killed; give each job a directory of its own, or let that user or root run: ${shell`ringload fuse unmount ${mountpoint}`}`;
+    throw new RingloadError('conflict', message);
+  } else if (there) {
     const hint = there.state === 'unresponsive' ? ', and hangs: use fuse unmount --force' : '';
     throw new RingloadError(
       'conflict',

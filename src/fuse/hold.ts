@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { errorFields, invalidArgument, toRingloadError } from '../base/errors.ts';
+import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
@@ -28,7 +28,12 @@ export async function takeHold<Settings extends Pick<FuseSettings, 'path' | 'mou
     throw invalidArgument(`${path} is in a snapshot: use ${place.livePath} with --snapshot`);
   // A mount that ends late must not release the hold of the next one at its folder.
   const holder = `${hostname()}:${mountpoint.slice(-FOLDER_MAX_LENGTH)} (${randomUUID().slice(0, 8)})`;
-  const { stale } = await client.snapshots.list(path);
+  const { stale, guest } = await client.snapshots.list(path);
+  // A member may have missed a rollback. A guest is there to serve its copy without the members.
+  if (stale && id === 'current' && !guest) {
+    const message = `no leader confirms which snapshot of ${path} is current: try again, or name the id of one`;
+    throw new RingloadError('no_leader', message);
+  }
   // Without a leader, a renewal takes the hold.
   const known = stale ? await client.snapshots.named(path, id) : undefined;
   const snapshot = known ?? (await client.snapshots.hold({ path, id, holder, lease: LEASE }));

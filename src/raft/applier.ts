@@ -70,6 +70,16 @@ export class Applier {
     }
   }
 
+  /**
+   * Whether the commit index has to be on the disk before the entry is applied. A removed member may stop for good as
+   * soon as it learns of its removal. If the others then lost that index, they would wait for its vote for ever.
+   */
+  isLasting({ type, data }: LogEntry): boolean {
+    if (type === ENTRY_TYPE.configuration) return true;
+    const { stateMachine } = this.#options;
+    return typeof data === 'string' && !!stateMachine.isLasting?.(openEnvelope(data).command);
+  }
+
   /** @param since index of the snapshot at the start of the log. */
   isSnapshotDue(since: LogIndex): boolean {
     const { snapshotEveryEntries, snapshotEveryBytes } = this.#options.tuning;

@@ -14,6 +14,8 @@ export interface StateMachine {
    * member.
    */
   apply(command: string, index: LogIndex): unknown;
+  /** Whether a member that has applied the command must have it again after a crash, also without a leader. */
+  isLasting?(command: string): boolean;
   /** The whole state, for a snapshot. */
   serialize(): string;
   /** Replaces the whole state by that after the log entry `index`. */

@@ -8,7 +8,7 @@
  * `#turn` calls these methods.
  *
  * Invariant: nothing is sent, applied or shown in `status()` that a crash could undo, except a
- * commit index that covers commands only. Every failure of the storage, the library or the state
+ * commit index that covers no lasting entry. Every failure of the storage, the library or the state
  * machine is final: the loop ends, `failed` resolves, and nothing more is written.
  */
 import { RingloadError } from '../base/errors.ts';
@@ -23,12 +23,7 @@ import { ElectionTimeout, Ticker } from './ticker.ts';
 import { Inbox, SnapshotSends } from './inbox.ts';
 import type { CoreReady, RaftCore } from './raft-core.ts';
 import { LeaderRequests, ReadBarriers } from './calls/leader-requests.ts';
-import {
-  ENTRY_TYPE,
-  type HardState,
-  isMember,
-  type StoredRaftSnapshot,
-} from './log/log-storage.ts';
+import { type HardState, isMember, type StoredRaftSnapshot } from './log/log-storage.ts';
 import type { LogTail } from './log/log-tail.ts';
 import type { ConsensusOptions, ConsensusTuning } from './options.ts';
 import { notLeader } from './calls/pending-call.ts';
@@ -301,17 +296,13 @@ export class RaftDriver implements Consensus {
   async #persist(ready: CoreReady): Promise<void> {
     const { storage } = this.#options;
     const { snapshot, entries } = ready;
-    // A removed member may stop for good as soon as it learns of its removal. If the others then
-    // lost the commit index of that change in a crash, they would wait for its vote for ever. So
-    // sync it.
-    const mustSync =
-      ready.mustSync || ready.committed.some(({ type }) => type === ENTRY_TYPE.configuration);
+    const mustSync = ready.mustSync || ready.committed.some((it) => this.#applier.isLasting(it));
     this.#hardState = ready.hardState ?? this.#hardState;
     if (snapshot) {
       const image = { snapshot, hardState: this.#hardState, entries };
       await storage.replaceWith(image);
       this.#tail.replaceWith(image);
-    } else if (ready.hardState || entries.length > 0) {
+    } else if (ready.hardState || entries.length > 0 || mustSync) {
       await storage.persist({ hardState: this.#hardState, entries, mustSync });
       this.#tail.append(entries);
     }

@@ -1,9 +1,15 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import test from 'ava';
 import { CommandInput } from '../../src/cli/input.ts';
 import { placeOf, reachablePlaceOf } from '../../src/cli/run/place.ts';
 import { planOf, termsOf } from '../../src/cli/run/plan.ts';
 import { runInside } from './support/run-inside.ts';
+import { isInStep } from '../../src/cli/run/slurm.ts';
+import { endsWithin } from '../../src/cli/run/command.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const input = (values: Record<string, unknown> = {}) => new CommandInput(['true'], values);
 
@@ -35,6 +41,30 @@ test('run: a task of srun knows its host, its fellow tasks and its job', (t) => 
   t.like(placeOf(input(), { SLURM_JOB_ID: '7', SLURM_NODEID: '0' }), alone);
   t.throws(() => placeWith({ SLURM_STEP_TASKS_PER_NODE: '2' }), { message: /PER_NODE is '2'/ });
   t.throws(() => placeWith({ SLURM_LOCALID: '2' }), { message: /LOCALID is '2'/ });
+});
+
+test('run: a batch script is no step, although it has the variables of the step that sent it', (t) => {
+  const env = { ...STEP, SLURM_NODEID: '0', SLURM_STEP_NUM_TASKS: '8', SLURM_NTASKS: '8' };
+  t.true(isInStep(env, ['bash', 'slurmstepd: [7.0]']));
+  t.false(isInStep(env, ['bash', 'slurmstepd: [7.batch]']));
+  // In a container.
+  t.true(isInStep({ ...env, SLURM_GTIDS: '0,1,2', SLURM_NTASKS: '1' }, []));
+  for (const own of [{ SLURM_NTASKS: '1' }, { SLURM_JOB_NUM_NODES: '1' }, { SLURM_GTIDS: '0' }])
+    t.false(isInStep({ ...env, ...own }, []));
+});
+
+test('run: a job has the name of --job, or else its id in Slurm', async (t) => {
+  const write = { cluster: true, write: ['s3://b/w'], writeMount: ['/w'] };
+  const identityOf = async (values: object, env = {}) =>
+    (await planOf(input({ ...write, ...values }), env)).cluster?.identity;
+  const slurm = { SLURM_JOB_ID: '7', SLURM_CLUSTER_NAME: 'gpu' };
+  t.is(await identityOf({}), undefined);
+  t.like(await identityOf({}, { ...slurm, SLURM_RESTART_COUNT: '2' }), { name: 'slurm-gpu-7' });
+  const own = { name: 'x', batch: 'slurm-gpu-7', resumeMs: 7_200_000 };
+  t.deepEqual(await identityOf({ job: 'x', resumeWithin: '2h' }, slurm), own);
+  await t.throwsAsync(identityOf({ job: '' }), { message: /--job .* must be a name of 1 to 200/ });
+  await t.throwsAsync(identityOf({ resumeWithin: '1d' }), { message: /needs --job/ });
+  await t.throwsAsync(identityOf({ job: 'x', resumeWithin: 'long' }), { message: /long. must be/ });
 });
 
 test('run: a node whose name in Slurm does not resolve goes by its host name', async (t) => {
@@ -178,4 +208,17 @@ test('run: it warns of a chosen snapshot that nothing mounts, and of --peer befo
   t.regex(await logsOf(chosen), /warning: .*RINGLOAD_SNAPSHOT_PATH/);
   t.notRegex(await logsOf(`${chosen} --mount mnt`), /warning/);
   t.regex(await logsOf('--peer 127.0.0.1:1 run --load s3://b/d'), /warning: --peer.*\n.*not found/);
+});
+
+test('run: a group of zombies has ended, as the orphans of a container have', async (t) => {
+  // `sleep` reaps no child.
+  const script = 'setsid sleep 600 & echo $!; exec sleep 600';
+  const parent = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'ignore'] });
+  t.teardown(() => void parent.kill());
+  const pid = Number(String(await once(parent.stdout, 'data')));
+  const isSleep = (own: unknown) => readFileSync(`/proc/${String(own)}/comm`, 'utf8') === 'sleep\n';
+  await waitFor(() => [pid, parent.pid].every(isSleep), { what: 'both to sleep' });
+  t.false(await endsWithin({ target: -pid }, 0));
+  process.kill(pid);
+  t.true(await endsWithin({ target: -pid }, 20_000));
 });

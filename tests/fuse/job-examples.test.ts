@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
-import type { SnapshotList } from '../../src/contract/values.ts';
+import type { NamedJobList, SnapshotList } from '../../src/contract/values.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Cluster } from '../support/cluster.ts';
 import { IS_CAMPAIGN } from '../support/depth.ts';
@@ -54,7 +54,11 @@ function examples(): { readonly name: string; readonly lines: string }[] {
   type Job = { spec: { template: { spec: { containers: [{ command: string[] }] } } } };
   const job = parse(readFileSync('deploy/kubernetes/train.yaml', 'utf8')) as Job;
   const [{ command }] = job.spec.template.spec.containers;
-  return [...ofPages, ...scripts, { name: 'train.yaml', lines: command.join(' ') }];
+  return [
+    ...ofPages,
+    ...scripts,
+    { name: 'train.yaml', lines: command.join(' ').replace('$(JOB_UID)', '$JOB_UID') },
+  ];
 }
 
 /** `EXAMPLES=data-set` chooses some by their names and lines. */
@@ -104,6 +108,7 @@ test('job examples: each works twice, and fails with its program', async (t) => 
       PATH: `${at('bin')}:${process.env['PATH']}`,
       RINGLOAD_PEER: restUrl,
       SLURM_JOB_ID: String(count),
+      JOB_UID: `uid-${count}`,
       WATCHED: lines.includes('hf://') ? 'hf://org/model/version' : `${store.root}/version`,
       XDG_STATE_HOME: at('state'),
       SEEN: at('seen'),
@@ -129,6 +134,10 @@ test('job examples: each works twice, and fails with its program', async (t) => 
       const expected = code !== 0 && lines.includes('xargs') ? 123 : code;
       if (!isByHand) t.is(ended.code, expected, what);
       await site.untilClean();
+      // A named job that has failed keeps its snapshot.
+      const { jobs } = await api.json<NamedJobList>('GET', '/v1/snapshots/jobs');
+      for (const job of code === 0 ? [] : new Set(jobs.map((it) => it.name)))
+        await api.json('POST', '/v1/snapshots/jobs/forget', { name: job });
       const { snapshots } = await api.json<SnapshotList>('GET', '/v1/snapshots');
       t.deepEqual(
         snapshots.flatMap(({ holders }) => holders),

@@ -42,10 +42,11 @@ async function open() {
     RINGLOAD_PEER: `https://127.0.0.1:${restPort}`,
     RINGLOAD_CA_FILE: certificates.caFile,
   };
-  const admin = async (...words: string[]): Promise<void> => {
+  const admin = async (...words: string[]): Promise<string> => {
     const env = { ...access, RINGLOAD_TOKEN: 'admin' };
-    const { exitCode, stderr } = await runInside(words, { env });
+    const { exitCode, stdout, stderr } = await runInside(words, { env });
     if (exitCode !== 0) throw new Error(stderr);
+    return stdout;
   };
   const snapshots = async () => (await api.json<SnapshotList>('GET', '/v1/snapshots')).snapshots;
   const holders = async () => (await snapshots()).flatMap((it) => it.holders);
@@ -96,21 +97,95 @@ test('run --cluster: hosts share a snapshot until a rollback, and a killed job l
   t.timeout(300_000);
   await using world = await open();
   const { site, path } = world;
+  const back = await world.publish('good');
+  await world.admin('snapshot', 'tag', path, 'good');
   const bad = await world.publish('bad');
   const first = await world.start('a', hostOfList('a'), `${SEE}; ${after('never')}`);
   t.is(await sawOf(first), bad);
-  const back = await world.publish('newer');
+  await world.publish('newer');
   t.like(await world.run('b', hostOfList('b'), `${SEE}; exit 3`), { code: 3, saw: bad });
 
   // The other host of the earlier job still runs.
-  await world.publish('worse');
-  await world.admin('snapshot', 'rollback', path);
+  await world.admin('snapshot', 'rollback', path, 'good');
   t.like(await world.run('b', hostOfList('b')), { code: 0, saw: back });
   process.kill(first.pid, 'SIGKILL');
   await site.untilClean();
   await world.publish('newest');
   t.like(await world.run('a', hostOfList('a')), { code: 0, saw: back });
   t.deepEqual([await site.leftovers(), await world.holders()], [[], []]);
+});
+
+test('run --cluster: a named job resumes on its snapshot until it succeeds without a signal', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const name = ['--job', 'train 7'];
+  const first = await world.publish('first');
+  const script = `trap 'exit 0' TERM; ${SEE}; ${after('never')}`;
+  const stopped = await world.start('a', name, script);
+  t.is(await sawOf(stopped), first);
+  process.kill(stopped.pid, 'SIGTERM');
+  t.is((await stopped.exited).code, 0);
+  await world.publish('second');
+  const third = await world.publish('third');
+  t.regex(await world.admin('snapshot', 'list'), /^train 7 +reader +1-\w+ +\S+Z +\S+Z +s3:/m);
+  const resumed = await world.run('a', name);
+  t.like(resumed, { code: 0, saw: first });
+  t.regex(resumed.logs, /the job reads snapshot 1-\w+ of \S+, which is \d\w+ old/);
+  t.like(await world.run('a', name), { code: 0, saw: third });
+  t.deepEqual(await world.holders(), []);
+});
+
+further('run --cluster: a named job never switches in silence', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { path } = world;
+  const fail = (...flags: string[]) => world.run('a', ['--job', 'j', ...flags], `${SEE}; exit 1`);
+  await world.publish('first');
+  await fail('--resume-within', '1s');
+  await world.untilClean();
+  const good = await world.publish('good');
+  const bad = await world.publish('bad');
+  const late = await fail();
+  t.is(late.saw, undefined);
+  t.regex(late.logs, /is gone: the job was silent .* run: ringload snapshot forget-job j$/m);
+  await t.throwsAsync(world.admin('snapshot', 'forget-job', 'j'), { message: /you have no job/ });
+  await world.admin('snapshot', 'forget-job', 'j', '--by', 'reader');
+  t.like(await fail(), { saw: bad });
+
+  await world.admin('snapshot', 'rollback', path);
+  const back = await fail();
+  t.is(back.saw, good);
+  t.regex(back.logs, /warning: snapshot 3-\w+ of \S+ was rolled back, so job j now gets 2-/);
+  const other = await fail('--load', `${path},snapshot=3`, '--mount', 'mnt-a/data');
+  t.is(other.saw, bad);
+  t.regex(other.logs, /warning: job j has read snapshot 2-\w+ .* gives 3-/);
+
+  await world.admin('snapshot', 'remove', path, '--all', '--force');
+  t.regex((await fail()).logs, /is gone: somebody has removed it/);
+});
+
+further('run --cluster: a job may only write, and hears of its own store', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, access } = world;
+  const store = site.store.mount.replace('s3://bucket', 's3://bucket/runs');
+  await world.admin('mount', 'add', `${store},writes=live`);
+  const run = async (path: string) => {
+    const flags = ['--cluster', '--write', path, '--write-mount', 'mnt-out'];
+    const words = [...RUN, ...flags, '--', 'sh', '-c', 'echo weights > mnt-out/model'];
+    const job = await site.launch(words, { ...access, RINGLOAD_TOKEN: 'writer' });
+    return { code: (await job.exited).code, logs: job.logs() };
+  };
+  t.like(await run(`file://${site.at('out')}`), { code: 0 });
+  t.is(await readFile(site.at('out/model'), 'utf8'), 'weights\n');
+  await site.store[Symbol.asyncDispose]();
+  await t.throwsAsync(world.admin('cat', 's3://bucket/data/of-another'));
+  await t.throwsAsync(world.admin('cat', 's3://bucket/runs/of-another'));
+  const { code, logs } = await run('s3://bucket/runs/7');
+  t.log(logs);
+  t.is(code, 69);
+  t.regex(logs, /s3:\/\/bucket\/runs\/7.*ECONNREFUSED/);
+  t.notRegex(logs, /of-another/);
 });
 
 further('run --cluster: the last reads of a short job count as reads', async (t) => {
@@ -282,6 +357,7 @@ further('run --cluster: a late host stays with its job, also after a rollback', 
   t.like(await world.run('b', [...hostOfList('b'), ...lease]), { code: 0, saw: bad });
   const requeued = { ...step(1, 0), SLURM_RESTART_COUNT: '1' };
   t.like(await world.run('b', lease, SEE, requeued), { code: 0, saw: good });
+  await world.admin('snapshot', 'forget-job', 'slurm-7', '--by', 'reader');
 
   // The steward dies too, so only the lease ends the job's hold.
   site.signal(
@@ -300,12 +376,12 @@ further('run --cluster: a late host stays with its job, also after a rollback', 
   );
 });
 
-further('run --cluster: a retry stays on one snapshot, and a lone host warns', async (t) => {
+further('run --cluster: a retry stays on one snapshot', async (t) => {
   t.timeout(300_000);
   await using world = await open();
   const old = await world.publish('old');
   const failed = await world.run('a', hostOfList('a'), `${SEE}; exit 1`);
-  t.regex(failed.logs, /warning: .*which 1 of the job's 2 hosts did not get/);
+  t.like(failed, { code: 1, saw: old });
   await world.publish('new');
   for (const host of ['b', 'a']) {
     const retried = await world.run(host, hostOfList(host));
@@ -331,3 +407,40 @@ further('run --cluster: hosts wait for a leader, say so, and keep to their limit
   });
   await Promise.all(ended);
 });
+
+further(
+  'run --cluster: a lone member keeps its snapshot, and starts only a job with an id',
+  async (t) => {
+    t.timeout(300_000);
+    await using site = await openSite();
+    await using cluster = await Cluster.start({ peers: 3, mounts: [site.store.mount] });
+    const { root } = site.store;
+    const lone = cluster.peers[0]!;
+    const env = { RINGLOAD_PEER: lone.restUrl, M: 'mnt-a' };
+    const current = async () =>
+      (await lone.api.json<SnapshotList>('GET', '/v1/snapshots')).snapshots.find(
+        (it) => it.current,
+      )!;
+    for (const version of ['good', 'bad']) {
+      await site.store.put('version', Buffer.from(version));
+      await runInside(['load', root, '--snapshot', '--replicas', '3'], { env });
+    }
+    await runInside(['snapshot', 'rollback', root], { env });
+    const { id } = await current();
+    await Promise.all(cluster.peers.map((peer) => peer.kill()));
+    await lone.start();
+    t.like(await waitFor(() => current().catch(() => false), { what: 'the lone peer' }), { id });
+
+    const run = async (load: string, ...flags: string[]) => {
+      const own = ['--cluster', '--max-wait', '1s', '--load', load, '--mount', 'mnt-a', ...flags];
+      const job = await site.launch([...RUN, ...own, '--', 'sh', '-c', SEE], env);
+      return { code: (await job.exited).code, saw: SAW.exec(job.logs())?.[1], logs: job.logs() };
+    };
+    for (const flags of [[], ['--job', 'j']]) {
+      t.like(await run(root, ...flags), { code: 6, saw: undefined });
+      t.like(await run(`${root},snapshot=${id}`, ...flags), { code: 0, saw: `[${id}] good` });
+    }
+    const words = ['fuse', 'mount', root, site.at('mnt-b'), '--snapshot', 'current'];
+    t.regex((await runInside(words, { env })).stderr, /no leader confirms which snapshot/);
+  },
+);

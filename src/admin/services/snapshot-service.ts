@@ -39,6 +39,7 @@ export interface SnapshotServiceOptions
   readonly laterWrites: Pick<LaterWrites, 'list'>;
   readonly rules: KnowsLive;
   readonly coordinator: Coordinator;
+  readonly isGuest: boolean;
   readonly newId: () => string;
   readonly principals: () => readonly Principal[];
   readonly steps: Pick<StepParts, 'take'>;
@@ -85,7 +86,7 @@ export class SnapshotService {
     const stale = !(await catchUp(this.#options));
     if (page && path === undefined) return { ...this.#page(page), stale };
     const snapshots = this.known(path).filter(({ root }) => isAtOrBelow(root, path ?? root));
-    return { snapshots, stale };
+    return { snapshots, stale, ...(stale && this.#options.isGuest && { guest: true }) };
   }
 
   /** The snapshots at, above and below the path, as this peer knows them. @param path default: all */
@@ -296,10 +297,12 @@ function endsOf(state: ClusterState): { readonly command: Command; readonly afte
     }));
   const holds = state.snapshots.held().flatMap(({ root, snapshots }) =>
     snapshots.flatMap(({ id, holders }) =>
-      holders.map(({ leaseMs, job: _, ...holder }) => ({
-        command: { kind: 'snapshot.release', root, id, ...holder } as const,
-        afterMs: leaseMs,
-      })),
+      holders
+        .filter((it) => !it.isOfNamedJobs)
+        .map(({ leaseMs, job: _, ...holder }) => ({
+          command: { kind: 'snapshot.release', root, id, ...holder } as const,
+          afterMs: leaseMs,
+        })),
     ),
   );
   return [...steps, ...holds];
@@ -323,7 +326,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord, owner: string): Sn
     owner,
     ...(predecessor !== undefined && { predecessor }),
     ...(snapshot.imported !== undefined && { imported: true }),
-    holders: holders.map(({ job: _, ...holder }) => holder),
+    holders: holders.map(({ job: _, isOfNamedJobs: _named, ...holder }) => holder),
     ...(tags.length > 0 && { tags }),
     ...(snapshot.tags?.some(({ isPin }) => isPin) && { pinned: true }),
   };

@@ -2,11 +2,14 @@
 import { resolve } from 'node:path';
 import { splitMount } from '../../admin/config/schema/list-items.ts';
 import { invalidArgument } from '../../base/errors.ts';
+import { isJobName, JOB_NAME_RULE, RESUME_MS } from '../../base/model/job-names.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { parseDurationMs } from '../../base/units.ts';
 import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
 import { authoritiesIn, type ClusterAccess, clusterAccessOf, parseTimeoutMs } from '../context.ts';
 import { type CommandInput, flagName } from '../input.ts';
 import { splitLock } from './locks.ts';
+import { batchJobOf } from './slurm.ts';
 
 /** One `--load`. */
 export interface WantedPath {
@@ -17,13 +20,20 @@ export interface WantedPath {
   readonly from?: string;
 }
 
+export interface JobIdentity {
+  readonly name: string;
+  /** Its job in Slurm. */
+  readonly batch: string | undefined;
+  readonly resumeMs: number;
+}
+
 export interface ClusterPlan extends ClusterAccess {
   readonly tokenFile: string | undefined;
   readonly paths: readonly WantedPath[];
   readonly waitMaxMs: number | undefined;
   readonly keepsWritten: boolean;
-  /** What people call the job. */
-  readonly jobName: string;
+  /** Absent: the job has no name, so each start is a new job. */
+  readonly identity?: JobIdentity;
   /** Slurm gives a job that is started again another step. A list of hosts keeps its name. */
   readonly isUnique: boolean;
 }
@@ -50,7 +60,8 @@ const REFUSED: Readonly<Record<string, string>> = {
 export function checkClusterOptions(input: CommandInput): void {
   if (!input.flag('cluster')) {
     const [name] =
-      input.entries().find(([each]) => ['maxWait', 'keepWritten'].includes(each)) ?? [];
+      input.entries().find(([each]) => ['maxWait', 'keepWritten', 'resumeWithin'].includes(each)) ??
+      [];
     if (name === undefined) return;
     throw invalidArgument(`${flagName(name)} needs --cluster`);
   }
@@ -71,6 +82,11 @@ export function idleOptionWarnings(
   // Before `run` it is no error, because an alias of `ringload` may give it to every command.
   if (!cluster && input.text('peer') !== undefined)
     return ['--peer has no effect without --cluster: the job gets a cache of its own'];
+  if (!cluster && input.flag('snapshot') && input.text('job') !== undefined) {
+    return [
+      'without --cluster, each start of this job makes a new snapshot: to resume on the same files, use --cluster, or a lock file',
+    ];
+  }
   if (!cluster || input.list('mount').length > 0) return [];
   return cluster.paths
     .filter(
@@ -124,6 +140,7 @@ export async function clusterPlanOf(
   if (access.caFile !== undefined) await authoritiesIn(access.caFile);
   const absolute = (file: string | undefined) => (file === undefined ? file : resolve(file));
   const maxWait = input.text('maxWait');
+  const identity = identityOf(input, env);
   return {
     ...access,
     caFile: absolute(access.caFile),
@@ -131,7 +148,30 @@ export async function clusterPlanOf(
     paths,
     waitMaxMs: maxWait === undefined ? maxWait : parseTimeoutMs('--max-wait', maxWait),
     keepsWritten: input.flag('keepWritten'),
-    jobName: input.text('job') ?? env['SLURM_JOB_ID'] ?? '',
+    ...(identity && { identity }),
     isUnique: input.text('hosts') === undefined,
   };
+}
+
+function identityOf(input: CommandInput, env: NodeJS.ProcessEnv): JobIdentity | undefined {
+  const batch = batchJobOf(env);
+  const [name = batch, within] = [input.text('job'), input.text('resumeWithin')];
+  if (name === undefined) {
+    if (within === undefined) return undefined;
+    throw invalidArgument('--resume-within needs --job NAME, or Slurm');
+  }
+  if (!isJobName(name)) throw invalidArgument(`--job ${quoted(name)} ${JOB_NAME_RULE}`);
+  const resumeMs = within === undefined ? RESUME_MS.default : durationOf(within);
+  if (resumeMs >= RESUME_MS.min && resumeMs <= RESUME_MS.max) return { name, batch, resumeMs };
+  throw invalidArgument(
+    `--resume-within ${quoted(within ?? '')} must be a duration from 1s to 365d`,
+  );
+}
+
+function durationOf(text: string): number {
+  try {
+    return Math.round(parseDurationMs(text));
+  } catch {
+    return Number.NaN;
+  }
 }

@@ -7,6 +7,7 @@
  */
 import { spawn } from 'node:child_process';
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -29,6 +30,7 @@ export interface StartedCommand {
 
 const LEFTOVERS_MAX_MS = 5000;
 const END_MAX_MS = 5000;
+const THREAD_COUNT_FIELD = 17;
 
 export function exitCodeOf(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];
@@ -83,11 +85,36 @@ export async function endsWithin(
   command: Pick<CommandProcess, 'target'>,
   maxMs: number,
 ): Promise<boolean> {
-  for (const untilMs = performance.now() + maxMs; send(command, 0);) {
+  for (const untilMs = performance.now() + maxMs; await isAlive(command);) {
     if (performance.now() > untilMs) return false;
-    await delay(20);
+    await delay(50);
   }
   return true;
+}
+
+/** A zombie counts as ended. As the first process of a container, `run` inherits orphans, and Node reaps none. */
+async function isAlive({ target }: Pick<CommandProcess, 'target'>): Promise<boolean> {
+  if (!send({ target }, 0)) return false;
+  // `/proc` may be that of another namespace.
+  if (readlinkSync('/proc/self') !== String(process.pid)) return true;
+  const pids = target > 0 ? [String(target)] : await readdir('/proc');
+  const members = pids
+    .filter((name) => /^\d+$/.test(name))
+    .map(statOf)
+    .filter(([state, , group]) => state !== undefined && (target > 0 || Number(group) === -target));
+  // Those that hide may be alive, and so is a process that has lost only its first thread.
+  const isZombie = (stat: string[]): boolean => stat[0] === 'Z' && stat[THREAD_COUNT_FIELD] === '1';
+  return members.length === 0 || !members.every(isZombie);
+}
+
+/** The fields of `/proc/PID/stat` from the state on. Empty if the process is gone. */
+function statOf(pid: string): string[] {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  } catch {
+    return [];
+  }
 }
 
 /** @returns false if no process is left */
@@ -104,7 +131,6 @@ function namespace(): string {
 }
 
 function terminal(): { readonly exists: boolean; readonly isForeground: boolean } {
-  const stat = readFileSync('/proc/self/stat', 'latin1');
-  const [, , group, , device, foregroundGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [, , group, , device, foregroundGroup] = statOf('self');
   return { exists: device !== '0', isForeground: group === foregroundGroup };
 }

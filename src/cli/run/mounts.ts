@@ -5,6 +5,7 @@ import { unlessAborted } from '../../base/stop-signal.ts';
 import type { FuseReport } from '../../contract/requests.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';
 import type { DaemonStatus } from '../../fuse/settings.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 import type { Started } from '../processes.ts';
 import { printable } from '../text/format.ts';
 import { lastLineOf, reportsOf } from './last-line.ts';
@@ -45,7 +46,7 @@ export class Mounts {
     const { accessFlags, accessVariables } = this.#peers;
     const keeper = services.start([...words, ...flags, ...accessFlags, '--json'], accessVariables);
     await services.until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
-    if (keeper.exit !== undefined) throw await this.#withReason(errorOf(keeper, name));
+    if (keeper.exit !== undefined) throw await this.#withReason(path, errorOf(keeper, name));
     this.#keepers.set(mountpoint, keeper);
     // The daemon of a keeper that was killed goes on.
     keeper.child.once('exit', () => {
@@ -120,12 +121,18 @@ export class Mounts {
   }
 
   /** A folder only hears that its store is away. The peers know why. */
-  async #withReason(error: RingloadError): Promise<RingloadError> {
+  async #withReason(path: string, error: RingloadError): Promise<RingloadError> {
     if (error.code !== 'ufs_unavailable') return error;
     await using client = this.#peers.connect(this.#services.options.signal);
     const { mounts } = await client.mounts.list().catch(() => ({ mounts: [] }));
-    const reasons = mounts.flatMap(({ path, peers }) =>
-      peers.flatMap(({ reason }) => (reason === undefined ? [] : [`${path}: ${reason}`])),
+    const [store] = mounts
+      .filter((it) => isAtOrBelow(it.path, path))
+      .sort((one, other) => other.path.length - one.path.length);
+    // A reason begins with the last request that has failed, which may be that of another job.
+    const reasons = (store?.peers ?? []).flatMap(({ reason }) =>
+      reason === undefined
+        ? []
+        : `cannot mount ${path}, because its store ${store?.path ?? ''} fails: ${reason.replace(/^cannot .*?:\/\/.*?: /, '')}`,
     );
     return reasons.length === 0 ? error : new RingloadError(error.code, [...new Set(reasons)]);
   }

@@ -6,6 +6,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { invalidArgument } from '../../base/errors.ts';
 import { advertisedHost } from '../../admin/config/trust.ts';
 import type { CommandInput } from '../input.ts';
+import { isInStep, taskCountOf } from './slurm.ts';
 
 export interface PlaceInJob {
   /** The same in all tasks of the job, and in no other job that runs. */
@@ -23,11 +24,6 @@ export interface PlaceInJob {
 const LOOPBACK = '127.0.0.1';
 const ONE_TASK = { taskCount: 1, taskIndex: 0 };
 const HOST = /^[A-Za-z0-9][\w.-]{0,252}$/;
-/**
- * Slurm numbers a batch script and the shell of `salloc` from here, and may print these numbers as negative
- * ones. They run once, on one node.
- */
-const SPECIAL_STEP_MIN = 0xfffffff0;
 
 /**
  * As {@link placeOf}. The name of a node in Slurm need not be in DNS: its host name then takes its place.
@@ -65,9 +61,6 @@ export function placeOf(input: CommandInput, env: NodeJS.ProcessEnv): PlaceInJob
   if (hosts !== undefined && input.flag('alone')) {
     throw invalidArgument('--alone and --hosts exclude each other');
   }
-  const step = env['SLURM_STEP_ID'] ?? '';
-  const isStep =
-    /^\d+$/.test(step) && Number(step) < SPECIAL_STEP_MIN && env['SLURM_STEP_NUM_NODES'];
   let place: PlaceInJob = {
     job: randomUUID(),
     hostCount: 1,
@@ -76,7 +69,7 @@ export function placeOf(input: CommandInput, env: NodeJS.ProcessEnv): PlaceInJob
     ...ONE_TASK,
   };
   if (hosts !== undefined) place = placeInList(hosts.split(','), host, job);
-  else if (isStep && !input.flag('alone')) place = placeInStep(env, host, job);
+  else if (!input.flag('alone') && isInStep(env)) place = placeInStep(env, host, job);
   return network === undefined || place.hostCount === 1
     ? place
     : { ...place, host: addressOn(network) };
@@ -143,7 +136,9 @@ function placeInStep(env: NodeJS.ProcessEnv, own: string | undefined, name = '')
   };
   const hostCount = numberIn('SLURM_STEP_NUM_NODES', Infinity);
   const hostIndex = numberIn('SLURM_NODEID', hostCount);
-  const taskCount = taskCountOf(env['SLURM_STEP_TASKS_PER_NODE'] ?? '', hostIndex);
+  const counts = env['SLURM_STEP_TASKS_PER_NODE'] ?? '';
+  const taskCount = taskCountOf(counts, hostIndex);
+  if (taskCount === undefined) throw notOfSrun('SLURM_STEP_TASKS_PER_NODE', counts);
   const host = hostCount === 1 ? LOOPBACK : (own ?? env['SLURMD_NODENAME'] ?? '');
   if (!HOST.test(host)) throw notOfSrun('SLURMD_NODENAME', host);
   // A job that is queued again keeps its id, and counts its steps from 0.
@@ -152,18 +147,6 @@ function placeInStep(env: NodeJS.ProcessEnv, own: string | undefined, name = '')
   );
   const taskIndex = numberIn('SLURM_LOCALID', taskCount);
   return { job: JSON.stringify([name, step]), hostCount, hostIndex, host, taskCount, taskIndex };
-}
-
-/** @param counts `2(x3),1`: three nodes with two tasks each, then one with one task */
-function taskCountOf(counts: string, hostIndex: number): number {
-  let hostCount = 0;
-  for (const item of counts.split(',')) {
-    const [, count, repeats = '1'] = /^(\d+)(?:\(x(\d+)\))?$/.exec(item) ?? [];
-    if (count === undefined) break;
-    hostCount += Number(repeats);
-    if (hostIndex < hostCount) return Number(count);
-  }
-  throw notOfSrun('SLURM_STEP_TASKS_PER_NODE', counts);
 }
 
 function notOfSrun(variable: string, text: string): Error {

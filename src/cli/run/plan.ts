@@ -67,14 +67,9 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const loads = wanted ?? ownLoads;
   const writes = isCluster ? input.list('write').map(writtenPathOf) : ownWrites;
   const paths = loads.map(({ path }) => path);
-  if (paths.length === 0)
+  if (paths.length === 0 && !(isCluster && writes.length > 0))
     throw invalidArgument('--load is missing: name the path that the job reads');
-  const { submit } = await parseOwnLoad(
-    new CommandInput(paths, {
-      ...Object.fromEntries(input.entries()),
-      segmented: true,
-    }),
-  );
+  const submit: SubmitRequest = paths.length === 0 ? {} : await loadOf(input, paths);
   checkSnapshots(ownLoads, ownWrites, submit.snapshot === true);
   const cacheBytes = input.bytes('cacheSize');
   if (cacheBytes !== undefined && cacheBytes < CACHE_MIN_BYTES) {
@@ -112,6 +107,11 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   // Only the first host of a job with peers of its own reads the files.
   if (isCluster || plan.place.hostIndex === 0) await checkLocks(loads);
   return plan;
+}
+
+async function loadOf(input: CommandInput, paths: readonly string[]): Promise<SubmitRequest> {
+  const options = { ...Object.fromEntries(input.entries()), segmented: true };
+  return (await parseOwnLoad(new CommandInput(paths, options))).submit;
 }
 
 /** A folder must hide nothing that the job needs, and a load must not read what the job makes. */

@@ -9,10 +9,11 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import { type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
 import { type Start, untilPresent } from '../commands/loads/load-missing.ts';
 import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
-import { printable } from '../text/format.ts';
+import { formatDuration, printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.ts';
 import { JobHold } from './job-hold.ts';
+import { NamedJob } from './named-job.ts';
 import { startPlainly } from './plain-start.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
 import { untilImported } from '../commands/loads/load-from.ts';
@@ -33,6 +34,7 @@ export class StandingCluster implements Peers {
   readonly #client: RingloadClient;
   readonly #context: WaitContext;
   readonly #jobHold: JobHold;
+  readonly #named: NamedJob | undefined;
   readonly #releases: (() => Promise<void>)[] = [];
 
   /** Like a mount, it takes up a new token in `--token-file`. */
@@ -67,6 +69,9 @@ export class StandingCluster implements Peers {
       peerFlag: '',
     };
     this.#jobHold = new JobHold(this.#context, this.#client, options.plan, cluster);
+    const [{ identity }, { place }] = [cluster, options.plan];
+    const parts = { context: this.#context, client: this.#client, jobHold: this.#jobHold, place };
+    this.#named = identity && new NamedJob({ ...parts, identity });
   }
 
   connect(signal: AbortSignal): RingloadClient {
@@ -90,10 +95,17 @@ export class StandingCluster implements Peers {
           `the job reads a snapshot of ${path}, so ${written.path} cannot take its writes: write to a path outside it`,
         );
       }
+      if (name !== undefined) await this.#tellAge(path, name);
       const isMounted = folders.some(({ isWritten }) => !isWritten);
       ids.push(name === undefined || isMounted ? name : await this.#hold(path, name));
     }
+    await this.#named?.warnOfChanges();
     return ids;
+  }
+
+  /** The mounts hold the snapshots now. A job on one host has no others for which to keep its choice. */
+  async onMounted(): Promise<void> {
+    if (this.#options.plan.place.hostCount === 1) await this.#jobHold.leave(this.#client, false);
   }
 
   /** For each `--load`, the path at which any client reads what the mount shows. */
@@ -112,6 +124,7 @@ export class StandingCluster implements Peers {
     await using client = this.connect(AbortSignal.timeout(LEAVE_MAX_MS));
     await Promise.all([
       this.#jobHold.leave(client, hasFailed),
+      this.#named?.leave(client, hasFailed),
       ...this.#releases.map((each) => each()),
     ]);
     await this.#client.close();
@@ -122,15 +135,29 @@ export class StandingCluster implements Peers {
     const isAlone = this.#options.plan.place.hostCount === 1;
     if (from !== undefined) {
       const own = await this.#import(path, from);
-      return own === undefined || isAlone ? own : this.#jobHold.joinWithImport(path, own);
+      if (own === undefined) return own;
+      const kept = await this.#named?.takeNamed(path, own, from);
+      return kept ?? (isAlone ? own : this.#jobHold.joinWithImport(path, own));
     }
     if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
-    if (snapshot !== undefined && snapshot !== 'current') return this.#idOf(path, snapshot);
+    if (snapshot !== undefined && snapshot !== 'current')
+      return (await this.#named?.takeNamed(path, snapshot)) ?? this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#unlessPublished(path);
+    // Whatever has become of the path, a job that resumes loads nothing.
+    const kept = (await this.#named?.hasSnapshotOf(path)) && (await this.#named?.takeCurrent(path));
+    if (kept) return kept;
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
-    if (current === undefined || isAlone) return current;
-    return this.#jobHold.join(path, current);
+    if (current === undefined) return current;
+    return (await this.#named?.takeCurrent(path)) ?? this.#jobHold.join(path, current);
+  }
+
+  async #tellAge(path: string, id: string): Promise<void> {
+    const snapshot = await this.#client.snapshots.named(path, id);
+    if (!snapshot) return;
+    const age = formatDuration(Math.max(1000, Date.now() - snapshot.createdAtMs));
+    const text = `the job reads snapshot ${id} of ${snapshot.root}, which is ${age} old`;
+    this.#options.terminal.message(printable(text));
   }
 
   /** Other imports could push the snapshot out before the job holds it, so its load does. */

@@ -156,6 +156,7 @@ class Steward {
     const ids = await cluster.takeSnapshots();
     const read = plan.folders.filter(({ isWritten }) => !isWritten);
     for (const [at, folder] of read.entries()) await this.#mount(workspace, folder, ids[at]);
+    await cluster.onMounted();
     return {
       ...cluster.accessVariables,
       RINGLOAD_SNAPSHOT: ids.join(','),
@@ -174,9 +175,11 @@ class Steward {
 
   async #mount(workspace: string, folder: Folder, snapshot?: string): Promise<void> {
     const { mountpoint } = folder;
-    await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
+    await mkdir(mountpoint, { recursive: true }).catch(async (cause: unknown) => {
       // `fuse mount` replaces a dead mount, and names what else is there.
       if (['EEXIST', 'ENOTCONN'].includes((cause as NodeJS.ErrnoException).code ?? '')) return;
+      const { mountpointOf, statusOfFuseMounts } = await import('../../fuse/control.ts');
+      if ((await statusOfFuseMounts(mountpointOf(mountpoint))).length > 0) return;
       throw invalidArgument(`${flagOf(folder)}: create ${mountpoint}: ${systemWords(cause)}`, {
         cause,
       });

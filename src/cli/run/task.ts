@@ -55,12 +55,15 @@ class Task {
   readonly #stop = new AbortController();
   #command: StartedCommand | undefined;
   #wasTerminated = false;
+  /** A command that saves a checkpoint after a signal may exit with 0, but the job has not succeeded. */
+  #hadSignal = false;
 
   constructor(context: CliContext) {
     this.#context = context;
   }
 
   onSignal(signal: NodeJS.Signals): void {
+    this.#hadSignal = true;
     // A scheduler follows it with SIGKILL, so there is little time to stay for other hosts.
     if (signal === 'SIGTERM') this.#wasTerminated = true;
     if (this.#command) this.#command.pass(signal);
@@ -103,7 +106,8 @@ class Task {
       const stays = this.#wasTerminated
         ? exitCode !== undefined && hasWrites(plan)
         : exitCode === 0 && !told.error;
-      line.send({ end: stays ? 'together' : 'now', hasFailed: exitCode !== 0 });
+      const hasFailed = exitCode !== 0 || this.#hadSignal;
+      line.send({ end: stays ? 'together' : 'now', hasFailed });
       await line.closed;
       // The peer and the mounts of a dead steward are in its group, and have to end before their files go.
       const hasDied = exitCode !== undefined && !told.mayExit;

@@ -80,7 +80,12 @@ export const run: CommandSpec = {
     },
     {
       flags: '--job <name>',
-      description: 'a name that distinguishes this job from others; --hosts needs it',
+      description:
+        'name of the job, which --hosts needs; with --cluster, every start under it gets the same snapshot until the job has succeeded (default: its id in Slurm)',
+    },
+    {
+      flags: '--resume-within <duration>',
+      description: 'with --cluster: keep that snapshot so long after an interruption (default 7d)',
     },
     {
       flags: '--host <name>',

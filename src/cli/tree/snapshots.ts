@@ -110,6 +110,21 @@ export const snapshot: CommandSpec = {
         (await import('../commands/data/snapshot.ts')).runSnapshotHandOver(context, input),
     },
     {
+      name: 'forget-job',
+      summary:
+        'forget a job of run --cluster: release its snapshots, and let its next start begin anew',
+      examples: [{ line: 'snapshot forget-job train-17', does: 'as snapshot list names it' }],
+      arguments: [{ name: '<name>', description: "the job's name" }],
+      options: [
+        {
+          flags: '--by <principal>',
+          description: 'the job of another principal (needs the role admin)',
+        },
+      ],
+      run: async (context, input) =>
+        (await import('../commands/data/named-jobs.ts')).runForgetJob(context, input),
+    },
+    {
       name: 'export',
       summary:
         "print a snapshot's lock file, from which 'load --from' loads exactly its files again",

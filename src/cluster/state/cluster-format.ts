@@ -75,6 +75,10 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 /** The kinds of commands that the previous release does not know. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'rename.copied': LISTED_FORMAT,
+  'namedJob.start': TEAMS_FORMAT,
+  'namedJob.report': TEAMS_FORMAT,
+  'namedJob.expire': TEAMS_FORMAT,
+  'namedJob.forget': TEAMS_FORMAT,
   'snapshot.handOver': TEAMS_FORMAT,
   'snapshot.measure': TEAMS_FORMAT,
 };

@@ -23,6 +23,7 @@ import {
 import type { PathRecord } from './records/loaded-paths.ts';
 import type { Member } from './records/member.ts';
 import type { MountRecord } from './records/mount-record.ts';
+import type { NamedJob } from './records/named-jobs.ts';
 import type { PinState } from './records/pin-record.ts';
 import { NO_RENAMES, type RenameLog } from './records/renames.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
@@ -73,6 +74,8 @@ export interface ClusterState extends SnapshotState, PinState {
   readonly guests?: GuestState;
   /** Absent if the switch to `CHECKS_FORMAT` has found none. */
   readonly sparedPins?: SparedPins;
+  /** Training jobs. Absent until the first one starts. */
+  readonly namedJobs?: readonly NamedJob[];
 }
 
 export const EMPTY_STATE: ClusterState = {
@@ -157,6 +160,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.claims.length > 0 && { claims: state.claims }),
     ...(state.guests && { guests: state.guests }),
     ...(state.sparedPins && { sparedPins: state.sparedPins }),
+    ...(state.namedJobs && { namedJobs: state.namedJobs }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
     ...(state.lastSnapshot > 0 && {
       lastSnapshot: state.lastSnapshot,
@@ -192,6 +196,7 @@ export function parseState(serialized: string): ClusterState {
     lastRun?: number;
     guests?: GuestState;
     sparedPins?: SparedPins;
+    namedJobs?: NamedJob[];
     pins?: PinState['pins'];
     claims?: PinState['claims'];
     snapshots?: SnapshotSet[];
@@ -223,6 +228,7 @@ export function parseState(serialized: string): ClusterState {
     lastRun: raw.lastRun ?? 0,
     ...(raw.guests && { guests: raw.guests }),
     ...(raw.sparedPins && { sparedPins: raw.sparedPins }),
+    ...(raw.namedJobs && { namedJobs: raw.namedJobs }),
     pins: raw.pins ?? [],
     claims: raw.claims ?? [],
     snapshots: SnapshotSets.of(raw.snapshots),

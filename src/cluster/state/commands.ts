@@ -13,6 +13,7 @@ import type { JobCheckpoint, RecordedSpec, RecordedState } from './records/job-r
 import type { Announcement, Slowness } from './records/member.ts';
 import type { Recount } from './records/holding-record.ts';
 import type { MountChanges, MountRecord } from './records/mount-record.ts';
+import type { NamedJobKey } from './records/named-jobs.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
@@ -257,6 +258,31 @@ type Change =
       /** With `start`: its command has not succeeded. */
       readonly hasFailed?: boolean;
     }
+  | (HostStart & {
+      readonly kind: 'namedJob.start';
+      readonly job: NamedJobKey;
+      /** What the job gets if it has no snapshot. */
+      readonly id: string;
+      readonly hostCount: number;
+      readonly keepMs: number;
+      readonly batch?: string;
+      /** The hold that the hosts of this attempt share. */
+      readonly attempt?: { readonly holder: string; readonly leaseMs: number } & Pick<
+        JobHold,
+        'isUnique'
+      >;
+      readonly atMs: number;
+    })
+  | (HostStart & {
+      readonly kind: 'namedJob.report';
+      readonly job: NamedJobKey;
+      /** Of the snapshot that this start reads. */
+      readonly id: string;
+      readonly outcome: 'running' | 'failed' | 'succeeded';
+      readonly atMs: number;
+    })
+  | { readonly kind: 'namedJob.expire'; readonly job: NamedJobKey; readonly seenAtMs: number }
+  | { readonly kind: 'namedJob.forget'; readonly jobs: readonly NamedJobKey[] }
   | {
       readonly kind: 'snapshot.tag';
       readonly root: string;

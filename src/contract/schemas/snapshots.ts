@@ -1,5 +1,6 @@
 /** Responses of the routes for snapshots. */
 import {
+  choice,
   jobId,
   count,
   counts,
@@ -79,6 +80,7 @@ export const snapshotList = named('SnapshotList', {
   snapshots: listOf(snapshot),
   next: optional(path, 'only with `limit`, if there are more: the `after` of the next page'),
   stale: described(flag, 'true if no leader has confirmed that the list is current'),
+  guest: optional(flag, 'only with `stale`: true if the peer is a guest'),
 });
 
 export const snapshotsRemoved = named('SnapshotsRemoved', {
@@ -99,6 +101,38 @@ export const snapshotReleased = named('SnapshotReleased', {
   released: flag,
   absentCount: optional(count, 'with `start`: so many hosts of the job have not got its snapshot'),
 });
+
+const namedJob = named('NamedJob', {
+  name: text,
+  by: described(text, 'its principal'),
+  root: described(path, 'the snapshot directory'),
+  choice: described(text, 'what it has asked for: `current`, an id, a tag or a lock file'),
+  id: described(text, 'of its snapshot'),
+  state: described(
+    choice(['open', 'expired', 'rolledBack', 'succeeded']),
+    'only an `open` job holds its snapshot',
+  ),
+  gone: described(flag, 'true if the cluster no longer has that snapshot'),
+  seenAtMs: described(count, 'its last sign of life'),
+  keepMs: described(count, 'it expires so long after that'),
+  batch: optional(text, 'the job of a batch system in which it has started last'),
+});
+
+export const namedJobList = named('NamedJobList', {
+  jobs: listOf(namedJob),
+  stale: described(flag, 'true if no leader has confirmed that the list is current'),
+});
+
+export const namedJobStarted = named('NamedJobStarted', {
+  id: described(text, 'of its snapshot'),
+  root: described(path, 'the snapshot directory'),
+  resumed: described(flag, 'true if an earlier start has chosen that snapshot'),
+  rolledBack: optional(text, 'the snapshot that the job had until a rollback'),
+});
+
+export const namedJobReported = object({});
+
+export const namedJobsForgotten = named('NamedJobsForgotten', { forgotten: listOf(namedJob) });
 
 export const diffEvent = object({
   offset: optional(

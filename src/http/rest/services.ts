@@ -17,6 +17,7 @@ import type { PlanService } from '../../admin/services/plan-service.ts';
 import type { ReaderService } from '../../admin/services/reader-service.ts';
 import type { ScheduleService } from '../../admin/services/schedule-service.ts';
 import type { SetupService } from '../../admin/services/setup/setup-service.ts';
+import type { NamedJobService } from '../../admin/services/named-job-service.ts';
 import type { SnapshotService } from '../../admin/services/snapshot-service.ts';
 import type { UsageService } from '../../admin/services/usage-service.ts';
 import type { AuditEntry } from '../../base/model/audit.ts';
@@ -53,6 +54,7 @@ export interface HttpServices {
   readonly jobs: Calls<JobService>;
   readonly schedules: Omit<Calls<ScheduleService>, 'listingOf'>;
   readonly snapshots: Calls<SnapshotService>;
+  readonly namedJobs: Calls<NamedJobService>;
   readonly plans: Calls<PlanService>;
   readonly waits: Calls<JobWaits>;
   readonly cluster: Calls<ClusterService>;

@@ -37,7 +37,12 @@ import { FakeWaits } from '../../http/rest/fake-waits.ts';
 import { FakeCache } from '../../http/rest/fake-cache.ts';
 import { FAKE_BENCH, fakeDoctor, fakeSupport } from '../../http/rest/fake-doctor.ts';
 import { fakeHistory } from '../../http/rest/fake-history.ts';
-import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-setup.ts';
+import {
+  FAKE_SETUP,
+  fakeSchedules,
+  NO_NAMED_JOBS,
+  NO_SNAPSHOTS,
+} from '../../http/rest/fake-setup.ts';
 import { fakeMounts } from '../../http/rest/fake-mounts.ts';
 import { FAKE_WRITES } from '../../support/fake-writes.ts';
 import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
@@ -159,6 +164,7 @@ export class World {
     };
     return {
       appends: { tell: () => Promise.resolve() },
+      namedJobs: NO_NAMED_JOBS,
       attempts: firstAttempts(systemClock),
       pathOfBucket: () => undefined,
       schedules: fakeSchedules(),

@@ -167,6 +167,8 @@ export class PodRunner implements AsyncDisposable {
       'metadata.name': pod.metadata.name,
       'spec.nodeName': pod.spec.nodeName,
       'status.podIP': address,
+      "metadata.labels['batch.kubernetes.io/controller-uid']":
+        pod.metadata.labels['batch.kubernetes.io/controller-uid'],
       "metadata.labels['controller-revision-hash']":
         pod.metadata.labels['controller-revision-hash'],
     };

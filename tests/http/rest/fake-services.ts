@@ -35,7 +35,7 @@ import { FAKE_BENCH, fakeDoctor, fakeSupport } from './fake-doctor.ts';
 import { fakeHistory } from './fake-history.ts';
 import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
-import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
+import { FAKE_SETUP, fakeSchedules, NO_NAMED_JOBS, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { leaveFilesToThread } from '../../support/threads.ts';
 import { FAKE_WRITES } from '../../support/fake-writes.ts';
@@ -327,6 +327,7 @@ export function fakeServices(): FakeServices {
     jobs,
     schedules: fakeSchedules(),
     snapshots: NO_SNAPSHOTS,
+    namedJobs: NO_NAMED_JOBS,
     setup: FAKE_SETUP,
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),

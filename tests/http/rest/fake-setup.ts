@@ -44,3 +44,10 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   madeWith: () => undefined,
   pinWarning: () => undefined,
 };
+
+export const NO_NAMED_JOBS: HttpServices['namedJobs'] = {
+  list: () => Promise.resolve({ jobs: [], stale: false }),
+  start: ({ id }) => Promise.resolve({ id }),
+  report: () => Promise.resolve(),
+  forget: () => Promise.resolve(),
+};

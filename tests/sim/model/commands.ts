@@ -117,6 +117,12 @@ function requestOf(request: Request): string {
       return `ringload fuse mount ${path} mnt --snapshot "$${request.which}"`;
     case 'release':
       return `ringload fuse unmount mnt   # of the ${request.which} snapshot of ${path}`;
+    case 'startJob':
+      return `ringload run --cluster --job train --load ${path} -- sleep infinity &`;
+    case 'endJob':
+      return `# the command of job train exits with ${request.hasSucceeded ? 0 : 1}`;
+    case 'forgetJob':
+      return 'ringload snapshot forget-job train';
     case 'tag':
       return `ringload snapshot tag ${path} ${request.name} "$${request.which}"`;
     case 'import':

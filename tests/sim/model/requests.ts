@@ -24,6 +24,7 @@ import { BUCKET, isWithin, LOAD_WAIT, rootsOf, type Request, type StepOf } from 
 import type { FileRequests } from './file-requests.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
 import { handOver } from './hand-over.ts';
+import { endJob, forgetJob, rollingBack, startJob } from './named-jobs.ts';
 import { importFiles, rebuild } from './import-requests.ts';
 import { tag, untag } from './tag-requests.ts';
 
@@ -89,6 +90,12 @@ export class Requests {
       case 'hold':
       case 'release':
         return this.#hold(request);
+      case 'startJob':
+        return startJob(stage, this.#model, request);
+      case 'endJob':
+        return endJob(stage, this.#model, request);
+      case 'forgetJob':
+        return forgetJob(stage, this.#model, request);
       case 'tag':
         return tag(stage, this.#model, request);
       case 'rebuild':
@@ -290,7 +297,9 @@ export class Requests {
   async #rollBack(request: StepOf<'rollback'>): Promise<void> {
     const [stage, model, { path, which }] = [this.#stage, this.#model, request];
     const id = which && snapshotNamed(this.#model, path, which)?.id;
-    const shown = await stage.ask(request, 'POST /v1/snapshots/rollback', {}, { path, id });
+    const shown = await rollingBack(model, path, () =>
+      stage.ask(request, 'POST /v1/snapshots/rollback', {}, { path, id }),
+    );
     await stage.sleep(100);
     const { schedules } = await stage.ask(ADMIN, 'GET /v1/schedules', {});
     const goesOn = schedules.some(

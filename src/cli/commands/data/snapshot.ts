@@ -19,6 +19,7 @@ import { printWarnings } from '../../text/warn.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import { requireCurrent } from '../../partial.ts';
 import type { SnapshotStatus } from '../../../contract/values.ts';
+import { namedJobLines, namedJobsAt } from './named-jobs.ts';
 
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args;
@@ -46,7 +47,8 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     printable(each.path),
   ]);
   const lost = snapshots.filter(isIncomplete);
-  await context.print(list, () => [
+  const jobs = await namedJobsAt(client, path);
+  await context.print({ ...list, ...(jobs.length > 0 && { jobs }) }, () => [
     ...(rows.length > 0
       ? tableLines(
           [
@@ -66,6 +68,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
     ...togetherLines(snapshots),
     ...ownerLines(snapshots),
     ...lostLines(lost),
+    ...namedJobLines(jobs),
   ]);
   if (lost.length > 0) return 1;
   requireCurrent(stale);

@@ -59,6 +59,11 @@ export class ReplicatedState implements StateMachine {
     return result;
   }
 
+  /** A peer never goes back to an older snapshot than it has served, so the steps that switch them last. */
+  isLasting(text: string): boolean {
+    return text.includes('"step":');
+  }
+
   serialize(): string {
     return serializeState(this.#state);
   }

@@ -98,6 +98,15 @@ export function leaveJob(
   return done(withJob(state, command.root, held, { ...job, running, arrived, ...failed }), null);
 }
 
+export function withoutJobHold(
+  state: ClusterState,
+  root: string,
+  holder: Pick<SnapshotHolder, 'name' | 'by'>,
+): ClusterState {
+  const held = heldBy(state, root, holder);
+  return held ? without(state, root, held) : state;
+}
+
 /** The hosts that have not got the snapshot of this start. Empty if it has no share in the hold. */
 export function absentHostsOf(
   state: ClusterState,

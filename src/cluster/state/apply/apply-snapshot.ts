@@ -263,7 +263,9 @@ export function removeSnapshot(
   }
   const held = force ? undefined : meant.find(({ holders }) => holders.length > 0);
   if (held) {
-    const message = `remove snapshot ${held.id} of ${root}: ${held.holders[0]?.name ?? ''} holds it; end that, or use force`;
+    const [holder] = held.holders;
+    const remedy = holder?.isOfNamedJobs ? "run 'ringload snapshot forget-job'" : 'end that';
+    const message = `remove snapshot ${held.id} of ${root}: ${holder?.name ?? ''} holds it; ${remedy}, or use force`;
     return refuse(state, 'conflict', message);
   }
   const tagged = force ? undefined : meant.find((each) => each.tags && each.id === (id ?? each.id));
@@ -358,7 +360,7 @@ export function hold(state: ClusterState, command: CommandOf<'snapshot.hold'>): 
   const snapshot = resolveSnapshot(set, id)?.snapshot;
   if (!set || !snapshot) return missing(state, command);
   const others = snapshot.holders.filter(
-    ({ name, by }) => name !== holder.name || by !== holder.by,
+    ({ name, by, isOfNamedJobs }) => isOfNamedJobs || name !== holder.name || by !== holder.by,
   );
   const holds = { taken: set.snapshots.flatMap((it) => it.holders), maxCount: HOLDER_MAX_COUNT };
   const isNew = others.length === snapshot.holders.length;
@@ -378,6 +380,7 @@ export function release(state: ClusterState, command: CommandOf<'snapshot.releas
   if (!set || !snapshot) return done(state, null);
   const holders = snapshot.holders.filter(
     (each) =>
+      each.isOfNamedJobs ||
       each.name !== name ||
       each.by !== by ||
       each.renewedAtMs !== (renewedAtMs ?? each.renewedAtMs),

@@ -7,6 +7,13 @@ import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
 import { checkpoint, finish, markMissed, numberPass, prune, stop, yieldRoom } from './apply-job.ts';
 import { holdForJob, leaveJob } from './apply-job-hold.ts';
+import {
+  expireNamedJob,
+  forgetNamedJob,
+  reportNamedJob,
+  startNamedJob,
+  withRolledBackJobs,
+} from './apply-named-job.ts';
 import { retry } from './apply-submit.ts';
 import {
   admitJoiner,
@@ -140,7 +147,10 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'snapshot.withdraw':
       return withdrawStep(state, command);
     case 'snapshot.rollback':
-      return followedBy(withEndedRuns, asStep(state, command, rollBack));
+      return followedBy(
+        (next) => withRolledBackJobs(state, withEndedRuns(next), command.root),
+        asStep(state, command, rollBack),
+      );
     case 'snapshot.handOver':
       return followedBy(withEndedRuns, handOver(state, command));
     case 'snapshot.measure':
@@ -153,6 +163,14 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return command.start === undefined
         ? release(state, command)
         : leaveJob(state, command, command.start);
+    case 'namedJob.start':
+      return startNamedJob(state, command);
+    case 'namedJob.report':
+      return reportNamedJob(state, command);
+    case 'namedJob.expire':
+      return expireNamedJob(state, command);
+    case 'namedJob.forget':
+      return forgetNamedJob(state, command);
     case 'snapshot.tag':
       return tag(state, command);
     case 'snapshot.untag':

@@ -36,6 +36,8 @@ export function accountOf(state: ClusterState, command: Command): string | undef
       return command.owner;
     case 'snapshot.hold':
       return command.holder.by;
+    case 'namedJob.start':
+      return command.job.by;
     case 'snapshot.tag':
       return command.by;
     default:

@@ -13,6 +13,8 @@ export interface SnapshotHolder {
   /** By the wall clock of the peer that has proposed it. */
   readonly renewedAtMs: number;
   readonly job?: JobHold;
+  /** It stands for the principal's open jobs, and ends with them: see `apply/apply-named-job.ts`. */
+  readonly isOfNamedJobs?: true;
 }
 
 /** The hosts that share the hold of a training job: see `apply/apply-job-hold.ts`. From format 11 on. */

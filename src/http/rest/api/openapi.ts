@@ -20,6 +20,7 @@ import { LOCK_ROUTES } from './lock-files.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 import { DIFF_ROUTES } from './snapshot-diff.ts';
+import { NAMED_JOB_ROUTES } from './named-jobs.ts';
 import { SNAPSHOT_ROUTES } from './snapshots.ts';
 import { KEY_HEADER } from '../../../base/http/write-headers.ts';
 
@@ -33,6 +34,7 @@ export const API_ROUTES = [
   ...JOB_ROUTES,
   ...SETUP_ROUTES,
   ...SNAPSHOT_ROUTES,
+  ...NAMED_JOB_ROUTES,
   ...DIFF_ROUTES,
   ...LOCK_ROUTES,
   ...FILE_ROUTES,

@@ -6,12 +6,10 @@
  */
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
-import { isTagName, TAG_RULE } from '../../../base/model/snapshot-path.ts';
 import { shell } from '../../../base/text/shell.ts';
-import { parseDurationMs } from '../../../base/units.ts';
-import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
-import { fields, flag, omissible, pathText, present } from '../../../load/job/spec/fields.ts';
+import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../read/rights/principal.ts';
 import { requireAdmin } from '../access/use.ts';
@@ -19,51 +17,18 @@ import { requireMaker, requireOwner } from '../access/caller-frees.ts';
 import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
 import type { ValueOf } from '../../../base/model/json-schema.ts';
 import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
+import {
+  HOLD_DEFAULT_MS,
+  holder,
+  holdTime,
+  hostOfJob,
+  id,
+  path,
+  start,
+  tag,
+} from './snapshot-fields.ts';
 
 type Removed = ValueOf<typeof schemas.snapshotsRemoved>;
-
-const HOLD_MIN_MS = 1000;
-const HOLD_DEFAULT_MS = 5 * 60_000;
-const HOLD_MAX_MS = 86_400_000;
-const HOLDER_MAX_LENGTH = 256;
-const START_MAX_LENGTH = 16;
-/** Each has a mount too, and the snapshots of a directory take no more holders. */
-const JOB_HOST_MAX_COUNT = 2000;
-
-const path = pathText.transform((text) => canonicalRoot(text));
-const id = z
-  .string('must be the id of a snapshot, its number as text, a tag, or current')
-  .describe('the id of a snapshot, the number that it begins with, a tag, or `current`');
-const tag = z
-  .string(TAG_RULE)
-  .refine(isTagName, TAG_RULE)
-  .describe('a name that begins with a letter');
-const HOLDER_RULE = `must be a name of 1 to ${HOLDER_MAX_LENGTH} characters`;
-const holder = z
-  .string(HOLDER_RULE)
-  .min(1, HOLDER_RULE)
-  .max(HOLDER_MAX_LENGTH, HOLDER_RULE)
-  .describe('a name for the holder, such as its host and mount point');
-const HOLD_RULE = 'must be a duration from 1s to 1d';
-const holdTime = z
-  .string(HOLD_RULE)
-  .transform((text) => Math.round(parseDurationMs(text)))
-  .refine((ms) => ms >= HOLD_MIN_MS && ms <= HOLD_MAX_MS, HOLD_RULE);
-const START_RULE = `must be a text of 1 to ${START_MAX_LENGTH} characters`;
-const start = z.string(START_RULE).min(1, START_RULE).max(START_MAX_LENGTH, START_RULE);
-const JOB_RULE = `must have a hostCount from 1 to ${JOB_HOST_MAX_COUNT}, a host from 0 to below that, and a start`;
-const hostOfJob = z
-  .strictObject(
-    {
-      hostCount: z.int(JOB_RULE).min(1, JOB_RULE).max(JOB_HOST_MAX_COUNT, JOB_RULE),
-      host: z.int(JOB_RULE).min(0, JOB_RULE),
-      start,
-      isRenewal: z.literal(true, JOB_RULE).optional(),
-      isUnique: z.literal(true, JOB_RULE).optional(),
-    },
-    JOB_RULE,
-  )
-  .refine(({ host, hostCount }) => host < hostCount, JOB_RULE);
 
 export const SNAPSHOT_ROUTES = [
   route('GET /v1/snapshots', {

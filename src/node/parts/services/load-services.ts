@@ -5,6 +5,7 @@ import { JobService } from '../../../admin/services/job-service.ts';
 import { JobWaits } from '../../../admin/services/job-waits.ts';
 import { PlanService } from '../../../admin/services/plan-service.ts';
 import { ScheduleService } from '../../../admin/services/schedule-service.ts';
+import { NamedJobService } from '../../../admin/services/named-job-service.ts';
 import { SnapshotService } from '../../../admin/services/snapshot-service.ts';
 import { VerifyService } from '../../../admin/services/verify-service.ts';
 import type { RecordedSpec } from '../../../cluster/state/records/job-record.ts';
@@ -39,6 +40,7 @@ export interface LoadServices {
   readonly plans: PlanService;
   readonly schedules: ScheduleService;
   readonly snapshots: SnapshotService;
+  readonly namedJobs: NamedJobService;
   readonly repositories: HubRepositories;
   readonly revisions: Revisions;
 }
@@ -175,6 +177,7 @@ export function openLoadServices(context: Context): LoadServices {
   const snapshots = new SnapshotService({
     coordinator,
     newId,
+    isGuest: wiring.cluster.guests.follower !== undefined,
     steps: order.steps,
     laterWrites: order.laterWrites,
     clock,
@@ -188,7 +191,20 @@ export function openLoadServices(context: Context): LoadServices {
     principals: () => wiring.access.list?.principals ?? [],
   });
   closer.own('holds of snapshots', snapshots);
-  return { jobs: jobService, waits, plans, schedules, snapshots, repositories, revisions };
+  const namedJobs = closer.own(
+    'holds of named jobs',
+    new NamedJobService({ coordinator, clock, calls, leader, consensus, proposer, state }),
+  );
+  return {
+    jobs: jobService,
+    waits,
+    plans,
+    schedules,
+    snapshots,
+    namedJobs,
+    repositories,
+    revisions,
+  };
 }
 
 function openRepositories({

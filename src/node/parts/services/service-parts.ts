@@ -114,6 +114,7 @@ export function openServices(context: Context): ServiceParts {
     jobs: loads.jobs,
     schedules,
     snapshots: loads.snapshots,
+    namedJobs: loads.namedJobs,
     plans,
     waits: loads.waits,
     cluster: status.cluster,

@@ -147,6 +147,8 @@ test('paths: every documented request that names a path refuses one of others', 
           total: activityOf([]),
         }),
         ...('holder' in fields && { holder: 'host' }),
+        ...('choice' in fields && { name: 'train', choice: 'current', start: '1' }),
+        ...('outcome' in fields && { outcome: 'failed' }),
         ...('tag' in fields && { tag: 'paper' }),
         ...('to' in fields && { to: 'loader' }),
       };

@@ -27,7 +27,7 @@ export function copiesOn({ cached }: Disks, path: string, content: Content): num
 /** Whether the paths or the role of its principal rule the request out, whatever the cluster has. */
 export function isForbidden(request: Request): boolean {
   const isStart = request.kind === 'load' && !!request.load['ifMissing'];
-  const onlyReads = isStart || ['read', 'hold', 'release'].includes(request.kind);
+  const onlyReads = isStart || ['read', 'hold', 'release', 'startJob'].includes(request.kind);
   if (request.kind === 'handOver' && request.by !== 'admin') return true;
   const moved = request.kind === 'move' || request.kind === 'rename' ? [request.source] : [];
   const changed = onlyReads ? [] : [...moved, ...namedBy(request)];

@@ -5,6 +5,7 @@
 import { isSamePaths, rootsOfSpec } from './asked.ts';
 import { isForbidden } from './effects.ts';
 import { isKept, type Model, type Snapshot } from './model.ts';
+import { mayHaveLostSnapshot } from './named-jobs.ts';
 import type { Job } from './reports.ts';
 import { ABSENT, filesIn, isWithin, LABEL, mayLoad, overlaps, PEOPLE, rootsOf } from './steps.ts';
 import { SEGMENT_BYTES } from './steps.ts';
@@ -127,6 +128,13 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     not_found: model.snapshotsOf(path).length === 0,
     limit_exceeded: mayExceedLimit(model, by, sinceMs),
   }),
+  startJob: (model, { path, by }, sinceMs) => ({
+    not_found: model.snapshotsOf(path).length === 0,
+    snapshot_lost: mayHaveLostSnapshot(model, by),
+    limit_exceeded: mayExceedLimit(model, by, sinceMs),
+  }),
+  endJob: () => ({}),
+  forgetJob: () => ({}),
   release: (model, { path }) => ({ not_found: model.snapshotsOf(path).length === 0 }),
   tag: (model, { path, by, name, which }, sinceMs) => {
     const [known, meant] = [taggedAs(model, path, name), snapshotNamed(model, path, which)];

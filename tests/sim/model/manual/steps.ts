@@ -122,6 +122,8 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'remove'; readonly which: Which; readonly force: boolean }
   | { readonly kind: 'hold' | 'release'; readonly which: Which }
   | { readonly kind: 'tag'; readonly name: string; readonly which: Which }
+  | { readonly kind: 'startJob' | 'forgetJob' }
+  | { readonly kind: 'endJob'; readonly hasSucceeded: boolean }
   | { readonly kind: 'untag'; readonly name: string }
   | { readonly kind: 'handOver'; readonly to: Person }
   | { readonly kind: 'free'; readonly evenPinned: boolean }
