@@ -153,8 +153,9 @@ export class Draft implements Attributes {
 
   /** It has bytes that the store is still to get. Otherwise the store decides what its name stands for. */
   get isAhead(): boolean {
+    if (this.#isOvertaken) return false;
     if (this.#stores.count > 0 || this.#timer !== undefined) return true;
-    return this.hasWriters && this.content.isDirty && !this.#isOvertaken;
+    return this.hasWriters && this.content.isDirty;
   }
 
   /** Its changes will not be stored, and no process that has opened it for writing is left to alter that. */

@@ -467,6 +467,10 @@ fd = os.open('a', os.O_RDWR); os.unlink(N + '/a'); same((os.listdir('.'), os.pat
 fd = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(fd, b'1 '); os.fsync(fd); append(N + '/log', b'2 ')
 same(read('log'), b'1 2 '); os.write(fd, b'3'); os.close(fd); same((stored('log'), read('log')), (b'1 2 3',) * 2)
 append('own', b'1 '); append('own', b'2'); fd = os.open('own', os.O_RDWR); os.unlink(S + '/own'); same(os.read(fd, 9), b'1 2'); os.close(fd)
+def refused_output():
+    write('out', b'old'); os.dup2(os.open('out', os.O_RDWR), 1); os.write(1, b'O'); os.unlink(S + '/out')
+    fails(errno.ESTALE, os.fsync, 1); same(('out' in os.listdir('.'), os.path.exists('out')), (False, False))
+same(child(refused_output), 0)
 def add(db, value): db.execute('insert into t values (?)', (value,)); db.commit()
 older = sqlite3.connect('db'); older.execute('create table t (v)'); add(older, 1)
 newer = sqlite3.connect(N + '/db'); add(newer, 2); newer.close()
