@@ -28,8 +28,8 @@ import { checkLiveSwitch, type MountCommand } from './live-switch.ts';
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
   readonly mounted: Pick<LiveMounts, 'ofCluster' | 'inForce' | 'withStoreOf'>;
-  /** Resolves when this peer has applied all that is committed, or cannot. */
-  readonly catchUp: () => Promise<unknown>;
+  /** Resolves when this peer has applied all that is committed. An older state may hide a switch. @throws no_leader */
+  readonly catchUp: () => Promise<void>;
   readonly clock: Clock;
 }
 

@@ -222,6 +222,7 @@ export class Stage extends SimCluster {
     const principal = ACCESS.ofToken(by)!;
     try {
       const writes = (await this.hostAt(at)).services!.http.write([path], true);
+      writes.check(path, principal);
       const source = await writes.findSource(path, { principal });
       await writes.copy(path, source, { principal, replaces: { metadata: true, tags: false } });
     } catch (thrown) {

@@ -29,7 +29,7 @@ import { openDoctor } from './doctor-parts.ts';
 import { openLoadServices } from './load-services.ts';
 import { openStatusServices } from './status-services.ts';
 import { watchMetrics } from './watch-metrics.ts';
-import { catchUp } from '../../../admin/services/catch-up.ts';
+import { untilCaughtUp } from '../../../admin/services/catch-up.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -104,7 +104,7 @@ export function openServices(context: Context): ServiceParts {
   const mounts = new MountService({
     state: readState,
     mounted: local.mounted,
-    catchUp: () => catchUp({ calls, leader, consensus, clock }),
+    catchUp: () => untilCaughtUp({ calls, leader, consensus, clock }),
     clock,
     calls,
     proposer,
