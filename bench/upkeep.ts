@@ -21,7 +21,7 @@ const ROOT = 's3://bench';
 const PEER_COUNT = 3;
 /** Each has half of the kept files. */
 const KEPT = [
-  { path: `${ROOT}/pinned`, replicas: 1, keep: '1d' },
+  { path: `${ROOT}/single`, replicas: 1, snapshot: true },
   { path: `${ROOT}/snapshot`, replicas: 2, snapshot: true },
 ] as const;
 const FILLER_BYTES = 64 * KIB;
@@ -149,7 +149,7 @@ class Upkeep {
     await stop();
   }
 
-  /** Waits until the ring has just the running peers, repair has ended, and the kept paths are whole. */
+  /** Waits until the ring has just the running peers, repair has ended, and the snapshots are whole. */
   whole(): Promise<string> {
     let seen = '';
     const probe = async (): Promise<string | false> => {
@@ -168,7 +168,7 @@ class Upkeep {
         protectedBytesOf(await this.#holdings()) >= this.#kept.keptBytes;
       return isOver && states;
     };
-    const what = 'the kept paths are whole';
+    const what = 'the snapshots are whole';
     return waitFor(probe, { what, deadlineMs: DEADLINE_MS, intervalMs: 1000, context: () => seen });
   }
 

@@ -107,7 +107,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ or $labels.path "A path" }} is kept, and has lost data that the cluster cannot restore.'
+          summary: 'A snapshot of {{ or $labels.path "a directory" }} has lost data that the cluster cannot restore.'
           description: ringload doctor names the reason.
 
       - alert: RingloadSnapshotLost

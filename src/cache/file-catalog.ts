@@ -4,7 +4,7 @@
  */
 import type { Copies } from '../base/model/copies.ts';
 import type { WireError } from '../base/errors.ts';
-import type { JobId, PeerId } from '../base/ids.ts';
+import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import { isLaterTime } from '../base/model/file-time.ts';
 
@@ -124,19 +124,8 @@ export const JOINT_END = '\0';
 /** The space of files that were read through (`src/read/engine/records/read-through.ts`). */
 export const READ_THROUGH_SPACE = '#';
 
-/** The space of the records that another member alone owns (`src/versions/loads/witnesses.ts`). */
+/** Only 0.8.0 stores records in this space (`src/compat/old-witnesses.ts`). */
 export const WITNESS_SPACE = '$';
-
-export interface WitnessedRecord extends FileRecord {
-  /** The member that owns the record. */
-  readonly heldAt: PeerId;
-  /** From cluster format 10 on: changes flag the record as they flag a plain one. */
-  readonly isSwept?: true;
-}
-
-export function isSweptWitness(record: FileRecord): record is WitnessedRecord {
-  return record.space === WITNESS_SPACE && 'isSwept' in record;
-}
 
 /** The spaces of no snapshot. Their records end with a free, and repair copies no segments for them. */
 export const LIVE_SPACES: readonly string[] = [READ_THROUGH_SPACE, WITNESS_SPACE];
@@ -259,8 +248,7 @@ export interface CatalogRepairs {
   /** Called before the repaired catalogue is read. */
   onRepair: () => void;
   /** The last pass of which a checked repair may have lost records; 0 if there is none. */
-  readonly lostUpTo: number;
-  noteChecked(lostUpTo: number): Promise<void>;
+  noteChecked(): Promise<void>;
 }
 
 export interface FileCatalog {

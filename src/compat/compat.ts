@@ -4,6 +4,7 @@
  */
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
+import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { ClusterParts } from '../peers/cluster-parts.ts';
 import type { Command } from '../cluster/state/commands.ts';
 import { CHANGES_FORMAT, type ChangeDraft } from '../cluster/state/records/changes.ts';
@@ -11,7 +12,8 @@ import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { inSteps } from '../write/changes/change-groups.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
 import { NOTE_CALLS, OldNotes, type WriteNote } from './old-notes.ts';
-import { StoredMarks, type StoredMarksOptions } from './stored-marks.ts';
+import { OldWitnesses } from './old-witnesses.ts';
+import { StoredMarks } from './stored-marks.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { rootsOf } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
@@ -26,7 +28,7 @@ export interface OldFiles {
 export interface CompatOptions {
   readonly cluster: ClusterParts;
   readonly files: OldFiles;
-  readonly catalog: StoredMarksOptions['catalog'];
+  readonly catalog: FileCatalog;
   /** What the serving threads share. */
   readonly shared: { forget(path: string): void };
   readonly logger: Logger;
@@ -35,12 +37,14 @@ export interface CompatOptions {
 export class Compat {
   readonly #options: CompatOptions;
   readonly #notes: OldNotes;
+  readonly #witnesses: OldWitnesses;
   #marks: StoredMarks | undefined;
 
   constructor(options: CompatOptions) {
     const { cluster, files } = options;
     this.#options = options;
     this.#notes = new OldNotes(cluster.bindCalls(NOTE_CALLS).notes, files.notes);
+    this.#witnesses = new OldWitnesses(options);
     this.#followFrees();
   }
 
@@ -82,7 +86,7 @@ export class Compat {
   }
 
   async close(): Promise<void> {
-    await this.#marks?.close();
+    await Promise.all([this.#marks?.close(), this.#witnesses.close()]);
   }
 
   /** The record of a file that may have been loaded since its write is compared, and not dropped. */

@@ -1,5 +1,5 @@
 /**
- * The cluster state up to format 6, and its commands.
+ * The cluster state of earlier formats, and their commands. `old-holdings.ts` has those of formats 10 and 11.
  *
  * A stored log was numbered by the rules of 0.3.0, and all later peers follow them until the cluster uses
  * format 7. So until then frees count by themselves, steps and owed removals take no number, and a mount
@@ -14,6 +14,7 @@ import {
   type Applied,
   type ClusterState,
 } from '../cluster/state/cluster-state.ts';
+import { TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
 import type { Command } from '../cluster/state/commands.ts';
 import {
   CHANGES_FORMAT,
@@ -24,6 +25,7 @@ import {
   type ChangeLog,
   type Writer,
 } from '../cluster/state/records/changes.ts';
+import { HOLDINGS, recount, withoutHoldings, type CountCommand } from './old-holdings.ts';
 import { owedOf, withMarksAfter, withMarksOfOwed, withOwedAfter } from './old-loads.ts';
 
 /** A group of changes in format 6. */
@@ -41,7 +43,11 @@ export interface ImportCommand {
   readonly isLast: boolean;
 }
 
-type AnyCommand = Command | ImportCommand | ({ readonly kind: 'changes.order' } & OldGroup);
+type AnyCommand =
+  | Command
+  | ImportCommand
+  | CountCommand
+  | ({ readonly kind: 'changes.order' } & OldGroup);
 
 type ImportingLog = ChangeLog & { readonly isImporting?: true };
 
@@ -71,9 +77,11 @@ function groupOf({ changes: log }: ClusterState, old: OldGroup): ChangeGroup {
 function applyAny(state: ClusterState, given: Command): Applied {
   const old = given as AnyCommand;
   if (old.kind === 'changes.import') return imported(state, old);
+  if (old.kind === 'paths.count')
+    return state.format < TEAMS_FORMAT ? recount(state, old) : done(state, null);
   const command: Command =
     old.kind === 'changes.order' ? { kind: 'changes.add', ...groupOf(state, old) } : old;
-  const applied = withOwedAfter(state, command, apply(state, command));
+  const applied = withOwedAfter(state, command, applyWithHoldings(state, command));
   if (state.format >= CHANGES_FORMAT || applied.state === state) return applied;
   if (applied.state.format >= CHANGES_FORMAT) return { ...applied, state: switched(applied.state) };
   const { state: next, result } = withOldFree(state, applied);
@@ -83,6 +91,12 @@ function applyAny(state: ClusterState, given: Command): Applied {
   if (changes === next.changes && !mayOwe) return { state: next, result };
   const owed = mayOwe ? owedOf(next) : changes.owed;
   return { state: { ...next, changes: { ...changes, owed } }, result };
+}
+
+function applyWithHoldings(before: ClusterState, command: Command): Applied {
+  if (before.format >= TEAMS_FORMAT) return apply(before, command);
+  const { state, result } = apply(before, command, HOLDINGS);
+  return { state: state.format < TEAMS_FORMAT ? state : withoutHoldings(state), result };
 }
 
 function withOldFree(before: ClusterState, { state, result }: Applied): Applied {

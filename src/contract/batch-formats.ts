@@ -10,8 +10,6 @@ export interface GivenEntry {
   readonly length: number;
   readonly version: string;
   readonly mtimeMs: number;
-  /** See `base/http/unsure.ts`. */
-  readonly isUnsure?: true;
 }
 
 /** An entry without bytes. */
@@ -57,7 +55,7 @@ function tarHead(entry: BatchEntry): Uint8Array {
   if (isRefused) {
     records.push(record('RINGLOAD.error', entry.error.code));
     records.push(record('RINGLOAD.message', entry.error.message));
-  } else if (entry.isUnsure) records.push(record('comment', 'ringload-unsure'));
+  }
   const mtimeS = isRefused ? 0 : Math.max(0, Math.floor(entry.mtimeMs / 1000));
   const own = { name, length: length < SIZE_LIMIT ? length : 0, mtimeS, type: '0' };
   if (records.length === 0) return header(own);

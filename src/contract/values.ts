@@ -43,8 +43,6 @@ export type PlacementChange = ValueOf<typeof schemas.placementChange>;
 export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
 
 export interface FileStat extends FileRecord {
-  /** Members that may have another loaded version do not respond. */
-  readonly isUnsure?: true;
   /** Its store has `writes=live`. */
   readonly isLive?: true;
   /** Whether the record comes from a catalogue of the cluster or from the under store. */

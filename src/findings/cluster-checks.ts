@@ -19,9 +19,8 @@ import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
 import { isReplaced } from '../cluster/state/records/member.ts';
 import { formatSize } from '../base/units.ts';
-import { pathStateText, MAY_HAVE_LOST, NO_ROOM, type KeptPath } from '../base/model/path-state.ts';
+import { pathStateText, NO_ROOM, type SnapshotCondition } from '../base/model/path-state.ts';
 import { shortageText } from '../base/model/disk-shortage.ts';
-import { lossText } from '../base/model/lost-files.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
@@ -57,8 +56,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkWeights(view),
     ...checkGuests(view),
     ...checkSnapshots(view),
-    ...checkKeptPaths(view),
-    ...checkLosses(view),
+    ...checkSnapshotStates(view),
     ...(view.failedLoads ?? []).map(({ path, text }) => ({
       ...note(
         'loads',
@@ -235,20 +233,6 @@ export function checkReports(view: ClusterView): readonly CheckResult[] {
   ];
 }
 
-function checkLosses({
-  losses = [],
-  lossesUncounted,
-  keptPaths = [],
-}: ClusterView): readonly CheckResult[] {
-  const results = losses
-    .filter(({ path }) => !keptPaths.some((it) => it.path === path && !it.snapshot))
-    .map((loss) => ({ ...note('loads', lossText(loss), 'load the path again'), path: loss.path }));
-  const open = 'members have gone, and the loaded paths are not yet checked for lost files';
-  return lossesUncounted
-    ? [...results, hint('loads', open, "'ringload cache check PATH' checks one now")]
-    : results;
-}
-
 function checkWeights({ members }: ClusterView): readonly CheckResult[] {
   const small = smallCachesAmong(members.filter(({ share }) => share > 0));
   return small.map(({ text, remedy }) => hint(CLUSTER, `${text}: it fills first`, remedy));
@@ -305,37 +289,29 @@ function checkSnapshots(view: ClusterView): readonly CheckResult[] {
 }
 
 /** A new snapshot does not mend a lost one, which then has to go. An id begins with its number. */
-function replacementOf(view: ClusterView, root: string, id?: string): NextSnapshot {
+function replacementOf(view: ClusterView, root: string, id: string): NextSnapshot {
   const { keptPaths = [], nextSnapshots = [] } = view;
-  if (id === undefined) return { command: shell`ringload load ${root}` };
-  const isReplacedBy = ({ path, snapshot = '', pathState }: KeptPath): boolean =>
+  const isReplacedBy = ({ path, snapshot, pathState }: SnapshotCondition): boolean =>
     path === root && pathState === 'whole' && parseInt(snapshot, 10) > parseInt(id, 10);
   return keptPaths.some(isReplacedBy)
     ? { command: shell`ringload snapshot remove ${root} ${id}` }
     : (nextSnapshots.find(({ path }) => path === root) ?? {});
 }
 
-function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
+function checkSnapshotStates(view: ClusterView): readonly CheckResult[] {
   const { keptPaths = [] } = view;
-  return keptPaths.flatMap((kept) => {
-    const { path, pathState, snapshot } = kept;
-    const text = pathStateText(kept);
-    if (kept.reason === MAY_HAVE_LOST)
-      return {
-        ...note('loads', text, 'load it again'),
-        path,
-      };
+  return keptPaths.flatMap((state) => {
+    const { path, pathState, snapshot } = state;
+    const text = pathStateText(state);
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
     if (pathState !== 'short') return [];
-    if (Object.values(NO_ROOM).some((it) => kept.reason?.includes(it)))
+    if (Object.values(NO_ROOM).some((it) => state.reason?.includes(it)))
       return {
         ...wrong('loads', text, `${MORE_ROOM}, or raise the limit; it then comes back`),
         path,
       };
-    const { command, obstacle = REPEAT_ADVICE } = kept.command
-      ? { command: kept.command }
-      : replacementOf(view, path, snapshot);
+    const { command, obstacle = REPEAT_ADVICE } = replacementOf(view, path, snapshot);
     const remedy = command
       ? `if you cannot undo that, and want the files that the store has now, run: ${command}`
       : `remove the cause; ${obstacle}`;

@@ -8,7 +8,7 @@
 import { shell } from '../base/text/shell.ts';
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
-import type { PathCondition } from '../base/model/path-state.ts';
+import { REPLACED, type PathCondition } from '../base/model/path-state.ts';
 import { namesOf, type LastingFilters } from '../base/model/load-filters.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';
@@ -153,9 +153,9 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
   if (part < WHOLE_PART)
     return again(['room', `--fit has loaded only ${(100 * part) / WHOLE_PART}% of ${path}`]);
   const { pathState, reason = '' } = (await asked.conditionOf(load)) ?? {};
-  if (pathState === 'restoring') return ['loading', `${path} is being restored: ${reason}`];
   const hasLostMember = isProved(load) && mayHaveLost(load, state) && pathState !== 'whole';
-  const how = hasLostMember ? 'a member has gone since its load' : 'it was evicted or lost';
+  const cause = reason.startsWith(REPLACED) ? reason : 'it was evicted or lost';
+  const how = hasLostMember ? 'a member has gone since its load' : cause;
   if (pathState === 'short' || hasLostMember) {
     // A filter by size may leave out the new version of a file whose old one is lost.
     const byName = { path, ...namesOf(load.filters ?? {}) };

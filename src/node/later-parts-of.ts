@@ -38,7 +38,6 @@ export function laterPartsOf(open: () => OpenParts | undefined): LaterParts {
     readLink: { probe: async (endpoint) => open()?.readLink.probe(endpoint) },
     repair: {
       onDamaged: ({ path }) => open()?.repair.news.tell(path),
-      onCopiedOut: (joints) => open()?.repair.witnesses.tell(joints, true),
     },
     reads: {
       cached: () => {

@@ -63,8 +63,8 @@ import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
 import type { LoadCondition } from '../base/model/path-state.ts';
-import type { MendRequest, MendReply } from '../retention/kept/path-mender.ts';
-import type { PathReport } from '../retention/kept/path-watch.ts';
+import type { MendRequest, MendReply } from '../retention/path-mender.ts';
+import type { SnapshotReport } from '../retention/snapshots/snapshot-watch.ts';
 import type { LockPiece } from '../load/job/locks/sent-locks.ts';
 import type { PathCheck } from '../base/model/path-check.ts';
 
@@ -132,12 +132,6 @@ export const PEER_CALLS = {
   record: call<{ path: string }, FileRecord | undefined>('catalog.get', 5000),
   /** Those of the files that the peer has a record of. */
   records: call<readonly string[], Records>('catalog.getAll', 5000),
-  /** As `RepairedCatalog` has it. */
-  lostUpTo: call<null, number>('catalog.lostUpTo', 5000),
-  /** Records that the caller alone owns, for its witness. */
-  witness: call<Records>('catalog.witness', 5000),
-  /** Whether the member's witness has all of them, once those on the way have arrived. */
-  witnessed: call<null, boolean>('catalog.witnessed', 2000),
   /** New versions with fewer copies, for a peer that was a home of the old ones. */
   narrowed: call<Records>('catalog.narrowed', 5000),
   /** The record of a file that was read through, which its first home makes if there is none. */
@@ -273,7 +267,7 @@ export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptio
   return callBinder(self, network, tree)(PEER_CALLS);
 }
 
-export interface RepairReport extends RepairStatus, PathReport {
+export interface RepairReport extends RepairStatus, SnapshotReport {
   /** Index of the last log entry that the peer had applied when it reported. */
   readonly appliedIndex: number;
   /** Cache directories whose disk is too full for their configured size. */

@@ -26,7 +26,7 @@ const SHARES: Readonly<Record<NonNullable<CopyOrder['risk']>, Share>> = {
   last: { id: 'last copies', weight: 16 * WEIGHTS.high },
   pinned: { id: 'pinned copies', weight: WEIGHTS.high },
 };
-const FETCHES: Share = { id: 'kept paths', weight: WEIGHTS.low };
+const FETCHES: Share = { id: 'snapshots', weight: WEIGHTS.low };
 
 /** Asks until each order has its result. @throws what `ask` throws */
 export async function sendOrders<Order, Result>(

@@ -5,12 +5,11 @@ import {
   JOINT_END,
   JOINT_SPACE,
   type Span,
-  WITNESS_SPACE,
   nameOf,
 } from '../cache/file-catalog.ts';
 import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
 import { isUnder } from '../cache/sharing/snapshot-view.ts';
-import { nameAfter, spanBelow, spansOf } from '../cache/sums/spans.ts';
+import { nameAfter, spansOf } from '../cache/sums/spans.ts';
 import type { OwnSums } from '../versions/sums/own-sums.ts';
 import type { RangeQuery, RingRange, RingRanges } from '../versions/sums/ring-sums.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
@@ -42,8 +41,6 @@ export interface DifferenceParts {
 }
 
 export interface DifferenceQuery extends Pick<RangeQuery, 'root' | 'peers'> {
-  /** With the records that need a witness, and those of which this peer is one. */
-  readonly withWitnessed: boolean;
   /** Without the records of snapshots. Default false. */
   readonly isPlainOnly?: boolean;
 }
@@ -99,9 +96,8 @@ export async function differencesOf(
   parts: DifferenceParts & Pick<OwnSums, 'shelves'>,
   query: DifferenceQuery,
 ): Promise<Difference[]> {
-  const { root, withWitnessed } = query;
+  const { root } = query;
   const found: Difference[] = [];
-  if (withWitnessed) found.push({ ...spanBelow(WITNESS_SPACE), doubt: 'later segments' });
   const { snapshots } = parts.state.current;
   const sets = query.isPlainOnly ? [] : root === '' ? snapshots.values() : snapshots.touching(root);
   for (const group of groupsOf(keptSnapshots(sets.filter((it) => isUnder(root, it.root)))))
@@ -112,8 +108,7 @@ export async function differencesOf(
     else if (span.to === nameAfter(root)) found.push({ ...span, doubt: 'later segments' });
     else
       for await (const { sum: own, ...shelf } of parts.shelves.within(root, span)) {
-        const needsWitness = withWitnessed && own.kinds.some((it) => it.replicaCount === 1);
-        if (own.hasLaterSegments || needsWitness) found.push({ ...shelf, doubt: 'later segments' });
+        if (own.hasLaterSegments) found.push({ ...shelf, doubt: 'later segments' });
       }
   }
   return found;

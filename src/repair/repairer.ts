@@ -1,6 +1,6 @@
 /**
  * Restores placement after a ring change: every file gets its homes, and every resident segment its
- * R owners. Data is copied between peers. Only kept paths come from the store (`retention/kept/path-watch.ts`).
+ * R owners. Data is copied between peers. Only snapshots come from the store (`retention/snapshots`).
  *
  * After a change of the ring each peer walks its catalogue, and moves the files that fall to it (`ring-moves.ts`).
  * When all have done so, and after any other cause, it checks what the sums of the members leave open
@@ -37,7 +37,6 @@ import { withoutSlow } from '../base/model/placement.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import { SpanList } from '../cache/sums/spans.ts';
-import type { Witnesses } from '../versions/loads/witnesses.ts';
 import { segmentCountOf } from './copy-plan.ts';
 import { type Difference, type DifferenceQuery, hasFewRecords } from './differences.ts';
 import type { Duty, RepairLoop } from './repair-loop.ts';
@@ -49,7 +48,6 @@ export interface RepairerOptions {
   readonly differences: (query: DifferenceQuery) => Promise<readonly Difference[]>;
   /** Those of these peers that say that they still move files. */
   readonly movingAmong: (peers: readonly PeerId[]) => Promise<PeerId[]>;
-  readonly witnesses: Pick<Witnesses, 'repair'>;
   /** The segments that such a file lacks count for its snapshots alone. */
   readonly hasSnapshots: (path: string) => boolean;
   /** Called when it has seen to the differences below a root. Empty text: to all. */
@@ -166,7 +164,7 @@ export class Repairer {
    * @param paths files that were handed over to this peer. Absent: all files, since any copy may be lost.
    */
   request(paths?: Iterable<string>): void {
-    if (paths === undefined) this.#requests.isAll = this.#requests.isLoss = true;
+    if (paths === undefined) this.#requests.isAll = true;
     else for (const path of paths) this.#requests.names.add(path);
     this.#wake();
   }
@@ -270,32 +268,22 @@ export class Repairer {
   }
 
   async #move(round: Round): Promise<void> {
-    const { ownersAt, witnesses } = this.#options;
-    const { self, catalog, pins, placement } = this.#options.pages;
+    const { ownersAt } = this.#options;
+    const { self, catalog, pins } = this.#options.pages;
     const { epoch } = round;
     const length = epoch - (this.#movedEpoch ?? -Infinity);
     if (length === 0) return;
     const rings =
       length <= CHANGE_MAX_COUNT &&
       Array.from({ length }, (_, at) => ownersAt(epoch - length + at));
-    const moves = rings && movesIn(self, rings, placement());
+    const moves = rings && movesIn(self, rings);
     this.#movers = undefined;
     this.#requests.isAll = true;
-    this.#requests.isLoss ||= !moves;
     try {
       if (!moves) return;
       this.#progress.startRound(await catalog.count());
-      await this.#repair(
-        round,
-        this.#walks.moves.pages(catalog, pins()),
-        'move',
-        async (page, ring) => {
-          const tasks = await withTwins(catalog, page, (record) => moves.taskOf(record, ring));
-          await witnesses.repair(
-            staying(moves.hasNewWitness ? page : page.filter(({ space }) => space), tasks),
-          );
-          return tasks;
-        },
+      await this.#repair(round, this.#walks.moves.pages(catalog, pins()), 'move', (page, ring) =>
+        withTwins(catalog, page, (record) => moves(record, ring)),
       );
     } finally {
       // No other peer waits for a walk that fails.
@@ -323,7 +311,7 @@ export class Repairer {
   /** Requests again what it cannot finish. */
   async #check(round: Round, requests: Requests, mayCompare: boolean): Promise<void> {
     const { catalog } = this.#options.pages;
-    const { isAll, isLoss, names, roots, passes } = requests;
+    const { isAll, names, roots, passes } = requests;
     const { missingCount, leftOutCount } = this.#lacks;
     if (requests.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
@@ -333,10 +321,9 @@ export class Repairer {
       this.#options.onLoaded(root);
     }
     if (isAll) {
-      const isDone = mayCompare && (await this.#compare(round, '', 'restore', isLoss));
+      const isDone = mayCompare && (await this.#compare(round, '', 'restore'));
       if (mayCompare && this.#isCurrent(round)) this.#walkedEpoch = round.epoch;
       this.#requests.isAll ||= !isDone;
-      this.#requests.isLoss ||= isLoss && !mayCompare;
       if (mayCompare) return;
     }
     for (const root of roots)
@@ -349,32 +336,25 @@ export class Repairer {
   }
 
   /** False if an owner has not taken part. */
-  async #compare(
-    round: Round,
-    root: string,
-    care: SegmentCare,
-    withWitnessed = false,
-  ): Promise<boolean> {
-    const { differences, witnesses, onCompared } = this.#options;
+  async #compare(round: Round, root: string, care: SegmentCare): Promise<boolean> {
+    const { differences, onCompared } = this.#options;
     const { self, catalog, pins, placement } = this.#options.pages;
     if (!this.#isCurrent(round)) return false;
     const now = placement();
     const peers = now.members.filter(now.isReachable);
     const isPlainOnly = care === 'count' && !this.#lacks.mayBeInSnapshots;
-    const open = new SpanList(await differences({ root, peers, withWitnessed, isPlainOnly }));
+    const open = new SpanList(await differences({ root, peers, isPlainOnly }));
     if (root === '') this.#lacks = new Lacks();
     if (root === '') this.#progress.startRound(await catalog.count());
     const pages = this.#walks.differences.pages(within(catalog, open), pins());
-    await this.#repair({ ...round, isAll: root === '' }, pages, care, async (page, ring) => {
-      const tasks = page.flatMap((record) => {
+    await this.#repair({ ...round, isAll: root === '' }, pages, care, (page, ring) =>
+      page.flatMap((record) => {
         const doubt = open.from(nameOf(record))?.doubt;
         if (doubt === 'later segments' && segmentCountOf(record) <= 1) return [];
         const task = checkOf(record, ring, self);
         return doubt === 'records' || task.leaves ? task : { ...task, targets: [] };
-      });
-      if (withWitnessed) await witnesses.repair(staying(page, tasks));
-      return tasks;
-    });
+      }),
+    );
     const isDone = peersOn(now).every((peer) => peers.includes(peer));
     if (!isDone || care !== 'restore') return isDone;
     onCompared(root);
@@ -388,7 +368,10 @@ export class Repairer {
     round: Round & { readonly isAll?: boolean },
     pages: Pages,
     care: SegmentCare,
-    tasksIn?: (page: readonly FileRecord[], ring: RepairPlacement) => Promise<readonly FileTask[]>,
+    tasksIn?: (
+      page: readonly FileRecord[],
+      ring: RepairPlacement,
+    ) => Promise<readonly FileTask[]> | readonly FileTask[],
   ): Promise<void> {
     const { loop } = this.#options;
     const { self, placement } = this.#options.pages;
@@ -423,9 +406,4 @@ export class Repairer {
   #isCurrent({ epoch }: Round): boolean {
     return this.#options.pages.placement().epoch === epoch;
   }
-}
-
-function staying(page: readonly FileRecord[], tasks: readonly FileTask[]): FileRecord[] {
-  const leaving = new Set(tasks.flatMap(({ leaves, record }) => (leaves ? record : [])));
-  return page.filter((record) => !leaving.has(record));
 }

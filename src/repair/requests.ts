@@ -4,8 +4,6 @@ import { WaitingNames } from './catalogue-pages.ts';
 
 export class Requests {
   isAll = false;
-  /** The witness of this peer may have lost its records too. */
-  isLoss = false;
   /** Segments may be back that count as missing. */
   isRestored = false;
   readonly names = new WaitingNames();
@@ -18,8 +16,7 @@ export class Requests {
     return this.names.size + this.roots.size + this.passes.size + Number(this.isRestored);
   }
 
-  addAll({ isAll, isLoss, isRestored, names, roots, passes }: Requests): void {
-    this.isLoss ||= isLoss;
+  addAll({ isAll, isRestored, names, roots, passes }: Requests): void {
     this.isRestored ||= isRestored;
     this.isAll ||= isAll;
     this.names.addAll(names);

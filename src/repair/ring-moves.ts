@@ -3,6 +3,7 @@
  * That is each home that gives the file up, or else the first one that stays. No peer makes sure that another one
  * does its part: the sums show afterwards what is left.
  */
+import type { Call } from '../base/calls/peer-call.ts';
 import type { PeerId } from '../base/ids.ts';
 import {
   EVERY_PEER,
@@ -20,18 +21,14 @@ import {
   LIVE_SPACES,
 } from '../cache/file-catalog.ts';
 import { frozenFileOf, isSameFile } from '../cache/sharing/stored-forms.ts';
-import { witnessOf } from '../versions/loads/witnesses.ts';
 import { segmentCountOf } from './copy-plan.ts';
 import { type FileTask, checkOf } from './repair-page.ts';
 
 /** A file with more segments is almost sure to have one that moves. */
 const SEGMENT_MAX_COUNT = 256;
 
-export interface RingMoves {
-  /** Undefined: this peer has nothing to do for the file. */
-  readonly taskOf: (record: FileRecord, ring: RepairPlacement) => FileTask | undefined;
-  readonly hasNewWitness: boolean;
-}
+/** Undefined: this peer has nothing to do for the file. */
+type RingMoves = (record: FileRecord, ring: RepairPlacement) => FileTask | undefined;
 
 /** A plain record on its way, which also stands for the joint record of these snapshots. */
 type MovedRecord = FileRecord & { readonly sharedBy?: readonly string[] | undefined };
@@ -43,12 +40,10 @@ type MovedRecord = FileRecord & { readonly sharedBy?: readonly string[] | undefi
 export function movesIn(
   self: PeerId,
   given: readonly (RingOwners | undefined)[],
-  now: RingOwners,
 ): RingMoves | undefined {
   const rings = given.filter((ring) => ring !== undefined);
   if (rings.length < given.length) return undefined;
-  const witnesses = [...rings, now].map((ring) => witnessOf({ members: peersOn(ring) }, self));
-  const taskOf: RingMoves['taskOf'] = (record, ring) => {
+  return (record, ring) => {
     const homes = homesOf(ring, record.path, record);
     const before = rings.map((each) => homesOf(each, record.path, record));
     const targets = homes.filter((home) => !before.every((list) => list.includes(home)));
@@ -69,11 +64,22 @@ export function movesIn(
       ? { record, targets: targets.filter((it) => it !== self), plans: true }
       : undefined;
   };
-  return { taskOf, hasNewWitness: new Set(witnesses).size > 1 };
 }
 
 export function peersOn({ selected }: RingOwners): PeerId[] {
   return selected?.([EVERY_PEER]).map(({ id }) => id) ?? [];
+}
+
+/** Whether all members respond, and have finished a walk of repair under this ring. */
+export async function isRepaired(
+  calls: {
+    readonly repairStatus: Pick<Call<null, { readonly epoch: number | undefined }>, 'askAll'>;
+  },
+  ring: RepairPlacement,
+): Promise<boolean> {
+  const peers = peersOn(ring);
+  const { responses } = await calls.repairStatus.askAll(peers, null);
+  return peers.every((peer) => responses.get(peer)?.epoch === ring.epoch);
 }
 
 function hasMovedSegment(

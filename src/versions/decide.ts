@@ -3,20 +3,11 @@
  * and at guests. Serving threads get only the records for which it says `serve` or `snapshot`.
  * `docs/design/versions.md` shows the rule as a table, and a test checks that the two agree.
  *
- * A fact that is left out has its ordinary value. `away` is known only once the store has responded, so a
- * read that has asked the store calls `decide` a second time.
+ * A fact that is left out has its ordinary value.
  */
 import type { Freshness } from '../base/model/path-rule.ts';
 import { isCorrupt, type FileRecord } from '../cache/file-catalog.ts';
 import type { Standing } from '../cluster/state/records/changes.ts';
-
-/**
- * What the unreachable members have of a file.
- * - `unknown`: they may have its loaded version, and nobody can tell which that is.
- * - `other`: they have another version than the store, and at least one of them is not down yet.
- * - `lost`: they have another version than the store, and all of them are down.
- */
-export type Away = 'unknown' | 'other' | 'lost';
 
 export interface FileFacts {
   /**
@@ -30,7 +21,6 @@ export interface FileFacts {
   readonly freshness?: Freshness | undefined;
   /** This peer may have missed a write. It is false once the store has failed to respond. */
   readonly mayLackWrites?: boolean;
-  readonly away?: Away | undefined;
 }
 
 export type Decision =
@@ -41,15 +31,12 @@ export type Decision =
   | 'try to confirm'
   | 'revalidate'
   | 'serve'
-  | 'refuse'
-  | 'switch'
-  | 'unsure'
   | 'confirm'
   | 'remember'
   | 'look up';
 
 export function decide(facts: FileFacts): Decision {
-  const { record, freshness, away } = facts;
+  const { record, freshness } = facts;
   if (facts.snapshot === 'shown') return 'snapshot';
   if (freshness === 'skip') return 'bypass';
   if (record === 'corrupt') return 'avoid';
@@ -57,9 +44,6 @@ export function decide(facts: FileFacts): Decision {
   if (facts.mayLackWrites) return 'try to confirm';
   if (typeof freshness === 'object') return 'revalidate';
   if (record === 'holds') return 'serve';
-  if (away === 'other') return 'refuse';
-  if (away === 'lost') return 'switch';
-  if (away === 'unknown') return 'unsure';
   if (record === 'doubted') return 'confirm';
   return freshness === 'immutable' ? 'remember' : 'look up';
 }

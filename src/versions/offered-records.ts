@@ -7,14 +7,12 @@ import { passSpaceOf, spacesOf } from '../cache/sharing/shared-spaces.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
 import { isDeadSpace } from '../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
-import type { Witnesses } from './loads/witnesses.ts';
 import { storeOffered, type JobOrder, type OfferOutcome } from './record-order.ts';
 
 interface Options {
   readonly catalog: FileCatalog;
   readonly changes: ChangesInForce;
   readonly state: ReplicatedState;
-  readonly witnesses: Witnesses;
   readonly jobOrder: JobOrder;
 }
 
@@ -42,13 +40,11 @@ export class OfferedRecords {
   }
 
   /** Stores those of the records that are neither outdated here nor freed. */
-  async store(records: readonly FileRecord[]): Promise<OfferOutcome> {
-    const { catalog, jobOrder, witnesses } = this.#options;
+  store(records: readonly FileRecord[]): Promise<OfferOutcome> {
+    const { catalog, jobOrder } = this.#options;
     const isRefused = (it: FileRecord): boolean =>
       this.isFreed(it) || (it.loadNumber ?? 0) < (this.#superseded.get(nameOf(it)) ?? 0);
-    const outcome = await storeOffered(catalog, records, jobOrder, isRefused);
-    witnesses.tell(outcome.taken);
-    return outcome;
+    return storeOffered(catalog, records, jobOrder, isRefused);
   }
 
   /** Like {@link store}, for records that the sender may delete afterwards. @throws overloaded */

@@ -6,7 +6,6 @@
  * - A running load counts on the record, and the change is not the removal of this version.
  * - The change is the removal of another version.
  * - The log has only a mark of the file's directory, so this file may be unchanged.
- * - This peer keeps the record as a witness.
  *
  * `swept-changes.json` stores how far the sweep has come. So after a restart, the marks of old changes put
  * records in doubt only at a member that was down for a long time.
@@ -14,7 +13,7 @@
 import { sleep, type Clock } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { nameOf, WITNESS_SPACE, type FileRecord } from '../cache/file-catalog.ts';
+import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
 import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
@@ -130,8 +129,8 @@ export class RecordSweep {
               ? isInUse(state.current, path)
               : change.version !== version,
           ) === true;
-      const records = await catalog.getAll([...byPath.keys()].flatMap(namesOf));
-      await this.#revise(records, (it) => (it.space !== undefined || isKept(it) ? it : undefined));
+      const records = await catalog.getAll([...byPath.keys()]);
+      await this.#revise(records, (it) => (isKept(it) ? it : undefined));
     }
   }
 
@@ -140,14 +139,12 @@ export class RecordSweep {
     for (const path of new Set(marks.map((mark) => mark.path))) {
       // Let frees finish first, because the records that they delete need no flag.
       await changes.whenMayStore({ path }, this.#closed.signal);
-      for (const root of namesOf(path)) {
-        let page: readonly FileRecord[] = [];
-        do {
-          const [after] = page.slice(-1).map(nameOf);
-          page = await catalog.scan({ root, after, limit: PAGE_MAX_COUNT });
-          await this.#revise(page, (record) => record);
-        } while (page.length === PAGE_MAX_COUNT);
-      }
+      let page: readonly FileRecord[] = [];
+      do {
+        const [after] = page.slice(-1).map(nameOf);
+        page = await catalog.scan({ root: path, after, limit: PAGE_MAX_COUNT });
+        await this.#revise(page, (record) => record);
+      } while (page.length === PAGE_MAX_COUNT);
     }
   }
 
@@ -159,10 +156,6 @@ export class RecordSweep {
     const paths = records.flatMap((record) => (record?.isDoubted ? nameOf(record) : []));
     if (paths.length > 0) await this.#options.catalog.revise(paths, decide);
   }
-}
-
-function namesOf(path: string): string[] {
-  return [path, nameOf({ path, space: WITNESS_SPACE })];
 }
 
 /**

@@ -7,14 +7,12 @@
  * those that were already there.
  *
  * An unflagged record is therefore valid up to `swept`, even if the log has only a mark of its directory
- * left. The catalogue returns it with `afterChange` set to `swept`, so no peer doubts it. The same holds for
- * a witness's records that have `isSwept`.
+ * left. The catalogue returns it with `afterChange` set to `swept`, so no peer doubts it.
  *
  * The sweep cannot find the symbolic links to a changed file. Their records are flagged when they are read.
  */
 import type { JobId } from '../base/ids.ts';
 import {
-  isSweptWitness,
   type Confirmation,
   type FileCatalog,
   type FileRecord,
@@ -22,7 +20,6 @@ import {
   type RecordInventory,
   type ScanRequest,
   type Unchanged,
-  type WitnessedRecord,
 } from '../cache/file-catalog.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 
@@ -30,7 +27,6 @@ export class SweptCatalog implements FileCatalog {
   /** Called when a doubted record is stored or read, unless a free removes it anyway. */
   onDoubted: (path: string) => void = () => undefined;
   readonly #confirmListeners: ((unchanged: Unchanged, loadNumber: number) => void)[] = [];
-  readonly #revisionListeners: ((records: readonly FileRecord[]) => void)[] = [];
   swept: number;
   readonly #inner: FileCatalog;
   readonly #changes: ChangesInForce;
@@ -47,11 +43,6 @@ export class SweptCatalog implements FileCatalog {
   /** The listener is called when a pass has stamped unchanged records with its number, without rewriting them. */
   onConfirmed(listener: (unchanged: Unchanged, loadNumber: number) => void): void {
     this.#confirmListeners.push(listener);
-  }
-
-  /** The listener gets the records that {@link revise} has stored. */
-  onRevised(listener: (records: readonly FileRecord[]) => void): void {
-    this.#revisionListeners.push(listener);
   }
 
   get damageCount(): number | undefined {
@@ -142,7 +133,6 @@ export class SweptCatalog implements FileCatalog {
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
     const changes = this.#changes;
-    if (isSweptWitness(record)) return this.#asWitnessed(record, swept);
     // The peer that asks may not know of these doubts, so the record has to carry the flag.
     if (
       record.space === undefined &&
@@ -150,23 +140,6 @@ export class SweptCatalog implements FileCatalog {
     )
       return { ...record, isDoubted: true };
     return this.#underChanges(record, swept);
-  }
-
-  /**
-   * Like {@link judged}, for a witness's record. If its owner has missed a load, the record keeps its
-   * `afterChange`, because a higher one would hide that.
-   */
-  #asWitnessed(record: WitnessedRecord, swept: number): FileRecord {
-    const { space: _, heldAt, ...plain } = record;
-    const changes = this.#changes;
-    if (!changes.doubts(plain)) return record;
-    const isSwept =
-      !plain.isDoubted &&
-      !changes.doubtsTarget(plain) &&
-      changes.numberOf(plain.path) <= Math.min(swept, this.swept);
-    if (!isSwept) return { ...record, isDoubted: true };
-    const isBehind = changes.loadMarks.isBehind(heldAt, plain);
-    return isBehind ? record : { ...record, afterChange: swept };
   }
 
   #underChanges(record: FileRecord, swept: number): FileRecord {
@@ -202,9 +175,7 @@ export class SweptCatalog implements FileCatalog {
         else if (record !== stored) kept.push(record);
       }
       if (deleted.length > 0) await this.#inner.deleteAll(deleted);
-      if (kept.length === 0) return;
-      await this.#inner.putAll(kept);
-      for (const listener of this.#revisionListeners) listener(kept);
+      if (kept.length > 0) await this.#inner.putAll(kept);
     });
   }
 
@@ -234,10 +205,10 @@ export class SweptCatalog implements FileCatalog {
    * nothing changes.
    */
   #admitted(record: FileRecord): FileRecord {
-    if (record.space !== undefined && !isSweptWitness(record)) return record;
+    if (record.space !== undefined) return record;
     const { path, afterChange = 0, linkTarget, isGuestCopy } = record;
     const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget, isGuestCopy });
-    if (isDoubted && record.space === undefined) this.#report(record);
+    if (isDoubted) this.#report(record);
     if (isDoubted === (record.isDoubted ?? false)) return record;
     const { isDoubted: _, ...plain } = record;
     return isDoubted ? { ...plain, isDoubted } : plain;

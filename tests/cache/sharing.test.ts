@@ -43,7 +43,6 @@ class Peer {
     this.parts = withSharing(this.inner, {
       clock: { wallMs: () => this.wallMs },
       isDead: (space) => this.dead.has(space),
-      onCopiedOut: () => undefined,
     });
   }
 
@@ -206,7 +205,7 @@ for (const when of ['at a start', 'while the peer runs']) {
     inner.repairs.uncheckedCount++;
     if (when === 'at a start') peer.start();
     else inner.repairs.onRepair();
-    await peer.catalog.repairs!.noteChecked(0);
+    await peer.catalog.repairs!.noteChecked();
     peer.start();
     t.deepEqual(await peer.shows(hit), ['r/b copied out 0']);
     t.deepEqual(await peer.shows(spared), ['s/a shared 0', 's/b copied out 0', 's/c handed 0']);

@@ -5,6 +5,7 @@ import { callBinder } from '../../src/base/calls/peer-call.ts';
 import { isFrameType } from '../../src/cluster/links/frames/frame.ts';
 import { GUEST_CALLS } from '../../src/cluster/membership/guests/guest-calls.ts';
 import { PEER_CALLS } from '../../src/peers/peer-calls.ts';
+import { WITNESS_CALLS } from '../../src/compat/old-witnesses.ts';
 import { NOTE_CALLS } from '../../src/compat/old-notes.ts';
 import { COPY_CALLS } from '../../src/guests/copy-calls.ts';
 import { USE_CALLS } from '../../src/retention/usage/guest-use.ts';
@@ -47,6 +48,7 @@ const TABLES: Record<string, { readonly name: string }>[] = [
   GUEST_CALLS,
   COPY_CALLS,
   NOTE_CALLS,
+  WITNESS_CALLS,
   READER_CALLS,
   USE_CALLS,
 ];

@@ -6,7 +6,7 @@ import { apply, parseCommand } from '../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../../src/cluster/state/commands.ts';
 import { Bandwidth } from '../../src/load/fill/limits/bandwidth.ts';
-import { PathCare } from '../../src/retention/kept/path-care.ts';
+import { Restorer } from '../../src/retention/snapshots/restorer.ts';
 import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
 import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
@@ -39,7 +39,7 @@ const loadHas =
   (option: string): Need =>
   (step, before) =>
     loadOf(step)[option] && near('load')(step, before);
-const LOST_PIN = [loadHas('keep'), near('wipe', 'die')];
+const LOST_SNAPSHOT = [loadHas('snapshot'), near('wipe', 'die')];
 
 const ofCluster = (name: string, breaks: RegExp, ...needs: Need[]): Record<string, Defect> => ({
   [name]: { breaks, needs, plant: PLANTED_BUGS.find((bug) => bug.name === name)!.plant! },
@@ -154,15 +154,15 @@ const DEFECTS: Readonly<Record<string, Defect>> = {
     needs: [loadHas('snapshot'), near('change'), loadHas('snapshot'), near('read')],
     plant: plantStaleThreads,
   },
-  'every path is whole': {
+  'every snapshot is whole': {
     breaks: /^[45] /,
-    needs: LOST_PIN,
-    plant: replaced(PathCare.prototype, 'count', () => () => Promise.resolve({})),
+    needs: LOST_SNAPSHOT,
+    plant: replaced(Restorer.prototype, 'count', () => () => Promise.resolve({})),
   },
   'nothing is restored': {
     breaks: /^[45] /,
-    needs: LOST_PIN,
-    plant: replaced(PathCare.prototype, 'restore', () => () => Promise.resolve(undefined)),
+    needs: LOST_SNAPSHOT,
+    plant: replaced(Restorer.prototype, 'restore', () => () => Promise.resolve(undefined)),
   },
   ...ofCluster('nobody lets go of what is freed', /^[34] /, near('load'), near('free')),
   ...ofCluster('a free leaves the records', /^[145] /, near('load'), near('free'), near('change')),

@@ -202,9 +202,11 @@ test('cluster checks: a drain waits for a voter that is down', (t) => {
   );
 });
 
-test('cluster checks: a kept path that lacks room is not advised another load', (t) => {
+test('cluster checks: a snapshot that lacks room is not advised another load', (t) => {
   const reason = `files such as s3://b/d/0 have too few copies; ${NO_ROOM.inCaches} s3://b/d/0`;
-  const keptPaths = [{ path: 's3://b/d', pathState: 'short', reason, hasAllBytes: true }] as const;
+  const keptPaths = [
+    { path: 's3://b/d', snapshot: '1', pathState: 'short', reason, hasAllBytes: true },
+  ] as const;
   t.regex(troublesOf({ keptPaths }), /^wrong: .* -> add disks or peers, .*it then comes back$/);
 });
 

@@ -301,7 +301,6 @@ test('csi: a volume keeps its path, and loads it only if bytes are missing', asy
   await mkdir(`${folder.path}/store/kept`);
   await writeFile(file, 'old');
   t.is(await seenBy('first'), 'old');
-  t.like((await rest.cluster()).keptPaths, [{ path, pathState: 'whole' }]);
   await writeFile(file, 'newer');
   t.is(await seenBy('second'), 'old');
   t.is((await rest.jobsOf(path)).length, 1);

@@ -7,7 +7,7 @@
  */
 import { GUEST_DEFECTS } from './guest-defects.ts';
 import { SNAPSHOT_DEFECTS } from './snapshot-defects.ts';
-import { KEPT_DEFECTS } from './kept-defects.ts';
+import { RESTORE_DEFECTS } from './restore-defects.ts';
 import { WRITE_DEFECTS } from './write-defects.ts';
 
 export interface PlantedDefect {
@@ -28,7 +28,7 @@ export interface PlantedDefect {
 export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   ...GUEST_DEFECTS,
   ...SNAPSHOT_DEFECTS,
-  ...KEPT_DEFECTS,
+  ...RESTORE_DEFECTS,
   ...WRITE_DEFECTS,
   {
     name: 'raft: an entry is acknowledged before it is synced',

@@ -8,7 +8,6 @@ const VALUES: { readonly [Name in keyof FileFacts]-?: readonly FileFacts[Name][]
   snapshot: [undefined, 'shown', 'overwritten'],
   freshness: [undefined, 'immutable', 'skip', { revalidateAfterMs: 0 }, { revalidateAfterMs: 9 }],
   mayLackWrites: [false, true],
-  away: [undefined, 'unknown', 'other', 'lost'],
 };
 
 test('decide: all facts get the decision of the first row that fits them', (t) => {

@@ -22,7 +22,7 @@ const FILE_MAX_COUNT = 4;
 export function Loaded(): JSX.Element | null {
   const plain = useCell(loads).value;
   const { loadsAny } = useRights();
-  const snapshots = useCell(cluster).value?.keptPaths?.filter(({ snapshot }) => snapshot) ?? [];
+  const snapshots = useCell(cluster).value?.keptPaths ?? [];
   const all: LoadedPath[] = [
     ...snapshots,
     ...(plain ?? []).flatMap((load) => load.paths.map((path) => ({ ...load, path }))),

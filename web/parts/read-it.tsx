@@ -25,7 +25,7 @@ export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | 
   const hasHub = mountPaths.some(isOfHub);
   const path =
     useCell(loads).value?.find((it) => it.state === 'SUCCEEDED' && !isSingleFile(it))?.paths[0] ??
-    view.keptPaths?.find(({ snapshot }) => snapshot)?.path ??
+    view.keptPaths?.[0]?.path ??
     mountPaths.find((it) => it !== WHOLE_HUB) ??
     'PATH';
   // Programs on the host of a guest read from its copy.

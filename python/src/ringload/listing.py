@@ -23,11 +23,6 @@ LAST = "\U0010ffff"
 ABOVE_MOUNTS = frozenset({"path_not_mounted", "invalid_argument"})
 #: How a peer refuses to stat a path that may still be a directory.
 NO_FILE = ABOVE_MOUNTS | {"not_found", "ufs_not_found", "forbidden", "ufs_forbidden"}
-#: The warning for each field with which a peer marks a listing.
-CAVEATS = {
-    "isUnsure": "some versions are those of the store, "
-    "because members that may have loaded ones do not respond",
-}
 
 
 def file_info(peers: Peers, path: str) -> Info:
@@ -151,14 +146,10 @@ def _file(file: dict[str, Any]) -> Info:
 
 def _listed(peers: Peers, path: str, on_page: OnPage | None, **query: object) -> list[Info]:
     found: list[Info] = []
-    marks: set[str] = set()
     for page in _pages(peers, path, **query):
         if on_page:
             on_page(page)
         found += entries(page)
-        marks.update(mark for mark in CAVEATS if page.get(mark))
-    for mark in sorted(marks):
-        warnings.warn(f"{full_path(path)}: {CAVEATS[mark]}", RuntimeWarning, stacklevel=3)
     return found
 
 

@@ -25,6 +25,8 @@ import { checkTeams } from './team-checks.ts';
 import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
 import { hasLackedRoom } from '../../findings/failed-jobs.ts';
 import { checkRoom } from '../../findings/room-checks.ts';
+import { checkWrittenSnapshots } from '../../findings/written-snapshots.ts';
+import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
 import { checkFollowing } from '../../findings/store-checks.ts';
 
@@ -50,6 +52,7 @@ export interface DoctorOptions extends Pick<
   readonly usage: { room(viewer: Principal): Promise<Pick<Usage, 'room' | 'unread'>> };
   readonly schedules: () => readonly ScheduleStatus[];
   readonly principals: () => readonly Principal[];
+  readonly rules: KnowsLive;
   readonly probePort: PortProbe;
   readonly machine: string;
   readonly stalls: StallWatch;
@@ -147,6 +150,7 @@ export class DoctorService {
         ...checkSchedules(this.#options.schedules()),
         ...checkVersionedPins(state.current),
         ...checkFollowing([...ofLeader.responses.values()].flat()),
+        ...checkWrittenSnapshots(state.current, this.#options.rules.live),
         ...checkTeams(this.#options.principals(), state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),

@@ -297,10 +297,10 @@ export const METRIC_TABLE = {
   },
   kept_path_state: {
     type: 'gauge',
-    help: '1 for the state of each pinned path that was loaded, and of each snapshot. The leader reports it. Beyond 512 snapshot directories, it leaves out older snapshots without a known fault.',
+    help: '1 for the state of each snapshot. The leader reports it. Beyond 512 snapshot directories, it leaves out older snapshots without a known fault.',
     labels: {
-      path: 'the path',
-      snapshot: 'its id, or empty',
+      path: 'its directory',
+      snapshot: 'its id',
       state: 'whole, restoring, short, unproved',
     },
   },
@@ -361,7 +361,7 @@ export const METRIC_TABLE = {
   },
   unsure_responses_total: {
     type: 'counter',
-    help: 'Lookups and pages of listings that got the state of the store, while members that may have another loaded version did not respond.',
+    help: 'Lookups of files that went to the store, because members that may have their metadata did not respond.',
   },
   store_checks_total: {
     type: 'counter',

@@ -33,7 +33,7 @@ import {
 import { metricsSeenBy } from './seen-metrics.ts';
 import type { EvictedTotal } from '../../cache/index/evictions.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
-import type { KeptPath } from '../../base/model/path-state.ts';
+import type { SnapshotCondition } from '../../base/model/path-state.ts';
 
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';
 
@@ -87,7 +87,7 @@ export interface MetricSources {
     readonly own: Record<'selectedBytes' | 'keptBytes' | 'leftOutBytes', number> | undefined;
   };
   readonly protectedBytes: () => number;
-  readonly keptPaths: () => readonly KeptPath[];
+  readonly snapshotStates: () => readonly SnapshotCondition[];
   readonly snapshotsAtRisk: () => readonly SnapshotRisk[];
   readonly readers: () => readonly MeasuredReader[];
   readonly isRestOpen: () => boolean;
@@ -352,7 +352,7 @@ export class Metrics {
     this.#total('repair_copied_segments_total', () => sources.repair?.().copiedSegmentCount ?? 0);
     this.#gauge('kept_path_state', (gauge) => {
       gauge.reset();
-      for (const { path, snapshot = '', pathState: state } of sources.keptPaths?.() ?? [])
+      for (const { path, snapshot, pathState: state } of sources.snapshotStates?.() ?? [])
         gauge.set({ path, snapshot, state }, 1);
     });
     this.#gauge('snapshot_files_at_risk', (gauge) => {

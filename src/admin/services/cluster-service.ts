@@ -92,8 +92,8 @@ export class ClusterService {
       ? await calls.facts.ask(self, { asksStores: false })
       : undefined;
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
-    const losses = reports.flatMap(([, report]) => report.losses ?? []);
-    const keptPaths = reports.flatMap(([, report]) => report.keptPaths ?? []);
+    // Only a leader of 0.8.0 also reports pinned paths.
+    const keptPaths = reports.flatMap(([, it]) => it.keptPaths ?? []).filter((it) => it.snapshot);
     const snapshotsAtRisk = risksOf(reports.map(([, report]) => report));
     const nextSnapshots = nextSnapshotsOf(current, [
       ...snapshotsAtRisk.flatMap(({ root, lostFiles }) => (lostFiles > 0 ? root : [])),
@@ -135,8 +135,6 @@ export class ClusterService {
       ...(keptPaths.length > 0 && { keptPaths }),
       ...(unlistedSnapshots > 0 && { unlistedSnapshots }),
       ...(failedLoads.length > 0 && { failedLoads }),
-      ...(losses.length > 0 && { losses }),
-      ...(reports.some(([, report]) => report.lossesUncounted) && { lossesUncounted: true }),
       differences: differencesOf(facts),
       troubles: [
         ...[...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),

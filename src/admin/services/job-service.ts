@@ -35,7 +35,7 @@ import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
-import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
+import { mainLoadsAmong } from '../../cluster/state/records/main-loads.ts';
 import { lackOf } from '../../findings/path-cause.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import { submitImport, type ImportsOptions } from './imports.ts';

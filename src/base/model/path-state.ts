@@ -15,28 +15,33 @@ export interface LoadCondition extends PathCondition {
   readonly path?: string;
 }
 
-/** A pinned path, or a snapshot. */
-export interface KeptPath extends PathCondition {
+export interface SnapshotCondition extends PathCondition {
   readonly path: string;
-  readonly snapshot?: string;
-  /** Repeats the load of a short path. Absent: a load without options does. */
-  readonly command?: string;
+  /** Its id. */
+  readonly snapshot: string;
 }
 
-export const MAY_HAVE_LOST = 'members have gone, and its files cannot be counted exactly';
+export const WHOLE: PathCondition = { pathState: 'whole', hasAllBytes: true };
+export const UNCOUNTED = unproved('it has not been counted yet');
+export const REPLACED = 'the store has replaced files such as';
+export const SILENCE = 'a member does not respond';
 
-/** The words of the reasons for which a kept path stays short until it gets room. */
+/** The words of the reasons for which a snapshot stays short until it gets room. */
 export const NO_ROOM = {
   inCaches: 'pins, snapshots or a quota leave no room for',
   onDisks: 'the disks are too full for',
-  ofTeam: 'the loads below its pin exceed the maxKept of its owner',
 } as const;
 
 export function unproved(reason: string): PathCondition {
   return { pathState: 'unproved', reason, hasAllBytes: false };
 }
 
-export function pathStateText({ path, snapshot, pathState, reason }: KeptPath): string {
+export function pathStateText({
+  path,
+  snapshot,
+  pathState,
+  reason,
+}: PathCondition & { readonly path: string; readonly snapshot?: string }): string {
   const name = snapshot === undefined ? path : `snapshot ${snapshot} of ${path}`;
   return `${name} is ${pathState}${reason === undefined ? '' : `: ${reason}`}`;
 }

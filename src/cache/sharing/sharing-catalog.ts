@@ -156,14 +156,11 @@ function repairsOver(inner: CatalogRepairs, snapshots: SnapshotRecords): Catalog
     get uncheckedCount() {
       return inner.uncheckedCount;
     },
-    get lostUpTo() {
-      return inner.lostUpTo;
-    },
     onRepair: () => undefined,
-    noteChecked: async (lostUpTo) => {
+    noteChecked: async () => {
       const count = inner.uncheckedCount;
       await snapshots.checked();
-      if (count === inner.uncheckedCount) await inner.noteChecked(lostUpTo);
+      if (count === inner.uncheckedCount) await inner.noteChecked();
     },
   };
   inner.onRepair = () => {

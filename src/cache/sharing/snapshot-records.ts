@@ -59,8 +59,6 @@ const PAGE_COUNT = 1000;
 export interface SnapshotRecordsOptions {
   /** Whether no snapshot has this space, or ever will. */
   readonly isDead: IsMeant;
-  /** Gets joint records of the versions that no plain record stands for any more. */
-  readonly onCopiedOut: (joints: readonly FileRecord[]) => void;
   readonly clock: Pick<Clock, 'wallMs'>;
 }
 
@@ -193,7 +191,7 @@ export class SnapshotRecords {
       record && isSharedSpace(record.space) ? record : [],
     );
     const plain = changes.filter(({ name }) => this.#freezes.over(name).length > 0);
-    const { counters, entries, joints } = await this.read(async (view) => {
+    const { counters, entries } = await this.read(async (view) => {
       const known: readonly (StoredRecord | undefined)[] = await this.#inner.getAll(
         plain.map(({ name }) => name),
       );
@@ -205,13 +203,9 @@ export class SnapshotRecords {
         counters.set(name, this.#counter);
         if (before) leaving.push(before);
       }
-      const joints = leaving.flatMap((it) =>
-        view.freezes.jointsOf({ path: it.path, plain: it }, view.isLive),
-      );
-      return { counters, joints, entries: await entriesKeeping(view, leaving, handed) };
+      return { counters, entries: await entriesKeeping(view, leaving, handed) };
     });
     if (entries.length > 0) await this.#inner.putAll(entries);
-    this.#options.onCopiedOut(joints);
     for (const listener of this.#listeners) listener.handedOver(handed);
     await write((record) => withCounter(record, counters.get(nameOf(record))));
   }

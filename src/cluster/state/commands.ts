@@ -11,7 +11,6 @@ import type { PrincipalLimits } from '../../base/model/principal-limits.ts';
 import type { ChangeGroup } from './records/changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './records/job-record.ts';
 import type { Announcement, Slowness } from './records/member.ts';
-import type { Recount } from './records/holding-record.ts';
 import type { MountChanges, MountRecord } from './records/mount-record.ts';
 import type { NamedJobKey } from './records/named-jobs.ts';
 import type { RenameCommand } from './records/renames.ts';
@@ -154,16 +153,6 @@ type Change =
       readonly checkpoint: JobCheckpoint;
       /** As in `job.stop`. */
       readonly elapsedMs?: number;
-    }
-  /** The leader has counted under this ring, these starts of members, and these changes: see `records/holdings.ts`. */
-  | {
-      readonly kind: 'paths.count';
-      readonly epoch: number;
-      readonly starts: number;
-      readonly afterChange: number;
-      readonly areWitnessed: boolean;
-      readonly repairedUpTo: number;
-      readonly found: readonly Recount[];
     }
   | {
       readonly kind: 'job.finish';

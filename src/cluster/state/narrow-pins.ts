@@ -50,7 +50,7 @@ export function unprotectedAt(state: Pinned, path: string): LaterJobs | undefine
   return commonJobsAt(state, path, ({ isNarrowed }) => isNarrowed);
 }
 
-/** The same if they were narrowed. That data is not kept: bringing it back would take the owner's room. */
+/** The same if they were narrowed. Their data is not pinned, because it would take the owner's room. */
 export function othersAt(state: Pinned, path: string): LaterJobs | undefined {
   return commonJobsAt(state, path, ({ others }) => others);
 }

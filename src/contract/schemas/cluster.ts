@@ -131,17 +131,13 @@ export const cluster = named('Cluster', {
     listOf(
       object({
         path: text,
-        snapshot: optional(text, 'its id'),
+        snapshot: described(text, 'its id'),
         pathState: choice(PATH_STATES),
         reason: optional(text),
-        hasAllBytes: described(
-          flag,
-          'true if the caches have each byte that its load has asked for',
-        ),
-        command: optional(text, 'repeats the load of a short path, if that has filtered by name'),
+        hasAllBytes: described(flag, 'true if the caches have each of its bytes'),
       }),
     ),
-    'the loaded paths that are pinned, and the snapshots; absent without any, or without a leader',
+    'the states of the snapshots; absent without any, or without a leader',
   ),
   nextSnapshots: optional(
     listOf(
@@ -157,11 +153,6 @@ export const cluster = named('Cluster', {
     count,
     'beyond 512 snapshot directories: the older snapshots without a known fault, which `keptPaths` leaves out',
   ),
-  losses: optional(
-    listOf(object({ path: text, ...counts('fileCount', 'lostFiles') })),
-    'loaded paths with files whose copies were all on members that are gone; absent if none are known',
-  ),
-  lossesUncounted: optional(flag, 'members have gone, and the leader has not counted `losses` yet'),
   failedLoads: optional(
     listOf(object({ path: text, text })),
     'loads of snapshots and of index files whose last job has failed; absent if there are none',

@@ -26,10 +26,6 @@ import {
 } from '../../retention/cache-report.ts';
 
 const isLive = optional(flag, 'the store has `writes=live`');
-const isUnsure = optional(
-  flag,
-  'members that may have another loaded version than that of the store do not respond',
-);
 
 const record = {
   path,
@@ -77,7 +73,6 @@ const fileRecord = named('FileRecord', record);
 export const fileStat = named('FileStat', {
   ...record,
   source: choice(['catalog', 'ufs']),
-  isUnsure,
   isLive,
 });
 
@@ -138,7 +133,6 @@ export const children = named('Children', {
     flag,
     'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
-  isUnsure,
   changedPath: optional(
     text,
     'a loaded path whose names have changed in the store, so that earlier listings below it may not fit this one',

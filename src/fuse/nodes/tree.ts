@@ -26,7 +26,6 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileStat } from '../../contract/values.ts';
-import { logCaveats } from '../../client/caveats.ts';
 import { touchesAny } from './changed-paths.ts';
 import { EmptyObjects, mayBeCovered } from './empty-objects.ts';
 import { isAlias } from './names.ts';
@@ -218,7 +217,7 @@ export class Tree {
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
     return retried(deadlineMs, this.#options.logger, async () => {
-      const { client, table, settings, logger } = this.#options;
+      const { client, table, settings } = this.#options;
       const stamp = this.stamp();
       let found = await findName(client, path, settings.write !== undefined);
       // A listing has shown a file of that name.
@@ -230,7 +229,6 @@ export class Tree {
         const isLoaded = found.source === 'catalog' && !this.isBounded(path);
         if (await this.emptyObjects.isCovered(found, isLoaded)) found = 'directory';
       }
-      if (found !== 'directory') logCaveats(logger, path, found);
       const entry =
         found === 'directory'
           ? this.#directoryEntry(parent, path, false)
@@ -387,7 +385,6 @@ export class Tree {
       this.#remember(entry, stamp);
       this.names.listed(entry, stamp);
     }
-    logCaveats(this.#options.logger, directory.path, listed);
     const nodes = entries.map(({ node }) => node);
     this.live.listed(directory, nodes, stamp, after === undefined);
     this.#options.onListed?.(nodes);

@@ -4,7 +4,6 @@ import type { ServerResponse } from 'node:http';
 import { RingloadError } from '../../base/errors.ts';
 import { isTemporary, PROBLEM_TYPE, problemOf, retryAfterOf, type Problem } from './problem.ts';
 import type { HttpContext, HttpDeps } from './context.ts';
-import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 export const JSON_TYPE = 'application/json';
 export const LINES_TYPE = 'application/x-ndjson';
@@ -30,7 +29,6 @@ export function replyProblem(ctx: HttpContext, thrown: unknown): Problem {
   const problem = problemOf(thrown, ctx.state);
   ctx.status = problem.status;
   if (isTemporary(problem.status)) ctx.set('Retry-After', retryAfterOf(problem));
-  if (isUnsureError(thrown)) ctx.set(...UNSURE_FIELD);
   // Alluxio's clients read `message`. RFC 9457 allows additional members.
   const body =
     ctx.state.tellsMessage || isDialectPath(ctx.state.path)

@@ -24,7 +24,6 @@ import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../../contract/s3-xml.ts';
 import { asSeenFrom } from '../../base/model/snapshot-path.ts';
-import { UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -51,7 +50,6 @@ const PAGE_MAX_KEYS = 1_000;
 export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
 const CAVEAT_FIELDS: readonly (readonly [keyof Caveats, Field])[] = [
   ['isCached', ['x-ringload-listing', 'cached']],
-  ['isUnsure', UNSURE_FIELD],
 ];
 
 /** @param bucket as the caller sees it. @throws S3Error, ufs_* */

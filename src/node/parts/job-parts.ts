@@ -140,7 +140,6 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     slow,
     state: () => state.current,
     commit,
-    endDrain: (id, remove) => repair.drains.end(id, remove),
     repairReport: repair.report,
     limits: { ...config.liveness, ...config.raft, jobRetentionMs: config.load.jobRetentionMs },
     clock,

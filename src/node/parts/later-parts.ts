@@ -24,7 +24,6 @@ export interface LaterParts {
   readonly readLink: { readonly probe: (endpoint: string) => Promise<void> };
   readonly repair: {
     readonly onDamaged: (key: SegmentKey) => void;
-    readonly onCopiedOut: (joints: readonly FileRecord[]) => void;
   };
   readonly reads: {
     readonly cached: () => CachedVersionsParts | undefined;

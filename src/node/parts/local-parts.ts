@@ -171,7 +171,6 @@ export async function openLocalParts(
   const { catalog, snapshotRecords } = withSharing(storedCatalog, {
     clock,
     isDead: (space) => isDeadSpace(state.current, space),
-    onCopiedOut: later.repair.onCopiedOut,
   });
   return {
     clock,

@@ -4,7 +4,6 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { logForReaders } from './check-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
-import { AbsentRecords } from '../../read/engine/records/absent-records.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
 interface Context {
@@ -13,26 +12,17 @@ interface Context {
   readonly order: ChangeParts;
 }
 
-/** What the finder needs for files whose bytes or records the members that respond do not have. */
+/** What the finder needs for files whose bytes the members that respond do not have. */
 export function openLostParts({
   wiring,
   readLink,
   order,
-}: Context): Pick<FileFinderOptions, 'lost' | 'absent'> {
+}: Context): Pick<FileFinderOptions, 'lost'> {
   const { cluster, logger } = wiring;
-  const { ring, state, changes, calls } = cluster;
+  const { ring, state } = cluster;
   const placement = () => ring.readPlacement();
   const log = logForReaders({ wiring, order });
   const { hasQuorum } = log;
-  const absent = new AbsentRecords({
-    calls,
-    state,
-    changes,
-    placement,
-    hasQuorum,
-    ownersWithDown: (segment, count) => ring.ownersWithDown(segment, count),
-    currency: order.currency,
-  });
   const lost = new LostVersions({
     network: readLink,
     placement,
@@ -41,5 +31,5 @@ export function openLostParts({
     order: (change) => log.order([change]),
     logger,
   });
-  return { lost, absent };
+  return { lost };
 }

@@ -62,7 +62,6 @@ export function openExecutor(
     }),
     mayTrustCaches: (path) => reads.files.mayTrustCaches(path),
     versionAtStore: versionsAt(local.stores, local.clock),
-    onChanged: (records) => repair.witnesses.tell(records),
     // After any such request, repair compares all files of the job when that ends.
     onThin: ({ path }) => repair.repairer.request([path]),
     onNarrowed: (records) => formerHomes.tell(records),

@@ -180,7 +180,7 @@ export function openReadParts(context: Context): ReadParts {
   });
   const { load, ufs } = settings.config;
   const kept = openReadThroughVersions(context.wiring, rules, () => files);
-  const { lost, absent } = openLostParts(context);
+  const { lost } = openLostParts(context);
   const checks = openCheckParts(context, (asked, leftOut) => files.listRecords(asked, leftOut));
   const files: SnapshotReader = new SnapshotReader(
     {
@@ -219,10 +219,9 @@ export function openReadParts(context: Context): ReadParts {
       kept,
       lost,
       differences: checks.differences,
-      absent,
       partOf: (path) => partOfChanged(state.current, path, changes.numberOf(path)),
       atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
-      onUnsure: () => metrics.count('unsure_responses_total', {}),
+      onUnanswered: () => metrics.count('unsure_responses_total', {}),
       onMixed: () => metrics.count('mixed_listings_total', {}),
       waits: waitBook.meter,
       onLookup: (path) => readBook.countLookup(path),

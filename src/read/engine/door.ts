@@ -188,16 +188,13 @@ export type ShownObject = BrowsedObject & Partial<Layout> & Pick<FileRecord, 'lo
 export interface Caveats {
   /** The store is unreachable. The page has the names of the last load, and proves nothing about the store. */
   readonly isCached?: true;
-  /** Members that may have other loaded versions of some files do not respond. */
-  readonly isUnsure?: true;
   /** The page has other names than the load of this path, so it may not fit earlier pages from there. */
   readonly changedPath?: string;
 }
 
-export function caveatsOf({ isCached, isUnsure, changedPath }: Caveats): Caveats {
+export function caveatsOf({ isCached, changedPath }: Caveats): Caveats {
   return {
     ...(isCached && { isCached }),
-    ...(isUnsure && { isUnsure }),
     ...(changedPath !== undefined && { changedPath }),
   };
 }

@@ -169,18 +169,10 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   async open(
-    {
-      source: _source,
-      attributes: _attributes,
-      mark: _mark,
-      isLive: _live,
-      hasSwitched,
-      ...record
-    }: MarkedFile,
+    { source: _source, attributes: _attributes, mark: _mark, isLive: _live, ...record }: MarkedFile,
     { isBareRange, ...range }: AskedRange,
     reader?: string,
   ): Promise<OpenRange> {
-    if (hasSwitched && isBareRange) throw versionGone(record.path);
     const skipsCaches = this.skipsCaches(record);
     const pieces = await this.#ranges.open({
       file: record,

@@ -17,7 +17,7 @@ export interface WantedRange {
 
 /** The bytes of one {@link WantedRange}, which belong to one version of the file. */
 export interface GatheredRange {
-  readonly record: Pick<FoundFile, 'version' | 'mtimeMs' | 'isUnsure'>;
+  readonly record: Pick<FoundFile, 'version' | 'mtimeMs'>;
   /** Bytes of the range. */
   readonly length: number;
   /** Exactly `length` bytes. Only a long range can fail here, while it is read. */

@@ -10,13 +10,7 @@ import { isInPart } from '../../base/model/part.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type { PieceFlow } from '../../load/fill/pieces.ts';
 import type { FixedFields, StreamedPlan } from '../read-plan.ts';
-import {
-  plannedHead,
-  versionGone,
-  type FileRequest,
-  type FileResponse,
-  type MainThreadFiles,
-} from './door.ts';
+import { plannedHead, type FileRequest, type FileResponse, type MainThreadFiles } from './door.ts';
 import { FileBody, responseOf, withinOf, type BodySources } from './served-file.ts';
 
 interface StoreRead {
@@ -64,12 +58,11 @@ function beginsAtStore(record: DescribedFile, { offset, length }: ByteRange): bo
 
 /** @throws ufs_changed if readers get another version by now, and as `find` does */
 async function attributesOf(
-  { record: { path, version }, request, main }: StoreRead,
+  { record: { path, version }, main }: StoreRead,
   flow: PieceFlow,
 ): Promise<ObjectAttributes> {
   if (flow.attributes) return flow.attributes;
   const { found, atStore } = await main.find(path, undefined, undefined, true);
-  if (found.hasSwitched && request.isBareRange === true) throw versionGone(path);
   if (found.version !== version)
     throw new RingloadError('ufs_changed', `${path} has another version`);
   return found.attributes ?? atStore?.attributes ?? [];

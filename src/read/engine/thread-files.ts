@@ -38,9 +38,7 @@ import {
   ATTEMPT_MAX_COUNT,
   plannedHead,
   takesOtherVersion,
-  versionGone,
   type FileRequest,
-  type FileResponse,
   type FoundForThread,
   type FoundResponder,
   type MainThreadFiles,
@@ -61,7 +59,6 @@ import { RESULTS } from './sources/source-ways.ts';
 import { SMALL_FILE_MAX_BYTES } from '../../base/model/small-file.ts';
 import { storePlanOf } from './store-plan.ts';
 import { afterRenames } from '../../base/http/renaming.ts';
-import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 export interface ThreadFilesOptions extends FirstTryOptions {
   /** Finds the record with which every read of the file is served. */
@@ -186,21 +183,18 @@ export class ThreadFiles {
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     const given = attempts.count++ === 0 ? request.given : undefined;
     const find = () => findFor(request, main, attempts.found);
-    let isUnsure = false;
     try {
       const { found, skipsCaches, atStore, bytes }: FoundForThread = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
         : await (request.awaitsRenames === true ? afterRenames(find) : find());
       attempts.found = found;
-      if (found.hasSwitched && request.isBareRange) throw versionGone(path);
-      isUnsure = found.isUnsure === true;
       const store: StoreFacts = atStore
         ? {
             partAtStore: main.partAtStore,
             attributesAtStore: () => Promise.resolve(atStore.attributes),
           }
         : main;
-      const response = marked(await door.respondFound(found, store), isUnsure);
+      const response = await door.respondFound(found, store);
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
       if (bytes) {
@@ -216,7 +210,7 @@ export class ThreadFiles {
       // HEAD is how programs ask whether a file exists.
       if (!request.isHead || toRingloadError(thrown).code !== 'ufs_not_found')
         waits.fail(path, thrown);
-      return plannedHead(marked(door.refuse(thrown), isUnsure || isUnsureError(thrown)));
+      return plannedHead(door.refuse(thrown));
     }
   }
 
@@ -276,10 +270,6 @@ export class ThreadFiles {
       onSent: () => this.countHit(reader, record.path, held.id, length),
     };
   }
-}
-
-function marked(response: FileResponse, isUnsure: boolean): FileResponse {
-  return isUnsure ? { ...response, headers: [...response.headers, UNSURE_FIELD] } : response;
 }
 
 /** @param lost the version that an earlier attempt could not read @throws forbidden, and as `find` does */

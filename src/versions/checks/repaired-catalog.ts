@@ -5,9 +5,6 @@
  * The peer therefore acts as if it had missed every change and every load. It sweeps all changes again, and
  * doubts each record that is older than a load of its file. No other peer knows of these doubts, so such
  * records are flagged when they are sent.
- *
- * The peer may also have lost records. If it has no record of a file, that proves nothing until the file is
- * loaded again, which readers learn from `lostUpTo`.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { CatalogRepairs } from '../../cache/file-catalog.ts';
@@ -28,11 +25,6 @@ export interface RepairedCatalogOptions {
 export class RepairedCatalog {
   readonly #options: RepairedCatalogOptions;
   #known: { readonly runs: unknown; readonly marks: MarkTable } | undefined;
-  /**
-   * The highest pass number of the runs that had ended when the check began. Later runs count only the
-   * records that are left.
-   */
-  #lastPass: number | undefined;
 
   constructor(options: RepairedCatalogOptions) {
     const { self, repairs, state, changes, sweep } = options;
@@ -40,7 +32,6 @@ export class RepairedCatalog {
     if (!repairs) return;
     changes.ownDoubts.push((record) => this.isDue && this.#marks().isBehind(self, record));
     repairs.onRepair = () => {
-      this.#lastPass = undefined;
       sweep.restart();
       changes.notice({ roots: [''] });
     };
@@ -58,13 +49,6 @@ export class RepairedCatalog {
     return (this.#options.repairs?.uncheckedCount ?? 0) > 0;
   }
 
-  /** This peer may have lost records of the passes up to this number. */
-  get lostUpTo(): number {
-    return this.isDue
-      ? (this.#lastPass ?? Number.MAX_SAFE_INTEGER)
-      : (this.#options.repairs?.lostUpTo ?? 0);
-  }
-
   /** Calls the listener if the database is repaired while the peer runs. */
   onDue(listener: () => void): void {
     this.#options.changes.onChange(({ roots }) => {
@@ -80,10 +64,8 @@ export class RepairedCatalog {
     const { repairs } = this.#options;
     while (repairs && this.isDue) {
       const count = repairs.uncheckedCount;
-      const table = this.#marks();
-      const lastPass = (this.#lastPass ??= table.marks.at(-1)?.number ?? 0);
-      await run(table);
-      if (count === repairs.uncheckedCount) await repairs.noteChecked(lastPass);
+      await run(this.#marks());
+      if (count === repairs.uncheckedCount) await repairs.noteChecked();
     }
   }
 

@@ -7,7 +7,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadedState, PathRecord } from '../../cluster/state/records/loaded-paths.ts';
-import { choosesByName, namesOf, type LoadFilters } from '../../base/model/load-filters.ts';
+import { namesOf, type LoadFilters } from '../../base/model/load-filters.ts';
 import { rulesOfMark, type LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 
@@ -62,19 +62,6 @@ export class MarkTable {
 
   isBehind(peer: PeerId, record: FileRecord): boolean {
     return this.over(peer, record).length > 0;
-  }
-
-  /**
-   * Whether a pass that the member has missed has surely seen the file. It has then made another record of
-   * it, unless the store has deleted the file. A pass does not count if it has stopped or failed, or has
-   * chosen its files by size, by time or by an index file.
-   */
-  isPassedOver({ jobs }: LoadedState, peer: PeerId, record: FileRecord): boolean {
-    return this.over(peer, record).some(({ job, filters }) => {
-      const { state, spec } = jobs.get(job) ?? {};
-      const isComplete = state !== 'STOPPED' && state !== 'FAILED' && spec?.index === undefined;
-      return isComplete && choosesByName(filters);
-    });
   }
 
   /** Whether the filters of the pass accept a file with this name, size and time. */

@@ -92,10 +92,11 @@ export async function wholenessOf(
   const absent = [...source.absent()];
   if (found.fileCount === wantedCount) {
     // A name from a later load may make up for a lost one, and only a run that succeeds tells how many it has
-    // added.
+    // added. Such a name may also be among the replaced ones, which lowers the wanted count.
     const mayHide =
       absent.length + unfinished.length > 0 || (proof.addedCount > 0 && mayHaveLost(load, state));
-    return mayHide && found.firstNumber > load.number ? UNPROVED : { state: 'whole' };
+    const mayHaveLater = found.firstNumber > load.number || (later.length > 0 && replaced.size > 0);
+    return mayHide && mayHaveLater ? UNPROVED : { state: 'whole' };
   }
   const isRemovalUnfinished = later.length > 0 && later.length === unfinished.length;
   const missingCount = wantedCount - found.fileCount;

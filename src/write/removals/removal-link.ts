@@ -3,14 +3,13 @@ import type { JobId, PeerId } from '../../base/ids.ts';
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import {
   nameOf,
-  WITNESS_SPACE,
   type FileCatalog,
   type FileRecord,
   type ScanRequest,
 } from '../../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { hasCatalogue } from '../../cluster/state/records/holdings.ts';
+import { hasCatalogue } from '../../cluster/state/records/member.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
@@ -24,18 +23,16 @@ import {
   type UpdatedHolders,
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
-import { areWitnessed, type WitnessCheck } from '../../versions/loads/witnesses.ts';
 import type { Reload } from '../../versions/loads/reloaded-bytes.ts';
 
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
-  readonly calls: OtherHoldersOptions['calls'] &
-    WitnessCheck & {
-      readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
-      readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
-      readonly reloadEnded: Call<Reload>;
-      readonly deletedRemove: Call<readonly FileRecord[]>;
-      readonly deletedRetire: Call<readonly FileRecord[]>;
-    };
+  readonly calls: OtherHoldersOptions['calls'] & {
+    readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
+    readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
+    readonly reloadEnded: Call<Reload>;
+    readonly deletedRemove: Call<readonly FileRecord[]>;
+    readonly deletedRetire: Call<readonly FileRecord[]>;
+  };
   readonly ring: { readPlacement(): Owners };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
@@ -130,11 +127,6 @@ export class RemovalLink implements Caches {
     return files.filter((it) => !whole.some(({ file }) => file === it));
   }
 
-  async areWitnessed(owners: readonly PeerId[]): Promise<boolean> {
-    const { calls, ring } = this.#options;
-    return owners.every(ring.readPlacement().isReachable) && areWitnessed(calls, owners);
-  }
-
   unreachable(): readonly PeerId[] {
     const { members, isReachable } = this.#options.ring.readPlacement();
     return members.filter((peer) => !isReachable(peer));
@@ -160,9 +152,9 @@ export class RemovalLink implements Caches {
   /** The records go first, so that no repair restores the segments. Another version stays. */
   async #removeHere(records: readonly FileRecord[]): Promise<void> {
     const { catalog, readers } = this.#options;
-    const names = records.flatMap(({ path }) => [path, nameOf({ path, space: WITNESS_SPACE })]);
+    const names = records.map(({ path }) => path);
     const same = (await catalog.getAll(names)).flatMap((record, at) =>
-      record && record.version === records[Math.floor(at / 2)]?.version ? record : [],
+      record && record.version === records[at]?.version ? record : [],
     );
     await catalog.deleteAll(same.map(nameOf));
     for (const { path, version } of records) readers.forget(path, version);

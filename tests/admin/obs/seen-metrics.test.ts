@@ -14,7 +14,7 @@ async function linesSeenBy(t: ExecutionContext, caller?: Principal): Promise<str
   metrics.watch({
     schedules: () => paths.map((path, at) => ({ id: `s${at}`, spec: { path }, behind: at === 1 })),
     mounts: () => ['s3://b', 's3://legal'].map((path, at) => ({ path, isReachable: at === 0 })),
-    keptPaths: () =>
+    snapshotStates: () =>
       paths.map((path) => ({ path, snapshot: '1', pathState: 'short', hasAllBytes: false })),
     directories: () => ['/srv/legal'],
     ailments: () => [{ kind: 'store_hangs', subject: 's3://legal', text: '', remedy: '' }],

@@ -120,18 +120,18 @@ test('level catalog: a repair that brings back an old record is remembered acros
   await using folder = await temporaryFolder();
   const inOneStart = async (work?: (catalog: LevelFileCatalog) => Promise<unknown>) => {
     const catalog = await LevelFileCatalog.open(folder.path);
-    const { uncheckedCount, lostUpTo } = catalog.repairs;
+    const { uncheckedCount } = catalog.repairs;
     await work?.(catalog);
     const record = await catalog.get('s3://bucket/f');
     await catalog.close();
-    return [record?.version, uncheckedCount > 0, lostUpTo];
+    return [record?.version, uncheckedCount > 0];
   };
   for (const version of ['old', 'new'])
     await inOneStart((catalog) => catalog.putAll([recordOf('s3://bucket/f', version)]));
-  t.deepEqual(await inOneStart(), ['new', false, 0]);
+  t.deepEqual(await inOneStart(), ['new', false]);
   const tables = (await readdir(folder.path)).filter((name) => name.endsWith('.ldb')).sort();
   await writeFile(join(folder.path, tables.at(-1)!), Buffer.alloc(100));
-  t.deepEqual(await inOneStart(), ['old', true, 0]);
-  t.deepEqual(await inOneStart(({ repairs }) => repairs.noteChecked(7)), ['old', true, 0]);
-  t.deepEqual(await inOneStart(), ['old', false, 7]);
+  t.deepEqual(await inOneStart(), ['old', true]);
+  t.deepEqual(await inOneStart(({ repairs }) => repairs.noteChecked()), ['old', true]);
+  t.deepEqual(await inOneStart(), ['old', false]);
 });

@@ -4,7 +4,6 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { withChanges } from '../../../src/cluster/state/apply/apply-change.ts';
 import { DATA_SETS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import { isBeingLoaded, lastChangeAt } from '../../../src/cluster/state/records/holdings.ts';
 import {
   selectionsOf,
   activeJobsAround,
@@ -62,13 +61,11 @@ const LOOKS: Readonly<Record<string, (scene: Scene) => unknown>> = {
   'a path was written since its load': ({ changes }) =>
     changes.isWrittenSince({ afterChange: 1, submittedMs: 0 }, FILE),
   'the names since a load': ({ state }) => laterNamesOf(provedLoadOf(state, ROOT)!, state.changes),
-  'the last change of a path': ({ state }) => lastChangeAt(state.changes, [ROOT]),
   'the loads around a file': ({ state }) => recordsAround(state, FILE),
   'a load has proved a file': ({ state }) => provedLoadOf(state, FILE),
   'a load touches another file': ({ state }) => isTouchedByLoad(state, 's3://b/none'),
   'the part of a written file': ({ state }) => partOfChanged(state, FILE, 5),
   'the jobs around a file': ({ state }) => activeJobsAround(state, FILE),
-  'a job loads a directory': ({ state }) => isBeingLoaded(state, [ROOT]),
   'a job uses a file': ({ state }) => isInUse(state, FILE),
   'the jobs of snapshots': ({ state }) => snapshotJobs(state),
   'the selections of guests': ({ state }) => selectionsOf(state),

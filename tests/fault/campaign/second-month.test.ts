@@ -19,7 +19,7 @@ const TEAMS = {
   b: '--role load --max-kept 12MiB',
 };
 
-test('second month: kept paths become whole after each replacement, and are read with the store off', async (t) => {
+test('second month: snapshots become whole after each replacement, and are read with the store off', async (t) => {
   t.timeout(10 * ROUND_MS);
   await using folder = await tempFolder('second-month');
   const [file, tokens] = [join(folder.path, 'access.yaml'), new Map<string, string>()];
@@ -54,10 +54,10 @@ test('second month: kept paths become whole after each replacement, and are read
   };
 
   for (let count = 0; count < 4; count++) await load('a', filesOf(16 * MIB));
-  const [pinned, snapshot, large] = [filesOf(8 * MIB), filesOf(8 * MIB), filesOf(16 * MIB)];
-  const kept = [...pinned.keys, ...snapshot.keys];
-  await load('a', pinned, { keep: '1d' });
-  await load('b', snapshot, { snapshot: true });
+  const [one, other, large] = [filesOf(8 * MIB), filesOf(8 * MIB), filesOf(16 * MIB)];
+  const kept = [...one.keys, ...other.keys];
+  await load('a', one, { snapshot: true, replicas: 1 });
+  await load('b', other, { snapshot: true, replicas: 1 });
   await as('ops').json('POST', '/v1/cache/rules', { path: large.path, quota: '8MiB' });
   await read(large.keys);
   t.log(

@@ -146,7 +146,6 @@ export class KnownObjectsWorld implements AsyncDisposable {
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
       lost: {
-        giveUpRecord: () => Promise.reject(new Error('no member is absent')),
         giveUp: ({ path }) => catalog.delete(path),
       },
       onFound: (found, learned) => {

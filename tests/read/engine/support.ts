@@ -108,7 +108,6 @@ export class ReadWorld {
       ...readerStandIns(stores, this.clock),
       catalog: me.catalog,
       lost: {
-        giveUpRecord: () => Promise.reject(new Error('no member is absent')),
         giveUp: async ({ path }) => {
           for (const { catalog } of this.peers.values()) await catalog.delete(path);
         },

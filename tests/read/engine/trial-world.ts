@@ -136,7 +136,6 @@ export class TrialWorld {
       segmentSizeBytes: SEGMENT_BYTES,
       statTimeoutMs: 5000,
       lost: {
-        giveUpRecord: () => Promise.reject(new Error('no member is absent')),
         giveUp: async ({ path }) => {
           for (const peer of this.peers) await peer.catalog.delete(path);
         },

@@ -98,7 +98,7 @@ test('snapshot costs: a level reads few records, also after restarts, and is nev
     await story.fleet.pass(REST_MS);
     await t.throwsAsync(story.browse(reader, `${ROOT}/`), { code: 'peer_unreachable' });
     const records = await other.catalog.scan({ root: ROOT, limit: 10 });
-    // Neither a witness nor the store can bring it back.
+    // Nor can the store bring it back.
     const { path } = records[9]!;
     for (const { catalog } of story.fleet.peers) await catalog.deleteAll([path, `$/${path}`]);
     story.fleet.world.ufs.delete(path);

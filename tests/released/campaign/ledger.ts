@@ -176,16 +176,18 @@ export class Ledger {
     };
   }
 
-  /** @param keptCount of pinned paths and snapshots */
-  async untilWhole(keptCount: number, when: string): Promise<void> {
+  async untilWhole(snapshotCount: number, when: string): Promise<void> {
     const isWhole = async (): Promise<true> => {
       const { keptPaths = [], snapshotsAtRisk = [] } = await currentView(this.#stage);
       const others = [...keptPaths, ...(await this.#loads())].filter(
         ({ pathState }) => pathState !== 'whole',
       );
-      if (keptPaths.length === keptCount && others.length + snapshotsAtRisk.length === 0)
+      if (
+        keptPaths.filter((it) => it.snapshot).length === snapshotCount &&
+        others.length + snapshotsAtRisk.length === 0
+      )
         return true;
-      throw new Error(JSON.stringify({ keptCount: keptPaths.length, others, snapshotsAtRisk }));
+      throw new Error(JSON.stringify({ snapshotCount: keptPaths.length, others, snapshotsAtRisk }));
     };
     await this.#stage.cluster.waitFor(isWhole, `all paths to be whole ${when}`, 60_000);
   }

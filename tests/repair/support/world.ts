@@ -91,7 +91,6 @@ export class RepairWorld {
     };
     const repairer = new Repairer({
       hasSnapshots: () => false,
-      witnesses: { repair: async () => undefined },
       onCompared: () => undefined,
       letGo: async () => undefined,
       onLoaded: () => undefined,

@@ -18,9 +18,8 @@ export class DurableCatalog extends MemoryFileCatalog {
   readonly repairs = {
     uncheckedCount: 0,
     onRepair: (): void => undefined,
-    lostUpTo: 0,
-    async noteChecked(number: number): Promise<void> {
-      [this.uncheckedCount, this.lostUpTo] = [0, number];
+    async noteChecked(): Promise<void> {
+      this.uncheckedCount = 0;
     },
   };
   #older: Promise<readonly FileRecord[]> = Promise.resolve([]);

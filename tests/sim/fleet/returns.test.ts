@@ -6,7 +6,6 @@ import { SEED } from '../../support/seed.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Fleet } from './fleet.ts';
 import type { FleetPeer } from './fleet-peer.ts';
-import { repairText } from '../../../src/cli/commands/cluster/cluster.ts';
 
 async function open(t: ExecutionContext, peerCount: number): Promise<Fleet> {
   const fleet = new Fleet(SEED);
@@ -43,7 +42,7 @@ test.serial(
   'returns: the status counts the files of a dead host as lost, until it is back',
   async (t) => {
     const fleet = await open(t, 3);
-    const { jobs, admin } = fleet.leader!.services!;
+    const { jobs } = fleet.leader!.services!;
     const away = fleet.peers.find((peer) => peer !== fleet.leader)!;
     const [path, fileCount] = [`${MOUNT}/set`, 60];
     const paths = Array.from({ length: fileCount }, (_, at) => `${path}/${at}`);
@@ -51,21 +50,17 @@ test.serial(
     const { jobId } = await fleet.settle('a submit', jobs.submit({ ...JOB_DEFAULTS, path }));
     await fleet.until('the load', () => stateOf(fleet)?.jobs.get(jobId)?.state === 'SUCCEEDED');
     const lostFiles = (await away.catalog.getAll(paths)).filter(Boolean).length;
-    const lossesAfter = async (ms: number) => {
+    const loadsAfter = async (ms: number) => {
       await fleet.pass(ms);
-      return (await fleet.settle('a status', admin.view())).losses;
+      return fleet.settle('the loads', jobs.loadsOf(path));
     };
     away.powerOff();
-    const summaries = new Set<string>();
-    for (let second = 0; second < 50; second++) {
-      await fleet.pass(1000);
-      summaries.add(repairText(await fleet.settle('a status', admin.view())));
-    }
-    t.false(summaries.has('complete'));
-    t.regex([...summaries].join('\n'), /not yet checked for lost files[^]*\nended, \d+ files lost/);
-    t.deepEqual(await lossesAfter(0), [{ path, fileCount, lostFiles }]);
+    for (let second = 0; second < 50; second++)
+      t.not((await loadsAfter(1000))[0]?.pathState, 'whole');
+    const reason = `${lostFiles} of its ${fileCount} files are lost`;
+    t.like(await loadsAfter(0), [{ pathState: 'short', reason }]);
     away.start([fleet.leader!.address]);
-    t.is(await lossesAfter(15_000), undefined);
+    t.like(await loadsAfter(15_000), [{ pathState: 'whole' }]);
   },
 );
 

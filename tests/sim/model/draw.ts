@@ -108,7 +108,7 @@ function withLiveWrites(steps: readonly Step[], chance: Chance): Step[] {
 }
 
 /**
- * What single steps seldom give in a row: a kept path that has just been loaded loses a host, or gets a partial load
+ * What single steps seldom give in a row: a pinned path or a snapshot that has just been loaded loses a host, or gets a partial load
  * and new hosts, and has to do without the store. It has its own stream of chance, so other draws do not change it.
  */
 function drawTrial(chance: Chance, hostCount: number): Step[] {

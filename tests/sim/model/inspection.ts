@@ -34,10 +34,10 @@ export async function inspect(parts: Parts, followsRemedies: boolean): Promise<v
   if (seen && followsRemedies) await followRemedies(parts, seen);
 }
 
-/** The states hold by themselves, and then also for a new leader, which counts all kept paths anew. */
+/** The states hold by themselves, and then also for a new leader, which counts all snapshots anew. */
 async function checkedRest(parts: Parts, changesLeader: boolean): Promise<AtRest | undefined> {
   const seen = await judgedRest(parts);
-  if (!changesLeader || !seen?.states.some(({ isKept }) => isKept)) return seen;
+  if (!changesLeader || !seen?.states.some(({ snapshot }) => snapshot)) return seen;
   await changeLeader(parts.stage);
   return judgedRest(parts, COUNT_MS);
 }
@@ -179,12 +179,12 @@ async function look(stage: Stage, mayLackRoom: boolean): Promise<AtRest | string
   const { loads } = await stage.ask(ADMIN, 'GET /v1/loads', {});
   const probed = probedOf(await stage.ask(ADMIN, 'POST /v1/doctor', {}));
   const ofLoads = loads.flatMap(({ paths, pathState, reason }) =>
-    pathState ? { paths, pathState, reason, isKept: false } : [],
+    pathState ? { paths, pathState, reason } : [],
   );
   return {
     hostCount: stage.hosts.length,
     dead: members.filter(({ state }) => state === 'down').map(({ address }) => address),
-    states: [...keptPaths.map((it) => ({ ...it, paths: [it.path], isKept: true })), ...ofLoads],
+    states: [...keptPaths.map((it) => ({ ...it, paths: [it.path] })), ...ofLoads],
     findings: findingsOf({ view, probed, loads }).filter(({ level }) => level !== 'ok'),
     schedules: (await stage.ask(ADMIN, 'GET /v1/schedules', {})).schedules,
     rules: (await stage.ask(ADMIN, 'GET /v1/cache/rules', {})).rules,

@@ -44,6 +44,23 @@ test.serial(
 );
 
 test.serial(
+  'snapshot writes: doctor asks to publish again, and that ends its note',
+  inScene(async (t, scene) => {
+    const remedies = async () => {
+      const { cluster } = await scene.ask(ADMIN, 'POST /v1/doctor', {});
+      return cluster.flatMap(({ subject, remedy }) => (subject === 'snapshot' ? [remedy] : []));
+    };
+    await scene.write({ a: 1 });
+    await scene.publish();
+    t.deepEqual(await remedies(), []);
+    await scene.write({ a: 2 });
+    t.regex((await remedies()).join(), /^publish it again: ringload load s3:\S+ --snapshot$/);
+    await scene.publish();
+    t.deepEqual(await remedies(), []);
+  }),
+);
+
+test.serial(
   'snapshot writes: a plan counts no file that readers get already',
   inScene(async (t, scene) => {
     scene.store({ a: 1, b: 1, c: 1 });

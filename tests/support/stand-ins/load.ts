@@ -60,7 +60,6 @@ export function executorStandIns() {
     onRefused: ignore,
     scan: nothing,
     whenFreed: ignore,
-    onChanged: ignore,
     onThin: ignore,
     onReplaced: ignore,
     copiesOfChanged: ignore,
@@ -81,7 +80,6 @@ export const EMPTY_CACHES: Caches = {
   dropOutdated: async () => [],
   unreachable: () => [],
   withoutBytes: () => Promise.resolve([]),
-  areWitnessed: () => Promise.resolve(false),
   adminPins: () => new RuleBook([]),
 };
 

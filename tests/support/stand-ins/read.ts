@@ -38,10 +38,9 @@ export const UNWATCHED = {
 export const LISTER_STAND_INS = {
   guest: undefined,
   guestNames: undefined,
-  absent: { of: async () => new Map(), damagedSince: async () => 0 },
   inThread: ignore,
   stat: <T>(_path: string, statHere: () => T): T => statHere(),
-  onUnsure: ignore,
+  onUnanswered: ignore,
   onMixed: ignore,
   differences: { horizonAt: () => 0, inPage: async () => [], inRead: async () => false },
 } satisfies Partial<FileReaderOptions>;

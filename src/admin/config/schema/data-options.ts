@@ -84,7 +84,7 @@ export const cache = z.strictObject({
   }),
   restore: toggle({
     description:
-      'Fetch from the store what pinned paths and snapshots have lost, in the loaded versions. The value of the leader counts.',
+      'Fetch from the store what snapshots have lost, in their versions. The value of the leader counts.',
     default: true,
   }),
   idleMs: durationMs({

@@ -1,6 +1,6 @@
 /**
  * A file in the directory of a catalogue that was repaired. It is empty from before the repair until the records
- * are checked, and then has the number of the last pass that it may have hit.
+ * are checked, and then has a number.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -11,15 +11,13 @@ import type { CatalogRepairs } from '../../file-catalog.ts';
 export class RepairNote implements CatalogRepairs {
   onRepair: () => void = () => undefined;
   uncheckedCount = 0;
-  lostUpTo = 0;
   readonly #file: string;
   #written: Promise<unknown> = Promise.resolve();
 
   constructor(directoryPath: string) {
     this.#file = join(directoryPath, 'repaired');
     const text = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : '0';
-    if (/^\d+$/.test(text)) this.lostUpTo = Number(text);
-    else this.uncheckedCount = 1;
+    if (!/^\d+$/.test(text)) this.uncheckedCount = 1;
   }
 
   /** Resolves when the note is durable. */
@@ -29,9 +27,9 @@ export class RepairNote implements CatalogRepairs {
     return this.#store('');
   }
 
-  noteChecked(number: number): Promise<void> {
-    [this.uncheckedCount, this.lostUpTo] = [0, number];
-    return this.#store(String(number));
+  noteChecked(): Promise<void> {
+    this.uncheckedCount = 0;
+    return this.#store('0');
   }
 
   #store(text: string): Promise<void> {

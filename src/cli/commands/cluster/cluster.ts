@@ -328,14 +328,11 @@ export function repairText(view: ClusterView): string {
   return [progressText(view.repair) ?? rest, ...notes].join(', ');
 }
 
-function repairNotesOf({ repair, members, losses = [], lossesUncounted }: ClusterView): string[] {
-  const lost = losses.reduce((sum, { lostFiles }) => sum + lostFiles, 0);
+function repairNotesOf({ repair, members }: ClusterView): string[] {
   const missing = sumOf(repair, 'missingSegments');
   const leftOut = sumOf(repair, 'leftOutCopies');
   const silentCount = members.length - repair.length;
   return [
-    ...(lost > 0 ? [`${plural(lost, 'file')} lost`] : []),
-    ...(lossesUncounted === true ? ['not yet checked for lost files'] : []),
     ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
     ...(leftOut > 0 ? [`${plural(leftOut, 'copy', 'copies')} left out for lack of room`] : []),
     ...(repair.some((it) => it.waitsForRoom) ? [`waiting for room (${MORE_ROOM})`] : []),

@@ -73,12 +73,10 @@ export function pathsField(
   { keptPaths = [], unlistedSnapshots = 0 }: ClusterView,
   { loads = [] }: Facts,
 ): Field | false {
-  const pinned = new Set(keptPaths.flatMap(({ path, snapshot }) => (snapshot ? [] : path)));
-  const all = [...keptPaths, ...loads.filter(({ paths: [path = ''] }) => !pinned.has(path))];
-  const snapshotCount = keptPaths.filter(({ snapshot }) => snapshot).length;
+  const all = [...keptPaths, ...loads];
   const kinds = [
-    snapshotCount > 0 ? plural(snapshotCount, 'snapshot') : [],
-    all.length > snapshotCount ? plural(all.length - snapshotCount, 'plain path') : [],
+    keptPaths.length > 0 ? plural(keptPaths.length, 'snapshot') : [],
+    loads.length > 0 ? plural(loads.length, 'plain path') : [],
   ].flat();
   const states = PATH_STATES.flatMap((state) => {
     const { length } = all.filter(({ pathState }) => pathState === state);

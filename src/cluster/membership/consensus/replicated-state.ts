@@ -24,7 +24,7 @@ type Listener = (state: ClusterState, change: StateChange) => void;
 
 /** What commands and serialized states mean. */
 export interface StateRules {
-  readonly apply: typeof apply;
+  readonly apply: (state: ClusterState, command: Command) => ReturnType<typeof apply>;
   readonly parse: typeof parseState;
 }
 

@@ -22,8 +22,6 @@ export type DutyLimits = LivenessLimits & PruningLimits & MemberLimits & VoterLi
 export interface LeaderDutiesOptions extends VoterKeeperOptions {
   readonly calls: MemberCalls & PlacementWatchOptions['calls'];
   readonly commit: (command: Command) => Promise<void>;
-  /** Runs the removal of a member that has handed over all its data. */
-  readonly endDrain: (id: PeerId, remove: () => Promise<void>) => Promise<void>;
   readonly pinTimes: PinTimes;
   readonly limits: DutyLimits;
   readonly repairReport: PlacementWatchOptions['report'];
@@ -174,7 +172,7 @@ export class LeaderDuties {
    * hands the leadership over first.
    */
   async #removeDrained(): Promise<void> {
-    const { self, state, limits, clock, logger, endDrain } = this.#options;
+    const { self, state, limits, clock, logger } = this.#options;
     const draining = [...state().members.values()].filter((member) => member.state === 'draining');
     if (draining.length === 0) return;
     const heard = this.#lastHeard();
@@ -186,13 +184,10 @@ export class LeaderDuties {
     if (lost.length === 0 && !(await this.#placement.check())) return;
     for (const { id } of lost.length > 0 ? lost : draining) {
       if (id === self) continue;
-      if (lost.length === 0) {
-        logger.info('member drained', { member: id });
-        await endDrain(id, () => this.#remove(id));
-      } else {
+      if (lost.length === 0) logger.info('member drained', { member: id });
+      else
         logger.warn('member went down while it drained: what only it had is lost', { member: id });
-        await this.#remove(id);
-      }
+      await this.#remove(id);
     }
   }
 

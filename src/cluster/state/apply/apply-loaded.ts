@@ -12,7 +12,7 @@ import { knowsDataSets } from '../cluster-format.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
 import type { FreeRecord } from '../records/frees.ts';
-import { activeJobsIn, isActiveState } from '../records/job-record.ts';
+import { activeJobsIn, isActiveState, type JobRecord } from '../records/job-record.ts';
 import {
   fewPathsAbove,
   freedShareOf,
@@ -21,14 +21,19 @@ import {
   withEndedRun,
   type PathRecord,
 } from '../records/loaded-paths.ts';
+import { isWithin } from '../records/guests.ts';
+import type { SnapshotRecord, SnapshotSet } from '../records/snapshot-record.ts';
 import { sizeOf } from '../record-size.ts';
-import {
-  afterLostVersions,
-  afterMembers,
-  afterPartialFree,
-  afterRun,
-  withFormerSnapshots,
-} from './apply-holdings.ts';
+
+type Records = readonly PathRecord[];
+
+/** Adds the fields that the records have only in earlier formats (`src/compat/old-holdings.ts`). */
+export interface LoadNotes {
+  afterCommand(records: Records, before: ClusterState, state: ClusterState): Records;
+  afterRun(records: Records, job: JobRecord, before: ClusterState, state: ClusterState): Records;
+  ofFormerSnapshots(record: PathRecord, newest: SnapshotRecord, state: ClusterState): object;
+  afterFree(record: PathRecord, free: FreeRecord, before: ClusterState): object;
+}
 
 export const LOADED_MAX_BYTES = 8 * MIB;
 export const LOADED_MAX_COUNT = 2048;
@@ -37,28 +42,57 @@ const MERGE_MAX_COUNT = 32;
 const FILE_BYTES = 256 * KIB;
 
 /** Follows every command. */
-export function withLoadedPaths(before: ClusterState, state: ClusterState): ClusterState {
+export function withLoadedPaths(
+  before: ClusterState,
+  state: ClusterState,
+  given?: LoadNotes,
+): ClusterState {
   if (state.format < LOADS_FORMAT || state === before) return state;
   let records = state.loadedPaths;
   if (!records) return { ...state, loadedPaths: bounded(recordsOfJobs(state)) };
   const holds = knowsDataSets(state);
-  if (holds && state.members !== before.members) records = afterMembers(records, before, state);
-  if (holds && state.changes !== before.changes)
-    records = afterLostVersions(records, before, state);
+  const notes = holds ? given : undefined;
+  records = notes?.afterCommand(records, before, state) ?? records;
   for (const old of state.jobs === before.jobs ? [] : activeJobsIn(before.jobs)) {
     const job = state.jobs.get(old.id);
     if (!job || isActiveState(job.state) || job.spec.from) continue;
     records = withEndedRun(records, job, state, holds);
-    if (holds) records = afterRun(records, job, before, state);
+    records = notes?.afterRun(records, job, before, state) ?? records;
   }
   const hasFewerSets = holds && state.snapshots.size < before.snapshots.size;
   for (const { before: set, after } of hasFewerSets
     ? state.snapshots.changesSince(before.snapshots)
     : [])
-    if (isPublished(set) && !after) records = withFormerSnapshots(records, set, state);
+    if (isPublished(set) && !after) records = withFormerSnapshots(records, set, state, notes);
   const free = state.lastFree !== before.lastFree && state.frees.at(-1);
-  if (free) records = records.flatMap((record) => afterFree(record, free, before) ?? []);
+  if (free) records = records.flatMap((record) => afterFree(record, free, before, given) ?? []);
   return records === state.loadedPaths ? state : { ...state, loadedPaths: bounded(records) };
+}
+
+/** The files stay loaded when the last snapshot of their directory goes. */
+function withFormerSnapshots(
+  records: Records,
+  { root, snapshots }: SnapshotSet,
+  state: ClusterState,
+  notes: LoadNotes | undefined,
+): Records {
+  const newest = snapshots.at(-1);
+  if (!newest) return records;
+  const { jobId, madeBy, replicaCount, fileCount, bytes } = newest;
+  const record: PathRecord = {
+    paths: [root],
+    jobId,
+    state: 'SUCCEEDED',
+    wasSnapshot: true,
+    ...(madeBy !== '' && { owner: madeBy }),
+    replicaCount,
+    wantedCount: 1,
+    number: state.changes.last,
+    fileCount,
+    bytes,
+  };
+  const others = records.filter((it) => !it.wasSnapshot || !isWithin(root, it.paths[0] ?? ''));
+  return [...others, { ...record, ...notes?.ofFormerSnapshots(record, newest, state) }];
 }
 
 /** Undefined if the free leaves nothing of the record's paths. */
@@ -66,18 +100,17 @@ function afterFree(
   record: PathRecord,
   free: FreeRecord,
   before: ClusterState,
+  notes: LoadNotes | undefined,
 ): PathRecord | undefined {
   if (!touches(record.paths, free.path)) return record;
   const shares = record.paths.map((root) => freedShareOf(root, free));
   if (shares.every((share) => share === 'none')) return record;
   const paths = record.paths.filter((_, at) => shares[at] !== 'all');
   if (paths.length === 0) return undefined;
-  const isFreed = (path: string): boolean => freedShareOf(path, free) === 'all';
-  const held = knowsDataSets(before) &&
-    record.state === 'SUCCEEDED' && { held: afterPartialFree(record, free, before, isFreed) };
+  const noted = knowsDataSets(before) && notes?.afterFree(record, free, before);
   const { proof, ...rest } = record;
-  if (paths.length < shares.length) return { ...rest, ...held, paths };
-  return { ...record, ...held, ...(proof && { proof: { ...proof, lastFree: free.number } }) };
+  if (paths.length < shares.length) return { ...rest, ...noted, paths };
+  return { ...record, ...noted, ...(proof && { proof: { ...proof, lastFree: free.number } }) };
 }
 
 function roomOf(records: readonly PathRecord[]): number {

@@ -27,8 +27,7 @@ import {
   pruneMembers,
   useFormat,
 } from './apply-member.ts';
-import { recount } from './apply-holdings.ts';
-import { withLoadedPaths } from './apply-loaded.ts';
+import { withLoadedPaths, type LoadNotes } from './apply-loaded.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
 import {
   claim,
@@ -64,16 +63,16 @@ import { expectGuests, withoutFreedSelections, withSelections } from './apply-gu
 import { whyNotOwner } from '../directory-owners.ts';
 import { withLaterJobs } from '../narrow-pins.ts';
 
-export function apply(state: ClusterState, command: Command): Applied {
-  return applyOnce(state, command, applyNew);
+export function apply(state: ClusterState, command: Command, notes?: LoadNotes): Applied {
+  return applyOnce(state, command, (before, given) => applyNew(before, given, notes));
 }
 
-function applyNew(state: ClusterState, command: Command): Applied {
+function applyNew(state: ClusterState, command: Command, notes?: LoadNotes): Applied {
   const refusal = whyForbidden(state, command);
   if (refusal !== undefined) return refuse(state, 'forbidden', refusal);
   const unlimited = followedBy((next) => withPinTags(state, next), applyKind(state, command));
   const applied = followedBy(
-    (next) => withLaterJobs(state, withLoadedPaths(state, next)),
+    (next) => withLaterJobs(state, withLoadedPaths(state, next, notes)),
     withinLimits(state, command, unlimited),
   );
   if (!state.guests) return applied;
@@ -183,8 +182,6 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return endPin(state, command);
     case 'pin.measure':
       return measurePins(state, command);
-    case 'paths.count':
-      return recount(state, command);
     case 'mount.add':
       return addMount(state, command);
     case 'mount.set':

@@ -243,8 +243,6 @@ export interface JobCheckpoint {
   readonly lastPassFailures?: readonly RecordedFailure[];
   /** Only with the verdict, and only if the load has looked for deleted files. */
   readonly kept?: KeptFiles;
-  /** Of a verdict: the witnesses of all owners have their records. From cluster format 10 on. */
-  readonly isWitnessed?: true;
   /** Only with the verdict, and only without `kept`: the members that were away. Read up to format 7. */
   readonly unreached?: readonly PeerId[];
   /** Only with a verdict of 0.5.0: the pass has taken most files over from the last job of its schedule. */

@@ -10,6 +10,7 @@ import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Copies } from '../../../base/model/copies.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
+import { TEAMS_FORMAT } from '../cluster-format.ts';
 import { RootSearch, RootSet } from '../root-set.ts';
 import { pathsUpwards } from '../rule-book.ts';
 import type { ListedAt } from './changes.ts';
@@ -32,7 +33,6 @@ import {
   type LeftOutFile,
   type RecordedState,
 } from './job-record.ts';
-import type { Holding } from './holding-record.ts';
 import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
 import type { LastingFilters } from '../../../base/model/load-filters.ts';
@@ -66,9 +66,7 @@ export interface PathRecord extends Copies {
   readonly commits?: Readonly<Record<string, string>>;
   /** Present if the run has SUCCEEDED, and `fileCount` is of exactly these paths. */
   readonly proof?: LoadProof;
-  /** Read it with `holdingOf`. From cluster format 10 on, as is the next field. */
-  readonly held?: Holding;
-  /** It stands for the loads of a directory whose snapshots were all removed. */
+  /** It stands for the loads of a directory whose snapshots were all removed. From cluster format 10 on. */
   readonly wasSnapshot?: true;
   /** The run has ended to spare a cached file, and loads of the missing files take its place. From cluster format 11 on. */
   readonly hasSpared?: true;
@@ -85,7 +83,7 @@ export interface LoadProof extends ListedAt {
   readonly replicaMinCount: number;
   /** Number of the newest free that may have taken some of the files; 0 if there was none. */
   readonly lastFree: number;
-  /** The sum of the digests of its records, and the end of the run. From cluster format 9 on. */
+  /** The sum of the digests of its records, and the end of the run. Only 0.8.0 reads it. */
   readonly files?: { readonly digest: string; readonly atMs: number };
   /** The ring of the verdict. All its members have lower Raft numbers than `nextRaftId`. */
   readonly ring: { readonly epoch: number; readonly size: number; readonly nextRaftId: number };
@@ -434,7 +432,7 @@ function proofOf(
 ): LoadProof {
   const { expected = {}, epoch = 0, hasInherited } = checkpoint ?? {};
   const leftOut = leftOutBy(checkpoint).files;
-  const digest = format >= KEPT_PATHS_FORMAT && checkpoint?.recordDigest;
+  const digest = format >= KEPT_PATHS_FORMAT && format < TEAMS_FORMAT && checkpoint?.recordDigest;
   // Inherited files, and those that a stopped run has left out, were listed before this run began.
   const isListedEarlier = hasInherited ?? (run > 1 && !takesAllFiles(record));
   const owners = [...members.values()].filter(isOnRing).map(({ id }) => id);

@@ -98,3 +98,8 @@ export function knowsStart(
 ): boolean {
   return isGuestId(self) || members.get(self)?.generation === generation;
 }
+
+/** One that drains has no place on the ring, and still has its records. */
+export function hasCatalogue(member: Member | undefined): boolean {
+  return member !== undefined && (isOnRing(member) || member.state === 'draining');
+}

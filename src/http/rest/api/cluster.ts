@@ -57,7 +57,6 @@ export const CLUSTER_ROUTES = [
           nextSnapshots: view.nextSnapshots.filter(({ path }) => mayUse(caller, path)),
         }),
         ...(view.failedLoads && { failedLoads: checksFor(caller, view.failedLoads) }),
-        ...(view.losses && { losses: view.losses.filter(({ path }) => mayUse(caller, path)) }),
       };
     },
   }),

@@ -13,7 +13,6 @@ import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../../../contract/schemas/files.ts';
 import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
 import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
-import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
 import { readWantedRanges } from '../../../base/net/places.ts';
 import { changesFor } from '../access/caller-changes.ts';
 import { requirePart } from '../access/use.ts';
@@ -52,7 +51,6 @@ export const FILE_ROUTES = [
       // The response is the same as that of a serving thread, which does not name the cluster.
       ctx.remove(CLUSTER_HEADER);
       const { mark: _mark, ...stat } = await services.files.stat(path);
-      if (stat.isUnsure) ctx.set(...UNSURE_FIELD);
       return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
     },
   }),

@@ -53,10 +53,8 @@ async function* packEntries(
         continue;
       }
       const { length, record, chunks } = result;
-      const { version, mtimeMs, isUnsure } = record;
-      yield* packer.add(
-        format.head({ name, length, version, mtimeMs, ...(isUnsure && { isUnsure }) }),
-      );
+      const { version, mtimeMs } = record;
+      yield* packer.add(format.head({ name, length, version, mtimeMs }));
       let leftBytes = length;
       for await (const chunk of chunks) {
         leftBytes -= chunk.length;

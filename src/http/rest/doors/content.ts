@@ -85,7 +85,7 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
 
 /** The metadata of a file without its optional fields. */
 export function minimalStat(
-  record: FileRecord & Pick<FileStat, 'isUnsure' | 'isLive'>,
+  record: FileRecord & Pick<FileStat, 'isLive'>,
   source: FileStat['source'],
 ): FileStat {
   const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented } = record;
@@ -98,7 +98,6 @@ export function minimalStat(
     segmented,
     ...copiesOf(record),
     source,
-    ...(record.isUnsure && { isUnsure: true }),
     ...(record.isLive && { isLive: true }),
   };
 }

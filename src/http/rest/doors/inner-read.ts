@@ -12,7 +12,6 @@ import { rangeOf, type FileRequest, type FileResponse } from '../../../read/engi
 import type { GatheredRange, WantedRange } from '../../../read/engine/gatherer.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { FileRead, InnerRequest } from '../../../read/read-plan.ts';
-import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
 
 export interface InnerEngine {
   readonly readOf: (request: FileRequest) => FileRead;
@@ -66,6 +65,5 @@ export async function readInner(
   if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');
   if (status !== 200) throw fromWireError(JSON.parse(text) as WireError);
   const [length, version, mtimeMs] = JSON.parse(text) as [number, string, number];
-  const isUnsure = headers.includes(UNSURE_FIELD[0]);
-  return { record: { version, mtimeMs, ...(isUnsure && { isUnsure }) }, length, chunks };
+  return { record: { version, mtimeMs }, length, chunks };
 }

@@ -68,8 +68,6 @@ export interface Caches {
   dropOutdated(reload: Reload): Promise<readonly PeerId[]>;
   /** Those of the files of which a segment is in no cache. None if a member may have it and does not respond. */
   withoutBytes(files: readonly CachedFile[]): Promise<readonly CachedFile[]>;
-  /** Waits a moment until the witnesses of these members have all their records. Never fails. */
-  areWitnessed(owners: readonly PeerId[]): Promise<boolean>;
   unreachable(): readonly PeerId[];
   adminPins(): RuleBook;
 }

@@ -168,7 +168,7 @@ function isUncounted(loadedBy: JobId | undefined, { pass, isCatchUp }: Compariso
   return loadedBy === pass.jobId && !isCatchUp;
 }
 
-/** A record without a number has no witness yet. */
+/** A record without a number is from an earlier release, and has yet to get one. */
 function isFit(kind: RecordKind, request: Comparison): boolean {
   if (!kind.isInForce || !kind.hasNumber || isUncounted(kind.loadedBy, request)) return false;
   return withCopiesOf(kind, request) === kind;

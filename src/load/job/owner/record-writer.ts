@@ -37,8 +37,6 @@ interface Waiting extends Rules {
 }
 
 export class RecordWriter {
-  /** Gets the stored records in which more has changed than the number of the pass. */
-  onChanged: ((records: readonly FileRecord[]) => void) | undefined;
   /** Gets a stored record that has more copies than its task stores. */
   onThin: ((record: FileRecord) => void) | undefined;
   /** Gets one of the files whose record had another version. */
@@ -109,7 +107,6 @@ export class RecordWriter {
     const held: HeldRecord[] = [];
     const stored: FileRecord[] = [];
     const narrowed: Narrowed[] = [];
-    const news: FileRecord[] = [];
     const brought: FileRecord[] = [];
     let thin: FileRecord | undefined;
     let replaced: FileRecord | undefined;
@@ -127,7 +124,6 @@ export class RecordWriter {
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
         stored.push(record);
-        if (found !== before || before.loadNumber === undefined) news.push(record);
         const isBrought = !before || !isSameContent(before, record);
         if (isBrought) brought.push(record);
         if (before && before.version !== record.version) replaced ??= record;
@@ -138,7 +134,6 @@ export class RecordWriter {
       });
     }
     await this.#catalog.hold(held);
-    this.onChanged?.(news);
     if (thin) this.onThin?.(thin);
     if (replaced) this.onReplaced?.(replaced.path);
     if (brought.length > 0) await this.onNew?.(brought);

@@ -19,7 +19,6 @@ import { isImportSpace } from '../../../base/model/snapshot-path.ts';
 export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
   readonly catalog: FileCatalog;
-  readonly onChanged: RecordWriter['onChanged'];
   readonly copiesOfChanged: RecordWriter['copiesOfChanged'];
   readonly onThin: RecordWriter['onThin'];
   readonly onNarrowed: RecordWriter['onNarrowed'];
@@ -45,7 +44,6 @@ export class TaskRecords {
   constructor(options: TaskRecordsOptions) {
     this.#options = options;
     this.writer = new RecordWriter(options.catalog);
-    this.writer.onChanged = options.onChanged;
     this.writer.copiesOfChanged = options.copiesOfChanged;
     this.writer.onThin = options.onThin;
     this.writer.onReplaced = options.onReplaced;

@@ -2,7 +2,6 @@
 import { hasNoDisk } from '../../../cache/segment-cache.ts';
 import { nameOf, type FileRef } from '../../../cache/file-catalog.ts';
 import { isJobActive } from '../../../cluster/state/records/job-record.ts';
-import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { PageOptions } from '../../../repair/repair-page.ts';
@@ -10,7 +9,6 @@ import { copySegments } from '../../../repair/copy-orders.ts';
 import { OwnStart } from '../../../peers/own-start.ts';
 import { namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
-import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { differencesOf } from '../../../repair/differences.ts';
@@ -22,11 +20,10 @@ import { SpareSweep } from '../../../repair/spares/spare-sweep.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
 import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
-import { mendPath } from '../../../retention/kept/path-mender.ts';
-import { EndedDrains } from '../../../retention/kept/ended-drains.ts';
-import { PathWatch } from '../../../retention/kept/path-watch.ts';
+import { mendPath } from '../../../retention/path-mender.ts';
+import { LoadStates } from '../../../retention/load-states.ts';
+import { SnapshotWatch } from '../../../retention/snapshots/snapshot-watch.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
-import { replacedVersionsAt, versionsAt } from '../../../stores/store-versions.ts';
 import { OfferedRecords } from '../../../versions/offered-records.ts';
 import { isRestOpen } from '../../../admin/config/trust.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
@@ -35,17 +32,15 @@ import { pinsOf } from '../../../repair/pins.ts';
 const SETTLE_DELAY_MS = 1000;
 
 interface Context extends CareContext {
-  readonly order: Pick<ChangeParts, 'repaired' | 'catalog'>;
+  readonly order: Pick<ChangeParts, 'repaired'>;
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
   readonly loop: RepairLoop;
   readonly news: LossNews;
-  readonly paths: PathWatch;
-  readonly drains: EndedDrains;
+  readonly watch: SnapshotWatch;
   readonly repairer: Repairer;
   readonly sums: OwnSums;
-  readonly witnesses: Witnesses;
   readonly report: () => RepairReport;
   readonly offered: OfferedRecords;
   /** Number of segments that were copied to this peer since its start. */
@@ -76,26 +71,10 @@ export function openRepairParts(context: Context): RepairParts {
       copiedSegmentCount += 1;
     },
   };
-  const rules = new RulesInForce(() => state.current);
-  const witnesses = closer.own(
-    'witnesses',
-    new Witnesses({
-      catalog: local.catalog,
-      clock: local.clock,
-      self,
-      calls,
-      ring,
-      state,
-      changes,
-      rules,
-    }),
-  );
-  context.order.catalog.onRevised((records) => witnesses.tell(records));
   const offered = new OfferedRecords({
     catalog: local.catalog,
     changes,
     state,
-    witnesses,
     jobOrder,
   });
   const placement = () => ring.readPlacement();
@@ -151,7 +130,6 @@ export function openRepairParts(context: Context): RepairParts {
     onPause: () => void sums.readAhead(),
     hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
     onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),
-    witnesses,
     ownersAt: (epoch) => ring.ownersAt(epoch),
     clock: local.clock,
     settleDelayMs: SETTLE_DELAY_MS,
@@ -165,54 +143,34 @@ export function openRepairParts(context: Context): RepairParts {
   calls.repairDisks.handle(() => {
     repairer.request();
     care.request();
-    paths.doubt();
+    doubt();
   });
   const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
-  const mending = {
-    pages,
-    cache: local.cache,
-    clock: local.clock,
-    state,
-    sums,
-    witnesses,
-    witnessed: {
-      catalog: local.catalog,
-      calls,
-      ring,
-      state,
-      changes,
-      rules,
-      versionAtStore: versionsAt(local.stores, local.clock),
-      givesVersion: replacedVersionsAt(local.stores, local.clock),
-    },
-    loop,
-    compileFilters,
+  const { clock } = local;
+  const counting = { ...care.counting, placement: pages.placement, calls, state, clock };
+  const watch = closer.own(
+    'states of snapshots',
+    new SnapshotWatch({
+      ...counting,
+      leader: cluster.leader,
+      self,
+      loop,
+      logger,
+      stores: local.stores,
+      compileFilters,
+      defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
+      restores: settings.config.cache.restore,
+    }),
+  );
+  const loads = new LoadStates({ ...counting, changes, snapshots: watch });
+  const doubt = (): void => {
+    watch.doubt();
+    loads.doubt();
   };
-  const drains = new EndedDrains({ calls, state });
-  const paths = new PathWatch({
-    drains,
-    leader: cluster.leader,
-    proposer: cluster.proposer,
-    calls,
-    ring,
-    state,
-    changes,
-    self,
-    loop,
-    logger,
-    placement: pages.placement,
-    clock: local.clock,
-    stores: local.stores,
-    compileFilters,
-    ranges: care.counting.ranges,
-    network: care.counting.network,
-    defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
-    restores: settings.config.cache.restore,
-  });
-  closer.own('states of paths', paths);
+  const mending = { pages, cache: local.cache, clock, state, changes, sums, loop };
   calls.pathMend.handle((request) => mendPath(mending, request));
-  calls.pathDoubt.handle(() => paths.doubt());
-  calls.pathStates.handle((jobIds) => paths.conditionsOf(jobIds));
+  calls.pathDoubt.handle(doubt);
+  calls.pathStates.handle((jobIds) => loads.conditionsOf(jobIds));
   calls.pathRestored.handle(() => {
     repairer.recount();
     risks.restored();
@@ -228,7 +186,7 @@ export function openRepairParts(context: Context): RepairParts {
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
     isRestOpen: isRestOpen(settings),
     snapshotsAtRisk: risks.all(),
-    ...paths.report(),
+    ...watch.report(),
   });
   calls.repairStatus.handle(report);
   calls.repairHandOver.handle(async (records) => {
@@ -247,13 +205,11 @@ export function openRepairParts(context: Context): RepairParts {
     loop,
     repairer,
     sums,
-    witnesses,
     rescue,
     risks,
     proofs,
     news,
-    paths,
-    drains,
+    watch,
     report,
     offered,
     keeper,

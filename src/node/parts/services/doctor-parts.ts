@@ -10,11 +10,13 @@ import type { ScheduleService } from '../../../admin/services/schedule-service.t
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ClusterService } from '../../../admin/services/cluster-service.ts';
 import type { HealthService } from '../../../admin/services/health-service.ts';
+import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 import { troublesOf } from '../access-parts.ts';
 import type { UsageService } from '../../../admin/services/usage-service.ts';
 
 interface Context {
   readonly wiring: Wiring;
+  readonly rules: KnowsLive;
   readonly services: {
     readonly cluster: ClusterService;
     readonly health: HealthService;
@@ -53,6 +55,7 @@ export function openDoctor(context: Context): DoctorService {
     usage: services.usage,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
+    rules: context.rules,
     probePort: links.probePort,
     machine: peer.machine || machine.name,
     stalls: local.stalls,

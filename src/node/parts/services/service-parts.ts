@@ -131,6 +131,7 @@ export function openServices(context: Context): ServiceParts {
     readers: openReaders(wiring, reads, rules, plans),
     doctor: openDoctor({
       wiring,
+      rules,
       services: { cluster: status.cluster, health: status.health, schedules, usage },
     }),
     bench: openBench(wiring, files, (path) => rules.freshnessOf(path) === 'skip'),

@@ -63,7 +63,7 @@ export function watchMetrics({
       hostedCount: cluster.guests.host?.list().length ?? 0,
       own: follower && wiring.later.guest.usage(),
     }),
-    keptPaths: () => repair.paths.report().keptPaths ?? [],
+    snapshotStates: () => repair.watch.report().keptPaths ?? [],
     snapshotsAtRisk: () => repair.risks.all(),
     failingCheckCount: () => rounds.report()?.filter(({ failure }) => failure).length ?? 0,
     isCutOff: () => currency.isCutOff,

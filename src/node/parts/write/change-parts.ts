@@ -112,7 +112,6 @@ export function openChangeParts(context: Context): ChangeParts {
     repairs: local.catalog.repairs,
     sweep,
   });
-  cluster.calls.lostUpTo.handle(() => repaired.lostUpTo);
   const { queue, writes } = openWrites(
     context,
     { line, writableMounts, objectAtStore },

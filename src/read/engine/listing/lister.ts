@@ -26,7 +26,6 @@ export interface ListerParts extends Pick<
   ServedLevelsOptions,
   'loaded' | 'differences' | 'onMixed'
 > {
-  readonly onUnsure: () => void;
   /** A copy or rename of this path takes another state than the loaded one. */
   readonly names: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
   /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
@@ -98,13 +97,8 @@ export class Lister {
         (page.isCached ?? (page.objects.length === 0 && !isTouchedByLoad(loaded(), directory)));
       if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
       const listing = { ...request, mount, horizon };
-      return this.#noted(await this.#served.of(parsedLevel(page), listing));
+      return this.#served.of(parsedLevel(page), listing);
     }, by);
-  }
-
-  #noted(level: NameLevel): NameLevel {
-    if (level.isUnsure) this.#options.onUnsure();
-    return level;
   }
 
   readonly recordsAsRead: ListRecords = (request, leftOut) =>

@@ -21,7 +21,6 @@ import type { Disputed, SkippedMembers } from '../records/names.ts';
 import type { RecordSearchOptions } from '../records/record-search.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 import { isOwnFile } from '../../../stores/table.ts';
-import type { AbsentRecords } from '../records/absent-records.ts';
 import type { FoundFile } from '../records/store-lookups.ts';
 import {
   listWithoutSilent,
@@ -45,7 +44,6 @@ export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> 
   /** A client gets a page that contradicts a loaded file. */
   readonly onMixed: () => void;
   readonly list: ListRecords;
-  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   /** Both as `FileFinder` has them. */
   readonly find: (path: string) => Promise<FoundFile>;
   readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;
@@ -151,15 +149,8 @@ export class ServedLevels {
   }
 
   /** Leaves in `records` those with which the objects are read. */
-  async #asRead(page: NameLevel, { records, disputed, silent }: PageRecords): Promise<NameLevel> {
-    const { loaded, guest, absent, decisionOf } = this.#options;
-    const others = await absent.of(
-      page.objects.filter(({ path }) => !records.has(path) && !isOwnFile(path)),
-      (peer) => silent.has(peer),
-    );
-    const unsure = new Set<string>();
-    for (const [path, { away }] of others)
-      if (decisionOf(path, undefined, { away }) === 'unsure') unsure.add(path);
+  async #asRead(page: NameLevel, { records, disputed }: PageRecords): Promise<NameLevel> {
+    const { loaded, guest } = this.#options;
     const differing = page.objects.filter((object) => {
       const { path } = object;
       const doubted = disputed.get(path);
@@ -171,22 +162,19 @@ export class ServedLevels {
       // A read that confirms a doubted record has its time.
       if (doubted && hasSameBytes(doubted, object) && doubted.mtimeMs !== object.mtimeMs)
         return true;
-      const away = others.get(path)?.away ?? 'unknown';
-      return away !== 'unknown' || atLoadedCommit(loaded(), path);
+      return atLoadedCommit(loaded(), path);
     });
     const read = await this.#findAll(differing);
     for (const { path } of differing) {
       const file = read.get(path);
       if (file?.source === 'catalog') records.set(path, file);
       else records.delete(path);
-      if (file?.isUnsure) unsure.add(path);
-      else unsure.delete(path);
     }
     const objects = page.objects.map((object) => {
       const record = read.get(object.path) ?? records.get(object.path);
       return record ? shownAs(record, object) : object;
     });
-    return { ...page, objects, ...(unsure.size > 0 && { isUnsure: true }) };
+    return { ...page, objects };
   }
 
   /** By path, the files of which a read gets a version. */

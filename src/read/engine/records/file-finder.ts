@@ -2,7 +2,7 @@
  * Finds files of the whole cluster on any peer: their size, version and attributes.
  *
  * It gathers the facts of a file, and does what `versions/decide.ts` says. `record-search.ts` chooses among
- * the records of several peers, and `absent-records.ts` tells of those that do not respond.
+ * the records of several peers.
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
@@ -22,7 +22,7 @@ import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions, type SearchResult } from './record-search.ts';
 import type { StoreReach } from '../../../stores/reach.ts';
-import { silentHolder, type LostVersions } from './lost-versions.ts';
+import type { LostVersions } from './lost-versions.ts';
 import {
   decide,
   isInForce,
@@ -30,8 +30,6 @@ import {
   type Decision,
   type FileFacts,
 } from '../../../versions/decide.ts';
-import { asUnsure } from '../../../base/http/unsure.ts';
-import type { AbsentRecords } from './absent-records.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { asAbsence, StoreLookups, type FoundFile, directoryError } from './store-lookups.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
@@ -68,11 +66,10 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup: (path: string) => void;
   readonly waits: WaitMeter;
-  readonly absent: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   readonly loaded: () => ClusterState;
-  readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
-  /** A file or a page was served with the decision `mark`. */
-  readonly onUnsure: () => void;
+  readonly lost: Pick<LostVersions, 'giveUp'>;
+  /** The store has answered for a file of which only members that do not respond may have a record. */
+  readonly onUnanswered: () => void;
   /** Where a store with commits has the loaded version of a file. */
   readonly atLoadedCommit: (path: string) => string | undefined;
   /** The part that a load with `fit` has chosen, for a file whose record a change has taken since. */
@@ -88,8 +85,6 @@ export interface MarkedFile extends FoundFile {
    * {@link SharedRecords} is the same.
    */
   readonly mark?: Mark;
-  /** This very lookup has given up the loaded version. */
-  readonly hasSwitched?: true;
 }
 
 interface Lookup extends SearchResult {
@@ -131,7 +126,7 @@ export abstract class FileFinder {
 
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
   async stat(path: string): Promise<FoundFile> {
-    const { mark: _mark, hasSwitched: _switched, ...found } = await this.find(path);
+    const { mark: _mark, ...found } = await this.find(path);
     return found;
   }
 
@@ -200,12 +195,13 @@ export abstract class FileFinder {
       const found = await missedWrites.fromStore(path, () => confirm());
       return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
     }
-    if (decision === 'confirm') return this.#besideAbsent(lookup, confirm(metadataMaxAgeMs));
+    if (decision === 'confirm') return confirm(metadataMaxAgeMs);
     if (lookup.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
       throw directoryError(path);
+    if (lookup.isIncomplete) this.#options.onUnanswered();
     const atCommit = atLoadedCommit(path);
     const loaded = atCommit === undefined ? undefined : await this.#asAt(atCommit, path);
-    return loaded ?? this.#besideAbsent(lookup, this.#lookUp(lookup, decision === 'remember'));
+    return loaded ?? this.#lookUp(lookup, decision === 'remember');
   }
 
   async #lookUp({ path, mark, by }: Lookup, isRemembered: boolean): Promise<MarkedFile> {
@@ -229,25 +225,6 @@ export abstract class FileFinder {
       : this.unlessAbsent(path, stat);
   }
 
-  /** Decides again, with what the members that do not respond may have in place of the store's state. */
-  async #besideAbsent(
-    { path, facts, wasSilent }: Lookup,
-    asked: Promise<MarkedFile>,
-  ): Promise<MarkedFile> {
-    const { absent, lost, onUnsure } = this.#options;
-    const stored = await asked.catch(asAbsence);
-    const isMissing = stored instanceof RingloadError;
-    const other = (await absent.of([isMissing ? { path } : stored], wasSilent)).get(path);
-    const decision = decide({ ...facts, away: other?.away });
-    if (decision === 'refuse') throw silentHolder(path, other?.holder);
-    if (decision === 'switch') await lost.giveUpRecord(path);
-    if (decision === 'unsure') onUnsure();
-    if (isMissing) throw decision === 'unsure' ? asUnsure(stored) : stored;
-    if (!other) return stored;
-    const { mark: _, ...file } = stored;
-    return decision === 'unsure' ? { ...file, isUnsure: true } : { ...file, hasSwitched: true };
-  }
-
   /** A change makes the threads forget its own path only, and no link that leads there. */
   #withMark(found: FoundFile, mark: Mark | undefined): MarkedFile {
     return mark && !this.#options.missedWrites.followsWrites(found) ? { ...found, mark } : found;
@@ -256,13 +233,12 @@ export abstract class FileFinder {
   /** For a peer that has found no record of a loaded file. Undefined: it has to ask the store itself. */
   async keptVersionFor(request: VersionRequest): Promise<FileRecord | undefined> {
     const { path } = request;
-    const { freshnessOf, placement, shared, absent } = this.#options;
+    const { freshnessOf, placement, shared } = this.#options;
     const isRemembered = decide({ freshness: freshnessOf(path) }) === 'remember';
     if (!isRemembered || this.#firstHomeOf(path) !== placement().self) return undefined;
     const mark = shared.marks.now(hashOfText(path));
     const record = await this.#keptHere(request);
-    if (record && !(await absent.of([record])).has(path))
-      this.onKept(this.#asReadThrough(record, mark));
+    if (record) this.onKept(this.#asReadThrough(record, mark));
     return record;
   }
 
@@ -317,7 +293,7 @@ export abstract class FileFinder {
   /** The record that `stat` finds, or the mark for which it refuses the file. */
   protected async recordOrMark(path: string): Promise<FileRecord> {
     try {
-      const { source: _, isUnsure: _unsure, isLive: _live, ...record } = await this.stat(path);
+      const { source: _, isLive: _live, ...record } = await this.stat(path);
       return record;
     } catch (thrown) {
       const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';

@@ -3,8 +3,6 @@
  *
  * That is a removal in the log of changes, so the file changes at all peers at once, and never back. It
  * waits for a member that may have the segment and is not down yet: a restart changes no file.
- *
- * The same holds for a file whose record is away with all its homes (`absent-records.ts`).
  */
 import { RingloadError } from '../../../base/errors.ts';
 import { gather } from '../../../base/calls/peer-call.ts';
@@ -50,11 +48,6 @@ export class LostVersions {
     await this.#remove({ kind: 'removal', path, version });
   }
 
-  /** For a file whose record only members that are down have. @throws no_leader */
-  giveUpRecord(path: string): Promise<void> {
-    return this.#remove({ kind: 'removal', path });
-  }
-
   #remove(change: ChangeDraft): Promise<void> {
     const { path } = change;
     const removal =
@@ -93,7 +86,7 @@ export class LostVersions {
   }
 }
 
-export function silentHolder(path: string, holder = ''): RingloadError {
+function silentHolder(path: string, holder: PeerId): RingloadError {
   const message = `${path} has changed in the store, and member ${holder}, which may have the loaded version, does not respond`;
   return new RingloadError('peer_unreachable', message);
 }

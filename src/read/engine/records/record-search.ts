@@ -59,8 +59,8 @@ export interface SearchResult {
   readonly record?: FileRecord | undefined;
   /** This peer learns of every change of the record. */
   readonly isOwn?: true;
-  /** Whether the search had to do without this member. */
-  readonly wasSilent?: (peer: PeerId) => boolean;
+  /** The search had to do without some member. */
+  readonly isIncomplete?: boolean;
 }
 
 export class RecordSearch {
@@ -83,13 +83,13 @@ export class RecordSearch {
     const { guest } = this.#options;
     const here = await this.#here(path);
     if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
-    const [{ members }, away] = [this.#options.placement(), new Set<PeerId>()];
+    const away = new Set<PeerId>();
     const askHomes = () => this.#atHomes(path, away, here);
     const other = await (guest?.borrow(path, askHomes) ?? askHomes());
     if (other && other === guest?.borrowed(path)) return { record: other, isOwn: true };
     // The peer that had the record in force may have handed it to this one meanwhile.
     const record = other ?? (here?.isDoubted ? await this.#here(path) : here);
-    return { record, wasSilent: (peer) => away.has(peer) || !members.includes(peer) };
+    return { record, isIncomplete: away.size > 0 };
   }
 
   /** Only a home that has missed no load: a former home keeps its record but does not learn of later loads. */

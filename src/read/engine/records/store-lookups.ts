@@ -11,8 +11,6 @@ export interface FoundFile extends FileRecord {
   /** Present when the under store was asked now or a short time ago. */
   readonly attributes?: ObjectAttributes;
   readonly source: 'catalog' | 'ufs';
-  /** Members that may have another loaded version do not respond. */
-  readonly isUnsure?: true;
   /** Its store has `writes=live`. */
   readonly isLive?: true;
 }

@@ -60,7 +60,6 @@ function world(state: ClusterState, limits = LIMITS) {
     committed,
     reports,
     state,
-    drained: [] as string[],
     onCommit: (_command: Command): Promise<void> => Promise.resolve(),
     /** Everybody of these is heard now and then. */
     alive: new Set<string>(),
@@ -97,10 +96,6 @@ function world(state: ClusterState, limits = LIMITS) {
     commit: (command) => {
       committed.push(command);
       return w.onCommit(command);
-    },
-    endDrain: (id, remove) => {
-      w.drained.push(id);
-      return remove();
     },
     stopping: { isStopping: () => false },
     slow: { isLeaderSlow: false },
@@ -229,7 +224,6 @@ test('duties: a member that drains goes when all have been quiet twice', async (
   w.network.answer = () => IDLE;
   await w.pass(1000);
   t.deepEqual(kinds(w.committed.slice(0, 1)), [`member.remove ${idOf('b')}`]);
-  t.is(w.drained[0], idOf('b'));
   w.duties.stop();
 });
 
@@ -384,7 +378,6 @@ test('duties: a member that dies while it drains is not waited for', async (t) =
   t.deepEqual(w.committed, []);
   await w.pass(1000);
   t.deepEqual(kinds(w.committed.slice(0, 1)), [`member.remove ${idOf('b')}`]);
-  t.deepEqual(w.drained, [], 'it has not handed over its data');
   w.duties.stop();
 });
 

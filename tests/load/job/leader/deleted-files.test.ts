@@ -37,7 +37,6 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
       retire: async () => undefined,
       dropOutdated: async () => [],
       withoutBytes: () => Promise.resolve([]),
-      areWitnessed: () => Promise.resolve(false),
       adminPins: () => adminPinsOf([]),
     },
     holder: jobId('job'),

@@ -118,84 +118,15 @@ test('lost versions: a snapshot keeps its version', async (t) => {
   t.deepEqual([await read(home, far), await seen(), removalCount()], ['snapshot_lost', 'oo', 0]);
 });
 
-test('lost versions: the only home of a file is waited for, and brings back no version', async (t) => {
-  const { fleet, home, holder, read, seen } = await open(t);
+test('lost versions: without the only home of a file, readers get the store at once', async (t) => {
+  const { fleet, home, holder, read } = await open(t);
   home.powerOff();
   await fleet.pass(10_000);
-  t.is(await read(holder), 'peer_unreachable');
+  t.is(await read(holder), 'n');
   const listing = holder.services!.reader.browse({ prefix: `${ROOT}/`, delimiter: '/', limit: 10 });
-  await t.throwsAsync(fleet.settle('a listing', listing), { code: 'peer_unreachable' });
-  await fleet.until(
-    'its end',
-    () => holder.services?.cluster.state.current.members.get(home.id)?.state === 'down',
-  );
-  t.deepEqual([await read(holder, START), await seen()], ['ufs_changed', 'nn']);
-  home.start([]);
-  await fleet.pass(10_000);
-  t.is(await seen(), 'nnn');
-});
-
-test('lost versions: a witness shows a delete, and a version with an old time', async (t) => {
-  const { fleet, home, holder, read, seen } = await open(t);
-  home.powerOff();
-  fleet.world.ufs.put(PATH, Buffer.alloc(COUNT * SEGMENT, 'n'), 1);
-  await fleet.pass(8000);
-  t.is(await read(holder), 'peer_unreachable');
+  const { version } = fleet.world.ufs.current(PATH)!;
+  t.like(parsedLevel(await fleet.settle('a listing', listing)).objects, [{ version }]);
   fleet.world.ufs.delete(PATH);
-  await fleet.pass(2000);
-  t.is(await read(holder), 'peer_unreachable');
-  await fleet.pass(30_000);
+  await fleet.pass(2 * CONFIG.ufs.metadataMaxAgeMs);
   t.is(await read(holder), 'ufs_not_found');
-  home.start([]);
-  await fleet.pass(10_000);
-  t.is(await seen(), 'ufs_not_found'.repeat(3));
-});
-
-test('lost versions: an owner that has a link and does not respond counts as away', async (t) => {
-  const { home, holder, read } = await open(t);
-  home.catalog.get = () => Promise.reject(new Error('not open yet'));
-  t.is(await read(holder), 'peer_unreachable');
-});
-
-test('lost versions: added files are listed and read without their owner, and say so', async (t) => {
-  const { fleet, home, holder } = await open(t);
-  const { reader, cluster } = home.services!;
-  const paths = Array.from({ length: 30 }, (_, at) => `${ROOT}/new${at}`);
-  const isAway = (path: string) =>
-    cluster.ring.readPlacement().ownersOf({ path, index: 0, segmented: true }, 1)[0] === holder.id;
-  const missing = paths.findLast(isAway)!;
-  const added = paths.filter((path) => path !== missing);
-  for (const path of added)
-    fleet.world.ufs.put(path, Buffer.alloc(1), home.life!.clock.wallMs() + 1000);
-  holder.powerOff();
-  await fleet.pass(8000);
-  const listing = reader.browse({ prefix: `${ROOT}/new`, delimiter: '/', limit: 100 });
-  const { objects, isUnsure } = parsedLevel(await fleet.settle('a listing', listing));
-  t.deepEqual([objects.length, isUnsure], [added.length, true]);
-  const found = await fleet.settle('lookups', Promise.all(added.map((path) => reader.stat(path))));
-  t.deepEqual(
-    found.map((file) => file.isUnsure === true),
-    added.map(isAway),
-  );
-  const error = await t.throwsAsync(fleet.settle('a lookup', reader.stat(missing)));
-  t.like(error, { code: 'ufs_not_found', details: { isUnsure: true } });
-});
-
-test('lost versions: without both owners, an older version and a delete are unsure', async (t) => {
-  const { fleet } = await open(t, { replicaCount: 2 });
-  const placement = fleet.leader!.services!.cluster.ring.readPlacement();
-  const homes = placement.ownersOf({ path: PATH, index: 0, segmented: true }, 2);
-  const { reader } = fleet.peers.find(({ id }) => !homes.includes(id))!.services!;
-  for (const peer of fleet.peers.filter(({ id }) => homes.includes(id)))
-    peer.catalog.get = () => Promise.reject(new Error('not open yet'));
-  const stat = async () => {
-    // For so long a peer remembers what the store has said.
-    await fleet.pass(CONFIG.ufs.metadataMaxAgeMs);
-    return fleet.settle('a lookup', reader.stat(PATH));
-  };
-  await t.throwsAsync(stat, { code: 'peer_unreachable' });
-  fleet.world.ufs.put(PATH, Buffer.alloc(1), 1);
-  t.like(await stat(), { sizeBytes: 1, isUnsure: true });
-  fleet.world.ufs.delete(PATH);
-  t.like(await t.throwsAsync(stat), { code: 'ufs_not_found', details: { isUnsure: true } });
 });

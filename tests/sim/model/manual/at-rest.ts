@@ -1,9 +1,9 @@
-/** Promises 4 and 5, of `docs/reference/kept-paths.md`: what a cluster at rest holds, and what it says about that. */
+/** Promises 4 and 5: what a cluster at rest holds, and what it says about that. */
 import { copiesOn } from './effects.ts';
 import { only, passes, takesAll, type File, type Held, type Model, type Pass } from './model.ts';
 import type { AtRest, Broken, Finding, PathState, Schedule } from './reports.ts';
 import { checkRoom, protectedBulk } from './room.ts';
-import { ABSENT, BULK, filesIn, INDEXES, isWithin, overlaps, PEOPLE } from './steps.ts';
+import { ABSENT, BULK, filesIn, INDEXES, overlaps, PEOPLE } from './steps.ts';
 
 /** Further copies of a snapshot may stay protected for about 15 s after the owners are back. */
 const FURTHER_COPIES_MS = 20_000;
@@ -18,7 +18,8 @@ const ROUTINE_MS = 630_000;
 export function graceMsOf({ states }: AtRest, { promise, path }: Broken): number {
   if (promise === '4 a finding of snapshot is true') return RECOUNT_MS;
   const isRetried = states.some(
-    (it) => it.isKept && it.pathState === 'short' && it.paths.some((root) => overlaps(root, path)),
+    (it) =>
+      it.snapshot && it.pathState === 'short' && it.paths.some((root) => overlaps(root, path)),
   );
   const isRoutine =
     /protect no more/.test(promise) || (isRetried && /comes back|is short only/.test(promise));
@@ -26,10 +27,7 @@ export function graceMsOf({ states }: AtRest, { promise, path }: Broken): number
 }
 
 export function checkAtRest(model: Model, seen: AtRest): void {
-  for (const file of model.files.values()) {
-    checkFile(model, seen, file);
-    checkDisplaced(model, seen, file);
-  }
+  for (const file of model.files.values()) checkFile(model, seen, file);
   checkSnapshots(model, seen);
   for (const state of seen.states) checkAlarm(model, seen, state);
   checkProtection(model, seen);
@@ -43,7 +41,8 @@ export function noteRest(model: Model, seen: AtRest): void {
   model.hosts.rest();
   const inSnapshots = [...model.snapshots.values()].flatMap(({ files }) => [...files]);
   for (const [path, held] of [...model.files, ...inSnapshots]) {
-    const isKept = held !== model.files.get(path) || isPinned(model, model.files.get(path)!);
+    const file = model.files.get(path)!;
+    const isKept = held !== file || (isPinned(model, file) && seen.loadedNames.includes(path));
     const isSafe =
       isKept && isWhole(seen, path, held) && !held.mayBeLost && isIdentifiable(model, held);
     if (isSafe && !model.broken.some((it) => overlaps(it.path, path)))
@@ -73,24 +72,23 @@ function isAsked(held: Held): boolean {
   return only(held) !== ABSENT && held.pass !== undefined;
 }
 
-/** Below the pin of a team with `maxKept`, only its own files are kept. */
+/** Below the pin of a team with `maxKept`, only its own files are pinned. */
 function isPinned(model: Model, { path, pass }: File): boolean {
   return model.rules.pinsOf(path).some(({ by }) => !PEOPLE[by].maxKept || by === pass?.spec.owner);
 }
 
 /**
- * After two lost hosts, or all copies of a snapshot's metadata, the leader has to list the path. That helps only if
- * nothing has changed.
+ * After all copies of a snapshot's metadata are lost, the leader has to list the path. That helps only if nothing
+ * has changed.
  */
 function isIdentifiable(model: Model, held: Held): boolean {
   const { pass, deathCount } = held;
-  if (!pass || deathCount < ('path' in held ? 2 : pass.spec.replicaCount)) return true;
+  if (!pass || 'path' in held || deathCount < pass.spec.replicaCount) return true;
   const isLater = (it: Model['touches'][number]): boolean =>
     it.atMs >= pass.sinceMs &&
     it.pass?.spec !== pass.spec &&
     pass.roots.some((root) => overlaps(root, it.path));
-  const wasSnapshot = 'path' in held && pass.spec.snapshot;
-  return !pass.spec.index && !wasSnapshot && !model.touches.some(isLater);
+  return !model.touches.some(isLater);
 }
 
 /** Where the bulk has the room, a kept file stays, but need not come back or move. */
@@ -100,20 +98,9 @@ function lacksRoom(model: Model, { risk, pass }: Held): boolean {
   return mayHaveLost && model.crowdedUntilMs > model.nowMs();
 }
 
-/** A partial load hides which files a load has taken that did not choose by paths and filters alone. */
-function mayBeHidden(model: Model, path: string, { pass }: Held): boolean {
-  const { index, modifiedAfterMs, modifiedBeforeMs, snapshot } = pass?.spec ?? {};
-  return (
-    (index ?? modifiedAfterMs ?? modifiedBeforeMs ?? snapshot) !== undefined &&
-    model.touches.some(
-      (it) => (it.pass?.spec.fit ?? it.pass?.spec.metadataOnly) && overlaps(it.path, path),
-    )
-  );
-}
-
 function isOwed(model: Model, path: string, held: Held): boolean {
   const isRefused = model.rules.of(path, 'quota') ?? model.rules.of(path, 'freshness') === 'skip';
-  if (lacksRoom(model, held) || ('path' in held && mayBeHidden(model, path, held))) return false;
+  if (lacksRoom(model, held)) return false;
   return isAsked(held) && !held.mayBeLost && !isRefused && isIdentifiable(model, held);
 }
 
@@ -122,35 +109,33 @@ function concerns({ paths }: PathState, { roots }: File): boolean {
   return paths.some((path) => [...roots].some((root) => overlaps(path, root)));
 }
 
-function checkFile(model: Model, seen: AtRest, file: File): void {
-  const { path } = file;
-  // In a snapshot directory, the snapshots are what is kept.
-  if (!isAsked(file) || model.snapshotsOf(path).length > 0) return;
-  const isKept = isPinned(model, file);
-  const states = seen.states.filter((it) => it.isKept === isKept && concerns(it, file));
-  const text = `v${only(file)} has ${copiesOn(seen, path, only(file))} of ${leastCopies(seen, file)} copies`;
-  const isCached = isWhole(seen, path, file);
-  if (isKept && isOwed(model, path, file))
-    model.require(isCached, '5 a pinned file comes back', path, text);
-  if (file.pass?.spec.index) return;
-  if (isKept) model.require(states.length > 0, '4 a pinned path has a state', path, 'it has none');
-  const isCalledWhole = states.length > 0 && states.every((it) => it.pathState === 'whole');
-  model.require(isCached || !isCalledWhole, '4 a whole path lacks nothing', path, text);
+/** Whether the store has changed the file since its load began, so that it may be loaded no longer. */
+function mayHaveFollowed(model: Model, path: string, { pass }: Held): boolean {
+  return model.bucket.since(path, pass?.sinceMs ?? -Infinity).length > 1;
 }
 
-/** A partial load has replaced a pinned file that was loaded in full. */
-function checkDisplaced(model: Model, seen: AtRest, file: File): void {
-  const { path, versions, displaced: pass } = file;
-  if (!pass || pass.spec.index || versions.has(ABSENT) || model.snapshotsOf(path).length > 0)
-    return;
-  if (!isPinned(model, { ...file, pass })) return;
-  model.require(
-    [...versions].some((it) => copiesOn(seen, path, it) > 0) ||
-      seen.states.some((it) => it.isKept && concerns(it, file) && it.pathState !== 'whole'),
-    '4 a whole path lacks nothing',
-    path,
-    'a partial load has replaced it',
+/** A pin only prevents eviction. Peers repair what has further copies, and nothing comes from the store. */
+function staysPinned(model: Model, file: File): boolean {
+  const { path, risk } = file;
+  return (
+    isPinned(model, file) &&
+    !risk &&
+    isOwed(model, path, file) &&
+    !mayHaveFollowed(model, path, file)
   );
+}
+
+function checkFile(model: Model, seen: AtRest, file: File): void {
+  const { path } = file;
+  // In a snapshot directory, readers get the snapshots.
+  if (!isAsked(file) || model.snapshotsOf(path).length > 0) return;
+  const states = seen.states.filter((it) => !it.snapshot && concerns(it, file));
+  const text = `v${only(file)} has ${copiesOn(seen, path, only(file))} of ${leastCopies(seen, file)} copies`;
+  const isCached = isWhole(seen, path, file);
+  if (staysPinned(model, file)) model.require(isCached, '5 a pinned file stays', path, text);
+  if (file.pass?.spec.index || model.bucket.has(path) === ABSENT) return;
+  const isCalledWhole = states.length > 0 && states.every((it) => it.pathState === 'whole');
+  model.require(isCached || !isCalledWhole, '4 a whole path lacks nothing', path, text);
 }
 
 function checkSnapshots(model: Model, seen: AtRest): void {
@@ -191,14 +176,9 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
     snapshot
       ? Math.max(held.pass!.spec.replicaCount, leastCopies(seen, held))
       : model.files.get(path)!.mostCopies;
-  const isReplacedBehindSnapshot = (path: string, { versions }: Held): boolean =>
-    !snapshot && model.snapshotsOf(path).length > 0 && !versions.has(model.bucket.has(path));
   // A file whose metadata is lost is not loaded, although a read or a former owner may have left its bytes.
   const isNameLost = (path: string, held: Held): boolean =>
-    (!state.isKept || isReplacedBehindSnapshot(path, held)) &&
-    held.risk === 'name' &&
-    held.deathCount > 0 &&
-    !seen.loadedNames.includes(path);
+    !snapshot && held.risk === 'name' && !seen.loadedNames.includes(path);
   const mayLack = ([path, held]: readonly [string, Held]): boolean =>
     [...held.versions].some(
       (it) =>
@@ -208,43 +188,32 @@ function checkAlarm(model: Model, seen: AtRest, state: PathState): void {
           !isIdentifiable(model, held) ||
           copiesOn(seen, path, it) < mostOf(path, held)),
     );
-  const isUncounted = files.some(
-    ([, held]) => !held.pass && [...held.versions].some((it) => it !== ABSENT),
-  );
-  const isBehindSnapshot = !snapshot && model.snapshotsOf(root).length > 0;
+  const isReplaced = ([path, held]: readonly [string, Held]): boolean =>
+    !snapshot && mayHaveFollowed(model, path, held);
   const isTrue =
     pathState === 'unproved'
-      ? isUnprovedFor(model, state, {
-          isHidden: isUncounted || files.some((it) => mayLack(it) && mayBeHidden(model, ...it)),
-          isBehind: isBehindSnapshot && (isUncounted || files.some(mayLack)),
-        })
-      : pathState === 'short' && files.some(mayLack);
+      ? !snapshot && isUnprovedFor(model, state)
+      : pathState === 'short' && (files.some(mayLack) || files.some(isReplaced));
   model.require(isTrue, `4 a path is ${pathState} only for a reason`, root, reason ?? '', snapshot);
 }
 
-/** Whether the case of `kept-paths.md` holds that the reason names. A plain load of all files of the path ends each. */
-function isUnprovedFor(
-  model: Model,
-  { paths, reason = '' }: PathState,
-  { isHidden, isBehind }: { readonly isHidden: boolean; readonly isBehind: boolean },
-): boolean {
-  if (reason.includes('readers get a later snapshot')) return isBehind;
-  if (reason.includes('without their bytes')) return isHidden;
+/** Whether the case holds that the reason names. A plain load of all files of the path ends each. */
+function isUnprovedFor(model: Model, { paths, reason = '' }: PathState): boolean {
   const isUnfinished = reason.includes('its load is');
   return paths.some((path) => {
-    const covers = (root: string): boolean => (isUnfinished ? root === path : isWithin(root, path));
-    const loads = model.touches.filter((it) => it.pass && overlaps(it.path, path));
+    const touches = model.touches.filter((it) => overlaps(it.path, path));
     const isOfAll = ({ spec }: Pass): boolean =>
       takesAll(spec) && !spec.snapshot && !spec.metadataOnly;
-    const full = loads.findLast(
-      (it) => it.state === 'SUCCEEDED' && covers(it.path) && isOfAll(it.pass!),
+    const full = touches.findLast(
+      (it) => it.state === 'SUCCEEDED' && it.path === path && isOfAll(it.pass!),
     );
-    const since = loads.slice(full ? loads.indexOf(full) : 0);
-    if (isUnfinished) return since.some((it) => it.state !== 'SUCCEEDED');
-    const copyCount = Math.min(...since.map((it) => it.pass!.spec.replicaCount));
+    const since = touches.slice(full ? touches.indexOf(full) + 1 : 0);
+    if (isUnfinished) return since.some((it) => it.pass && it.state !== 'SUCCEEDED');
+    if (reason.includes('members have gone'))
+      return model.hosts.unsettledUntilMs >= (full?.pass!.sinceMs ?? -Infinity);
+    // The snapshots of the path are removed, or a free has taken another path of its load.
     return (
-      reason.includes('members have gone') &&
-      model.hosts.deathCount(full?.pass!.sinceMs ?? -Infinity) >= copyCount
+      reason.includes('cannot be counted') && (since.length > 0 || full?.pass!.roots.length !== 1)
     );
   });
 }
@@ -278,8 +247,7 @@ function checkProtection(model: Model, seen: AtRest): void {
       isOnly &&
       isAsked(file) &&
       only(file) === content &&
-      !file.mayBeLost &&
-      isPinned(model, file) &&
+      staysPinned(model, file) &&
       inSnapshots.length === 0
     )
       bounds.pins.least += upTo(leastCopies(seen, file));
@@ -329,13 +297,13 @@ function checkFindings(model: Model, seen: AtRest): void {
   const alarms = seen.findings.filter(({ level }) => level === 'wrong');
   for (const {
     paths: [path = ''],
-    isKept,
+    snapshot,
     pathState,
   } of seen.states)
-    if (isKept && pathState === 'short')
+    if (snapshot && pathState === 'short')
       model.require(
         alarms.some((it) => it.path === path),
-        '4 a short path is a finding',
+        '4 a short snapshot is a finding',
         path,
         'it is none',
       );

@@ -50,7 +50,6 @@ export interface ListedSnapshot {
 export interface PathState {
   readonly paths: readonly string[];
   readonly snapshot?: string | undefined;
-  readonly isKept: boolean;
   readonly pathState: string;
   readonly reason?: string | undefined;
 }

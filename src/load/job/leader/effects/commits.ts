@@ -1,7 +1,6 @@
 /** Commits the checkpoints and the verdict of a run to the log. */
 import { toRingloadError, toWireError, type RingloadError } from '../../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../../base/failpoint.ts';
-import type { PeerId } from '../../../../base/ids.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
 import { guestsOfVerdict, selectsNoMember } from './guest-wait.ts';
 
@@ -35,12 +34,8 @@ export async function commitVerdict(
   const { kept, counters } = effect.checkpoint;
   const mayBeMissed = !kept && !spec.from && (counters['loadedFiles'] ?? 0) > 0;
   const unreached = mayBeMissed ? context.options.caches.unreachable() : [];
-  const owners = Object.keys(effect.checkpoint.expected) as PeerId[];
-  const needsWitnesses = effect.state === 'SUCCEEDED' && spec.replicaCount === 1 && !spec.from;
-  const isWitnessed = needsWitnesses && (await context.options.caches.areWitnessed(owners));
   const checkpoint = {
     ...effect.checkpoint,
-    ...(isWitnessed && { isWitnessed }),
     ...(unreached.length > 0 && { unreached }),
     ...(guests && { guests }),
     ...(indexWithin && { indexWithin }),

@@ -1,17 +1,20 @@
 /**
- * What `path-watch.ts` knows of each snapshot. There may be tens of thousands, so a change of the state
+ * What `snapshot-watch.ts` knows of each snapshot. There may be tens of thousands, so a change of the state
  * touches only the entries of its directory. An entry that is in order *rests*: no round looks at it until
  * its directory has its turn.
  */
 import type { JobId } from '../../base/ids.ts';
 import type { StopController } from '../../base/stop-signal.ts';
-import type { SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
+import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
 import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
 import { Turns } from '../../repair/snapshots/turns.ts';
-import { watchedSnapshotOf, type WatchedPath } from './watched-paths.ts';
+
+export interface WatchedSnapshot extends SnapshotRecord {
+  readonly root: string;
+}
 
 interface SnapshotEntry {
-  watched: WatchedPath;
+  snapshot: WatchedSnapshot;
   readonly stop: StopController;
   dueMs: number;
 }
@@ -51,7 +54,7 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
    */
   follow(
     sets: SnapshotSets,
-    entryOf: (watched: WatchedPath, known: Entry | undefined) => Entry,
+    entryOf: (snapshot: WatchedSnapshot, known: Entry | undefined) => Entry,
     isAll: boolean,
   ): void {
     const changes = sets.changesSince(this.#sets);
@@ -67,7 +70,7 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
     for (const { root, snapshots } of changed) {
       for (const snapshot of snapshots) {
         const known = this.#bySpace.get(snapshot.space);
-        const entry = entryOf(watchedSnapshotOf(root, snapshot), known);
+        const entry = entryOf({ ...snapshot, root }, known);
         this.#byJob.set(snapshot.jobId, entry);
         if (entry === known) continue;
         if (known) this.#drop(known);
@@ -87,12 +90,8 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
     return [...this.#awake].reverse();
   }
 
-  /** @param paths an empty text stands for all mounts */
-  wakeAround(paths: readonly string[]): void {
-    const entries = paths.includes('')
-      ? this.#bySpace.values()
-      : this.#entriesOf(paths.flatMap((path) => this.#sets.around(path)));
-    for (const entry of entries) this.#wake(entry);
+  wakeAll(): void {
+    for (const entry of this.#bySpace.values()) this.#wake(entry);
   }
 
   rest(isInOrder: (entry: Entry) => boolean): void {
@@ -108,7 +107,7 @@ export class SnapshotEntries<Entry extends SnapshotEntry> {
       return this.#entriesOf(this.#sets.values()).reverse();
     const faulty = [...this.#awake]
       .filter(isFaulty)
-      .flatMap(({ watched }) => this.#sets.get(watched.path) ?? []);
+      .flatMap(({ snapshot }) => this.#sets.get(snapshot.root) ?? []);
     const newest = [...this.#bySpace.values()].slice(-NEWEST_COUNT);
     return [...new Set([...this.#entriesOf(faulty), ...newest].reverse())];
   }

@@ -1,49 +1,42 @@
 /**
- * The last resort for records that a kept path has lost, and that no witness can confirm
- * (`witnessed-names.ts`). It *guesses* the records, in three tries:
- * - from the records of witnesses, and for a snapshot also from the plain records;
+ * Brings back the records that a snapshot has lost with all their homes. It *guesses* them, in three tries:
+ * - from the plain records;
  * - from these together with a listing of the store;
- * - from the listing alone, because those records may be outdated.
+ * - from the listing alone, because the plain records may be of other versions.
  *
- * Guesses are accepted only if the known and the guessed records add up to exactly the digest of the load. So
- * no file comes back that the load has not seen, and none comes back in another version.
+ * Guesses are accepted only if the known and the guessed records add up to exactly the digest of the snapshot. So
+ * no file comes back that it has not had, and none comes back in another version.
  */
+import type { Call } from '../../base/calls/peer-call.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { type Clock, withTimeout } from '../../base/clock.ts';
-import { copiesOf } from '../../base/model/copies.ts';
+import { copiesOf, homesOf } from '../../base/model/copies.ts';
 import { withPart } from '../../base/model/part.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { DigestSum, recordDigestText } from '../../cache/digest.ts';
-import {
-  type FileRecord,
-  type WitnessedRecord,
-  WITNESS_SPACE,
-  nameOf,
-} from '../../cache/file-catalog.ts';
+import { type FileRecord, nameOf } from '../../cache/file-catalog.ts';
 import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
-import { takerOf } from './load-files.ts';
-import type { WatchedPath } from './watched-paths.ts';
+import type { WatchedSnapshot } from './snapshot-entries.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
 import type { CountParts } from '../../repair/verify/ring-names.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import { newestRecord, firstNumberOf } from '../../versions/record-order.ts';
-import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
-import type { RingView } from '../../cluster/membership/ring-view.ts';
-import { handToHomes, type WitnessesOptions } from '../../versions/loads/witnesses.ts';
 
 export interface LostNamesOptions extends CountParts {
   readonly state: ClusterState;
-  readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly compileFilters: CompileFilters;
   /** The segment size to assume if neither a record of the path nor its job is left. */
   readonly defaultSegmentBytes: number;
-  readonly ring: RingView;
-  readonly calls: WitnessesOptions['calls'];
+  readonly placement: RepairPlacement;
+  readonly calls: {
+    readonly repairHandOver: Pick<Call<readonly FileRecord[], readonly FileRecord[]>, 'ask'>;
+  };
   readonly clock: Clock;
   readonly signal: StopSignal;
 }
@@ -62,38 +55,29 @@ const LIST_MAX_MS = 60_000;
  */
 export async function restoreNames(
   options: LostNamesOptions,
-  watched: WatchedPath,
+  snapshot: WatchedSnapshot,
 ): Promise<boolean> {
-  const { load, snapshot } = watched;
-  const proof = snapshot
-    ? { digest: snapshot.digest, atMs: snapshot.createdAtMs }
-    : load.proof?.files;
-  // Never guess after a free, which could bring freed files back.
-  if (!proof || load?.proof?.lastFree) return false;
-  const hints = snapshot
-    ? [recordsOf(options, undefined), recordsOf(options, WITNESS_SPACE)]
-    : [witnessedOf(options)];
-  const listing: Source = (root) => listed(options, watched, root);
+  const plain = recordsOf(options, undefined);
+  const listing: Source = () => listed(options, snapshot);
   const { jobs, snapshots } = options.state;
-  const next =
-    snapshot && snapshots.get(watched.path)?.snapshots.find((it) => it.number > snapshot.number);
-  const lastPass = load
-    ? load.number
-    : (jobs.get(snapshot.jobId)?.numbers?.last ?? next?.number ?? Infinity);
+  const next = snapshots.get(snapshot.root)?.snapshots.find((it) => it.number > snapshot.number);
+  const lastPass = jobs.get(snapshot.jobId)?.numbers?.last ?? next?.number ?? Infinity;
   const isAfterLoad = (it: FileRecord): boolean =>
-    it.loadNumber ? firstNumberOf(it) > lastPass : !it.loadedBy && it.mtimeMs > proof.atMs;
-  for (const sources of [hints, [...hints, listing], [listing]]) {
+    it.loadNumber
+      ? firstNumberOf(it) > lastPass
+      : !it.loadedBy && it.mtimeMs > snapshot.createdAtMs;
+  for (const sources of [[plain], [plain, listing], [listing]]) {
     for (const isLater of [isAfterLoad, () => false]) {
-      const walk = (sum: DigestSum) => guessesOf(options, watched, { sources, isLater, sum });
+      const walk = (sum: DigestSum) => guessesOf(options, snapshot, { sources, isLater, sum });
       const [sum, pages] = [new DigestSum(), new Set<string>()];
       for await (const page of walk(sum)) pages.add(digestOf(page));
-      if (String(sum) !== proof.digest) continue;
+      if (String(sum) !== snapshot.digest) continue;
       // The guesses may not fit into memory, so they are made again.
       for await (const page of walk(new DigestSum()))
         if (pages.has(digestOf(page)))
           await handToHomes(
             options,
-            page.map((it) => recordOf(it, watched, options.state)),
+            page.map((it) => recordOf(it, snapshot)),
           );
       return true;
     }
@@ -112,22 +96,18 @@ interface Attempt {
 
 async function* guessesOf(
   options: LostNamesOptions,
-  { load, snapshot, roots }: WatchedPath,
+  snapshot: WatchedSnapshot,
   { sources, isLater, sum }: Attempt,
 ): AsyncGenerator<FileRecord[]> {
-  const takes = load
-    ? takerOf(options, load)
-    : options.compileFilters(snapshotSettingsOf(options.state, snapshot) ?? {});
+  const takes = options.compileFilters(snapshotSettingsOf(options.state, snapshot) ?? {});
   const page: FileRecord[] = [];
-  for (const root of load?.paths ?? roots) {
-    const streams = [recordsOf(options, snapshot?.space), ...sources].map((source) => source(root));
-    for await (const [known, ...guesses] of byPath(streams)) {
-      options.signal.throwIfAborted();
-      const file = known ?? guesses.find(Boolean);
-      if (!file || isLater(file) || !takes(file)) continue;
-      sum.add(recordDigestText(file));
-      if (!known && page.push(file) === PAGE_COUNT) yield page.splice(0);
-    }
+  const streams = [recordsOf(options, snapshot.space), ...sources].map((it) => it(snapshot.root));
+  for await (const [known, ...guesses] of byPath(streams)) {
+    options.signal.throwIfAborted();
+    const file = known ?? guesses.find(Boolean);
+    if (!file || isLater(file) || !takes(file)) continue;
+    sum.add(recordDigestText(file));
+    if (!known && page.push(file) === PAGE_COUNT) yield page.splice(0);
   }
   if (page.length > 0) yield page;
 }
@@ -154,30 +134,13 @@ function recordsOf({ network, placement }: CountParts, space: string | undefined
   };
 }
 
-/**
- * The records of witnesses. A file is left out if a later load has covered it while its owner was
- * unreachable, because the store may have deleted it.
- */
-function witnessedOf(options: LostNamesOptions): Source {
-  const { state, changes } = options;
-  return async function* (root): Records {
-    for await (const record of recordsOf(options, WITNESS_SPACE)(root)) {
-      const { space: _, heldAt, ...plain } = record as WitnessedRecord;
-      if (!changes.loadMarks.isPassedOver(state, heldAt, plain)) yield record;
-    }
-  };
-}
-
 async function* listed(
   options: LostNamesOptions,
-  { load, snapshot }: WatchedPath,
-  root: string,
+  { root, jobId, space }: WatchedSnapshot,
 ): Records {
   const { stores, state, clock } = options;
   const { segmentSizeBytes = options.defaultSegmentBytes, segmented = true } =
-    state.jobs.get((load ?? snapshot).jobId)?.spec ??
-    (await recordsOf(options, snapshot?.space)(root).next()).value ??
-    {};
+    state.jobs.get(jobId)?.spec ?? (await recordsOf(options, space)(root).next()).value ?? {};
   for (let after: string | undefined, isDone = false; !isDone;) {
     const request = { root, limit: PAGE_COUNT, ...(after !== undefined && { after }) };
     const page = await withTimeout(clock, LIST_MAX_MS, (signal) =>
@@ -189,30 +152,23 @@ async function* listed(
   }
 }
 
-/** Rebuilds the record as its load has stored it, so that later writes and frees apply to it. */
-function recordOf(
-  file: FileRecord,
-  { load, snapshot }: WatchedPath,
-  state: ClusterState,
-): FileRecord {
-  const made = load ?? snapshot;
-  const record = {
+function recordOf(file: FileRecord, snapshot: WatchedSnapshot): FileRecord {
+  const { jobId: loadedBy, space } = snapshot;
+  return withPart({
     path: file.path,
     ...frozenFileOf(file),
-    ...copiesOf(made),
-    loadedBy: made.jobId,
-  };
-  if (snapshot) return withPart({ ...record, space: snapshot.space });
-  const first = recordsAround(state, file.path).find(
-    (it) => file.mtimeMs <= (it.proof?.files?.atMs ?? -1),
-  );
-  const numbers = {
-    firstNumber: Math.min(load.number, firstNumberOf(file) || (first ?? load).number),
-    loadNumber: load.number,
-    afterChange: load.proof?.afterChange ?? 0,
-    afterFree: state.lastFree,
-  };
-  return withPart({ ...record, ...numbers }, load.part);
+    ...copiesOf(snapshot),
+    loadedBy,
+    space,
+  });
+}
+
+async function handToHomes(
+  { placement, calls }: LostNamesOptions,
+  records: readonly FileRecord[],
+): Promise<void> {
+  const byHome = groupBy(records, (record) => homesOf(placement, record.path, record));
+  await Promise.all([...byHome].map(([home, own]) => calls.repairHandOver.ask(home, own)));
 }
 
 function digestOf(records: readonly FileRecord[]): string {

@@ -1,30 +1,52 @@
-/** All that changes the holding of a loaded path (`records/holdings.ts`), from cluster format 10 on. */
-import type { PeerId } from '../../../base/ids.ts';
-import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
-import type { CommandOf } from '../commands.ts';
-import type { FreeRecord } from '../records/frees.ts';
-import { commonDirectoryOf, isWithin } from '../records/guests.ts';
+/**
+ * All that changes a holding (`holding-record.ts`). Peers of 0.8.0 rely on them, and they count in the size of a record,
+ * which decides what `apply` merges. So they change exactly as in 0.8.0, until cluster format 12 strips them.
+ */
+import type { PeerId } from '../base/ids.ts';
+import type { LoadNotes } from '../cluster/state/apply/apply-loaded.ts';
+import { done, refuse, type Applied, type ClusterState } from '../cluster/state/cluster-state.ts';
+import type { FreeRecord } from '../cluster/state/records/frees.ts';
+import { commonDirectoryOf } from '../cluster/state/records/guests.ts';
+import type { JobRecord } from '../cluster/state/records/job-record.ts';
 import {
-  countOfVerdict,
-  givenUpAfter,
-  hasCatalogue,
-  holdingOf,
-  overlap,
-} from '../records/holdings.ts';
-import type { Holding, Recount } from '../records/holding-record.ts';
-import type { JobRecord } from '../records/job-record.ts';
-import {
+  freedShareOf,
   isProved,
   recordOf,
   takesAllFiles,
   touches,
   type PathRecord,
-} from '../records/loaded-paths.ts';
-import { isOnRing } from '../records/member.ts';
-import { setsAround, startsDigestOf, type SnapshotSet } from '../records/snapshot-record.ts';
-import { RootSet } from '../root-set.ts';
+} from '../cluster/state/records/loaded-paths.ts';
+import { hasCatalogue, isOnRing } from '../cluster/state/records/member.ts';
+import {
+  setsAround,
+  startsDigestOf,
+  type SnapshotRecord,
+} from '../cluster/state/records/snapshot-record.ts';
+import { RootSet } from '../cluster/state/root-set.ts';
+import {
+  countOfVerdict,
+  givenUpAfter,
+  holdingOf,
+  overlap,
+  type HeldRecord,
+  type Holding,
+  type Recount,
+} from './holding-record.ts';
 
-type Records = readonly PathRecord[];
+type Records = readonly HeldRecord[];
+
+/** A leader of 0.8.0 has counted under this ring, these starts of members, and these changes. */
+export interface CountCommand {
+  readonly kind: 'paths.count';
+  readonly epoch: number;
+  readonly starts: number;
+  readonly afterChange: number;
+  readonly areWitnessed: boolean;
+  readonly repairedUpTo: number;
+  readonly found: readonly Recount[];
+}
+
+export const HOLDINGS: LoadNotes = { afterCommand, afterRun, ofFormerSnapshots, afterFree };
 
 /** Of the members, and of the paths, in one list of a holding. */
 const LISTED_MAX_COUNT = 16;
@@ -51,7 +73,7 @@ function outdated({ count: _, loss, ...held }: Holding, number: number): Holding
 }
 
 /** @param records with that of the run, which is the last one if it has any */
-export function afterRun(
+function afterRun(
   records: Records,
   job: JobRecord,
   before: ClusterState,
@@ -62,7 +84,7 @@ export function afterRun(
   const own = hasSucceeded && !job.spec.snapshot ? records.at(-1) : undefined;
   const ringCount = [...state.members.values()].filter(isOnRing).length;
   const copyCount = Math.max(1, Math.min(run.replicaCount, ringCount));
-  const isWitnessed = hasSucceeded && (copyCount > 1 || job.checkpoint?.isWitnessed === true);
+  const isWitnessed = hasSucceeded && (copyCount > 1 || 'isWitnessed' in (job.checkpoint ?? {}));
   const owners = Object.keys(job.checkpoint?.expected ?? {}) as PeerId[];
   const gone = owners.filter((id) => !hasCatalogue(state.members.get(id)));
   const listed = hasSucceeded && takesAllFiles(run) ? run.paths : [];
@@ -110,19 +132,20 @@ function renewedAt(
   return { ...held, renewed, givenUp };
 }
 
-/** @param isFreed whether the free takes all files at a path */
-export function afterPartialFree(
-  record: PathRecord,
-  free: FreeRecord,
-  before: ClusterState,
-  isFreed: (path: string) => boolean,
-): Holding {
+function afterFree(record: PathRecord, free: FreeRecord, before: ClusterState): object {
+  if (record.state !== 'SUCCEEDED') return {};
   const held = outdated(holdingOf(record, before), free.number);
-  return { ...held, givenUp: held.givenUp.filter(({ path }) => !isFreed(path)) };
+  const givenUp = held.givenUp.filter(({ path }) => freedShareOf(path, free) !== 'all');
+  return { held: { ...held, givenUp } };
+}
+
+function afterCommand(records: Records, before: ClusterState, state: ClusterState): Records {
+  const next = state.members === before.members ? records : afterMembers(records, before, state);
+  return state.changes === before.changes ? next : afterLostVersions(next, before, state);
 }
 
 /** A member that returns has its names again. */
-export function afterMembers(records: Records, before: ClusterState, state: ClusterState): Records {
+function afterMembers(records: Records, before: ClusterState, state: ClusterState): Records {
   const changed = (from: ClusterState, to: ClusterState): PeerId[] =>
     [...from.members.values()].flatMap((it) =>
       hasCatalogue(it) && !hasCatalogue(to.members.get(it.id)) ? it.id : [],
@@ -147,7 +170,7 @@ export function afterMembers(records: Records, before: ClusterState, state: Clus
 }
 
 /** The log forgets these files, and a later count would not miss them. */
-export function afterLostVersions(
+function afterLostVersions(
   records: Records,
   before: ClusterState,
   { changes }: ClusterState,
@@ -170,40 +193,25 @@ export function afterLostVersions(
   );
 }
 
-/**
- * The files stay loaded when the last snapshot of their directory goes. Their record has no count and no sure witnesses
- * until the leader has counted them, some seconds later. If a member is lost before that, the path is `unproved` until
- * it is loaded again.
- */
-export function withFormerSnapshots(
-  records: Records,
-  { root, snapshots }: SnapshotSet,
+function ofFormerSnapshots(
+  record: PathRecord,
+  newest: SnapshotRecord,
   state: ClusterState,
-): Records {
-  const newest = snapshots.at(-1);
-  if (!newest) return records;
-  const { jobId, madeBy, replicaCount, fileCount, bytes, starts } = newest;
-  const number = state.changes.last;
-  const record: PathRecord = {
-    paths: [root],
-    jobId,
-    state: 'SUCCEEDED',
-    wasSnapshot: true,
-    ...(madeBy !== '' && { owner: madeBy }),
-    replicaCount,
-    wantedCount: 1,
-    number,
-    fileCount,
-    bytes,
-  };
+): object {
   const derived = holdingOf(record, state);
-  const gone = starts === startsDigestOf(state) ? [] : derived.gone.slice(-LISTED_MAX_COUNT);
-  const others = records.filter((it) => !it.wasSnapshot || !isWithin(root, it.paths[0] ?? ''));
-  return [...others, { ...record, held: { ...derived, gone, isWitnessed: false } }];
+  const gone = newest.starts === startsDigestOf(state) ? [] : derived.gone.slice(-LISTED_MAX_COUNT);
+  return { held: { ...derived, gone, isWitnessed: false } };
+}
+
+export function withoutHoldings(state: ClusterState): ClusterState {
+  const records: Records | undefined = state.loadedPaths;
+  return records
+    ? { ...state, loadedPaths: records.map(({ held: _, ...record }) => record) }
+    : state;
 }
 
 /** Takes what the leader has found after a finished repair, unless a member or the paths have changed meanwhile. */
-export function recount(state: ClusterState, command: CommandOf<'paths.count'>): Applied {
+export function recount(state: ClusterState, command: CountCommand): Applied {
   const { epoch, starts, afterChange, areWitnessed, repairedUpTo } = command;
   if (epoch !== state.epoch || starts !== startsDigestOf(state))
     return refuse(state, 'conflict', 'count the loaded paths: the members have changed');

@@ -1,4 +1,4 @@
-/** Stories of kept paths after other commands, played against the model. */
+/** Stories of loads and snapshots that lose data, played against the model. */
 import test, { type ExecutionContext } from 'ava';
 import { BETWEEN_FILES_MS } from './declared.ts';
 import { BUCKET, BULK, filesIn, type Load, type Step } from './manual/steps.ts';
@@ -31,26 +31,6 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
     hostCount: 1,
     steps: [load(), pin, change(files.slice(0, 2), 0), wipe],
   },
-  'a pinned path heals after its snapshots are removed': {
-    hostCount: 1,
-    steps: [
-      load({ snapshot: true }),
-      { ...admin, kind: 'remove', which: 'all', force: false },
-      pin,
-      wipe,
-    ],
-  },
-  'replaced versions come back after the snapshots of a pinned path are removed': {
-    hostCount: 3,
-    steps: [
-      load({ snapshot: true, keep: '3600s' }),
-      { kind: 'wait', seconds: 10 },
-      { ...admin, kind: 'remove', which: 'all', force: false },
-      { kind: 'rest', followsRemedies: false },
-      change(files, 102),
-      die(),
-    ],
-  },
   'a start keeps the doubted record of a file that was written before its load': {
     hostCount: 1,
     steps: [
@@ -60,16 +40,6 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       { kind: 'outage', seconds: 4 },
       { ...admin, kind: 'remove', which: 'all', force: false },
       { kind: 'wipe', at: 0, seconds: 4 },
-    ],
-  },
-  'replaced versions come back after a reload and a write': {
-    hostCount: 3,
-    steps: [
-      load({ keep: '3600s' }),
-      load({ keep: '3600s' }),
-      { ...admin, kind: 'put', path: `${path}/3.tmp`, content: 101, inParts: false },
-      change(files, 102),
-      die(),
     ],
   },
   'a load of each path ends what an older load of both has lost': {
@@ -106,16 +76,6 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       load({ path: `${path}/x` }),
       load({ path: `${path}/x`, snapshot: true }),
       wipe,
-    ],
-  },
-  'pinned files come back whose host has died during a load of their metadata': {
-    hostCount: 2,
-    steps: [
-      load({ keep: '3600s' }),
-      { kind: 'rest', followsRemedies: false },
-      { ...load({ metadataOnly: true }), isDetached: true } as Step,
-      die(),
-      { kind: 'rest', followsRemedies: false },
     ],
   },
   'a path is not whole while a selected peer has no room for its copies': {
@@ -171,17 +131,6 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
       load({ minSize: 1000 }),
     ],
   },
-  'a load that leaves a name out keeps no replaced version of it from coming back': {
-    hostCount: 2,
-    steps: [
-      load({ keep: '3600s' }),
-      { kind: 'rest', followsRemedies: false },
-      load(),
-      change([...files, `${path}/3.tmp`], 102),
-      die(),
-      load({ include: ['*.tmp'] }),
-    ],
-  },
   'a filtered load ends the lack of a deleted file that readers have given up': {
     hostCount: 1,
     steps: [
@@ -234,38 +183,6 @@ const STORIES: Readonly<Record<string, { hostCount: number; steps: readonly Step
 };
 
 test.serial(
-  'model: a segment that was given up while its record was lost is protected again',
-  async (t) => {
-    t.timeout(300_000);
-    const root = `${BUCKET}/d`;
-    const file = `${root}/a/x/1.bin`;
-    const others = Object.fromEntries(
-      Object.entries({ 0: 114, 1: 0, 2: 116, 4: 119 }).map(([n, it]) => [`${root}/b/${n}.bin`, it]),
-    );
-    const rest: Step = { kind: 'rest', followsRemedies: false };
-    const steps: Step[] = [
-      { ...admin, path: root, by: 'vision', kind: 'load', load: { path: root }, isDetached: true },
-      wipe,
-      rest,
-      { kind: 'change', contents: { [file]: 110, ...others } },
-      { ...admin, path: root, kind: 'read' },
-      {
-        ...admin,
-        path: root,
-        at: 1,
-        kind: 'load',
-        load: { path: root, keep: '86400s' },
-        isDetached: false,
-      },
-      change([file], 154),
-      { kind: 'die', at: 2, count: 1 },
-      rest,
-    ];
-    t.is((await play({ seed: 331, hostCount: 3, isVersioned: true, steps })).broken, undefined);
-  },
-);
-
-test.serial(
   'model: a failed load is not short of a file that a later one has removed',
   async (t) => {
     t.timeout(300_000);
@@ -283,68 +200,6 @@ test.serial(
     t.is((await play({ seed: 21_393, hostCount: 2, isVersioned: true, steps })).broken, undefined);
   },
 );
-
-test.serial('model: a stand-in drops its pinned copies of files that are restored', async (t) => {
-  t.timeout(300_000);
-  const steps: Step[] = [
-    pin,
-    { kind: 'wipe', at: 1, seconds: 12 },
-    load(),
-    { kind: 'die', at: 1, count: 1 },
-    { kind: 'rest', followsRemedies: false },
-  ];
-  t.is((await play({ seed: 22_281, hostCount: 3, isVersioned: true, steps })).broken, undefined);
-});
-
-test.serial('model: no deleted file comes back that a load has passed over', async (t) => {
-  t.timeout(300_000);
-  const root = `${BUCKET}/d2`;
-  const rest: Step = { kind: 'rest', followsRemedies: false };
-  const part = { ...load({ path: root, fit: true, keep: '20s' }), at: 2, isDetached: true };
-  const steps: Step[] = [
-    { ...admin, kind: 'drain', path: BUCKET, at: 2 },
-    { ...load({ path: root }), at: 1 } as Step,
-    { kind: 'wipe', at: 1, seconds: 4 },
-    rest,
-    change([`${root}/0.bin`], 0),
-    { ...part, by: 'speech' } as Step,
-    { kind: 'crash', at: 1, seconds: 12 },
-    rest,
-  ];
-  t.is((await play({ seed: 40_122, hostCount: 3, isVersioned: true, steps })).broken, undefined);
-});
-
-/** A host dies during loads of a pinned path, and a load with `fit` makes its records anew. */
-async function renewInPart(t: ExecutionContext, ...between: Step[]) {
-  t.timeout(300_000);
-  const root = `${BUCKET}/d`;
-  const detached = (at: string) => ({ ...load({ path: at }), at: 1, isDetached: true }) as Step;
-  const steps: Step[] = [
-    load({ path: root, keep: '86400s' }),
-    ...between,
-    { kind: 'join' },
-    detached(path),
-    detached(`${path}/x`),
-    die(),
-    load({ path: root, fit: 8000 }),
-    { kind: 'rest', followsRemedies: false },
-  ];
-  const lines: string[] = [];
-  const run = { seed: 27_349, hostCount: 2, isVersioned: false, steps };
-  const { broken } = await play(run, { log: (line) => lines.push(line) });
-  return { broken, log: lines.join('\n') };
-}
-
-test.serial('model: pinned files come back whose names a load of a part has renewed', async (t) => {
-  t.is((await renewInPart(t)).broken, undefined);
-});
-
-test.serial('model: a path is not whole if a free hides which renewed names it had', async (t) => {
-  const free: Step = { ...admin, kind: 'free', path: `${BUCKET}/d/b/4.bin`, evenPinned: true };
-  const { log } = await renewInPart(t, free);
-  t.notRegex(log, /BROKEN \{"promise":"4/);
-  t.regex(log, /is short: files such as \S+ were last loaded without their bytes/);
-});
 
 test.serial('model: no single load is advised for a schedule that fails', async (t) => {
   const quota: Step = { ...admin, kind: 'rule', change: { quota: '8KiB' } };
@@ -365,34 +220,13 @@ async function remediesAfter(t: ExecutionContext, hostCount: number, steps: read
 
 test.serial('model: the remedy for a short path has the filters of its load', async (t) => {
   const steps = [load({ keep: '3600s', include: ['*.bin'] }), change(files, 102), wipe];
-  t.regex(await remediesAfter(t, 1, steps), /is short: .* load \S+ --include '\*\.bin'$/m);
+  t.regex(await remediesAfter(t, 1, steps), /lack a part of .* load \S+ --include '\*\.bin'$/m);
 });
 
 test.serial('model: the remedy for a lack takes a file that has become too small', async (t) => {
   const bySize = load({ minSize: 1000, include: ['*.bin'] });
   const steps = [load(), change(files, 128), wipe, bySize];
   t.regex(await remediesAfter(t, 1, steps), /lack a part of .* load \S+ --include '\*\.bin'$/m);
-});
-
-test.serial('model: no remedy is for the whole one of the two paths of a load', async (t) => {
-  const other = `${BUCKET}/d/b`;
-  const steps = [load({ paths: [path, other], keep: '3600s' }), change(filesIn(other), 102), wipe];
-  const remedies = await remediesAfter(t, 1, steps);
-  t.regex(remedies, /d\/b is short/);
-  t.notRegex(remedies, /lack a part of \S+d\/a/);
-});
-
-test.serial("model: a team's pinned path is short if it lacks an admin's reload", async (t) => {
-  const own = { ...load({ keep: '3600s' }), by: 'speech' } as Step;
-  const steps = [own, change(files, 102), load(), die()];
-  t.regex(await remediesAfter(t, 3, steps), /is short: .* no file that another principal has/);
-});
-
-test.serial('model: a full load ends the doubt of a failed one at a pin below it', async (t) => {
-  const quota = (size: string): Step => ({ ...admin, kind: 'rule', change: { quota: size } });
-  const failed = [quota('8KiB'), load({ replicas: 'all' }), quota('1024KiB')];
-  const steps = [...failed, load({ replicas: 1 }), load({ path: `${path}/x`, keep: '3600s' })];
-  t.regex(await remediesAfter(t, 1, steps), /job\.finish \S+ FAILED/);
 });
 
 for (const [name, { hostCount, steps }] of Object.entries(STORIES)) {
