@@ -10,12 +10,12 @@ import type { Command } from '../cluster/state/commands.ts';
 import { hasEndedLoads } from '../cluster/state/records/loaded-paths.ts';
 
 const LOOK_MS = 1000;
-/** The guests of a member that has just been upgraded need this many looks to find another one. */
+/** A guest may be away for this many looks, because it or its upstream member restarts. */
 const GUEST_LOOK_COUNT = 10;
 
 export interface FormatSwitchOptions {
   readonly state: () => ClusterState;
-  readonly proposer: Pick<Proposer, 'preparers' | 'useFormatIfRead'>;
+  readonly proposer: Pick<Proposer, 'preparers' | 'isReadByAll' | 'useFormatIfRead'>;
   readonly clock: Clock;
 }
 
@@ -36,13 +36,16 @@ export class FormatSwitch {
   }
 
   lead(): void {
-    const { state, clock } = this.#options;
+    const { state, proposer, clock } = this.#options;
     let lookCount = 0;
-    this.#timer = repeat(clock, LOOK_MS, () => {
+    this.#timer = repeat(clock, LOOK_MS, async () => {
       if (state().format >= CLUSTER_FORMAT) this.resign();
-      lookCount = this.#isDue() ? lookCount + 1 : 0;
-      const isSettled = lookCount > (state().guests ? GUEST_LOOK_COUNT : 0);
-      return isSettled && hasEndedLoads(state()) ? this.#switch() : undefined;
+      const isRead =
+        this.#isDue() &&
+        hasEndedLoads(state()) &&
+        (await proposer.isReadByAll(CLUSTER_FORMAT).catch(() => false));
+      lookCount = isRead ? lookCount + 1 : 0;
+      if (lookCount > (state().guests ? GUEST_LOOK_COUNT : 0)) await this.#switch();
     });
   }
 

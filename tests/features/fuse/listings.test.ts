@@ -4,7 +4,7 @@ import { cluster, outage, peer, store, withFuse } from './cluster.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
 
-withFuse('--refresh shows a new name beside loaded files', async (t) => {
+withFuse('--refresh shows a new name, and the new version of a loaded file', async (t) => {
   await store.put('refreshed/loaded', Buffer.alloc(3));
   await load(cluster, `${store.root}/refreshed`);
   await using folder = await Folder.mount(peer(), `${store.root}/refreshed`, ['--refresh', '1s']);
@@ -15,8 +15,8 @@ withFuse('--refresh shows a new name beside loaded files', async (t) => {
     return (await pageCount()) >= 3;
   }, 'the mount to list again');
   for (const name of ['loaded', 'new']) await store.put(`refreshed/${name}`, Buffer.alloc(1));
-  await folder.until('ls "$M" | grep -q new');
-  t.is((await folder.sh(SIZES)).trim(), 'loaded 3\nnew 1');
+  await folder.until('ls "$M" | grep -q new && [ "$(stat -c %s "$M/loaded")" = 1 ]');
+  t.is((await folder.sh(SIZES)).trim(), 'loaded 1\nnew 1');
 });
 
 withFuse(

@@ -88,6 +88,7 @@ function servicesOf(peer: Peer, { counts }: SimMetrics) {
     reader: reads.files,
     guest: reads.guest,
     checks: reads.checks,
+    stores: local.stores,
     records: local.shared,
     ailments: local.ailments,
     /** A write is `renames.notices.begin`, a change of the store, and the `end` of the notice. */

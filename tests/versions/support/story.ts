@@ -43,11 +43,14 @@ export class Story {
   readCount = 0;
   #count = 0;
 
-  /** @param checksPerSecond 0 for a story about what loads do by themselves */
-  static async open(t: ExecutionContext, { checksPerSecond = 1 } = {}): Promise<Story> {
+  /** @param settings `checksPerSecond: 0` for a story about what loads do by themselves */
+  static async open(
+    t: ExecutionContext,
+    settings: Partial<Fleet['config']['ufs']> = {},
+  ): Promise<Story> {
     const story = new Story();
     const { fleet, ufs } = story;
-    fleet.config = { ...fleet.config, ufs: { ...fleet.config.ufs, checksPerSecond } };
+    fleet.config = { ...fleet.config, ufs: { ...fleet.config.ufs, ...settings } };
     t.teardown(() => fleet.close());
     const storesFor = ufs.storesFor.bind(ufs);
     ufs.storesFor = (peer, life) => {

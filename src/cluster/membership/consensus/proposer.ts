@@ -124,7 +124,7 @@ export class Proposer {
     format: number,
     deadlineMs = this.#options.calls.proposeInFormat.deadlineMs,
   ): Promise<void> {
-    if (this.#options.state().format < format && (await this.#isReadByAll(format)))
+    if (this.#options.state().format < format && (await this.isReadByAll(format)))
       await this.#useFormat(format, deadlineMs);
   }
 
@@ -184,7 +184,7 @@ export class Proposer {
     return result;
   }
 
-  async #isReadByAll(format: number): Promise<boolean> {
+  async isReadByAll(format: number): Promise<boolean> {
     const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
     return !isHeld() && !(await this.#options.hasOldGuests()) && !isHeld();
   }

@@ -135,6 +135,33 @@ test('checks: a page that lacks files which the store has drops none of them', a
   t.deepEqual(seenIn(story), []);
 });
 
+test('checks: a store with its own order is asked by name only for its changes', async (t) => {
+  const story = await loaded(t);
+  const store = story.leader.services!.stores.storeOf(ROOT);
+  store.browse = async ({ isGuess }, signal) => {
+    const { objects } = await store.list({ root: ROOT, limit: 1000 }, signal);
+    const page = { objects: isGuess ? [] : objects.toReversed(), done: !isGuess };
+    return { ...page, groups: [], hasOwnOrder: true };
+  };
+  story.ufs.put(PATHS[3]!, Buffer.from('new'));
+  story.ufs.delete(FIRST);
+  const { statCount } = story.ufs;
+  await story.fleet.until('a round', () => checkOf(story)?.checkedAtMs !== undefined);
+  t.deepEqual([seenIn(story), story.ufs.statCount - statCount], [[FIRST, PATHS[3]], 2]);
+});
+
+test('checks: without an interval, as in a job, only a met file begins a round', async (t) => {
+  const story = await Story.open(t, { checkIntervalMs: 0 });
+  await story.load();
+  const versions = story.stored;
+  story.change();
+  await story.fleet.pass(3 * MINUTE_MS);
+  await story.expect(t, versions);
+  await list(story, FIRST);
+  await story.fleet.pass(2000);
+  await story.expect(t);
+});
+
 test('checks: immutable keeps the loaded versions, and costs no request', async (t) => {
   const story = await loaded(t);
   await commit(story, { kind: 'rule.set', path: ROOT, changes: { freshness: 'immutable' } });
