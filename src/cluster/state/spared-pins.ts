@@ -8,12 +8,6 @@ import { isWithin } from './records/guests.ts';
 import { recordsAround, recordsThatMayCover } from './records/loaded-paths.ts';
 import { adminPinsOf } from './rule-book.ts';
 
-export interface SparedPins {
-  readonly paths: readonly string[];
-  /** The passes of later loads have higher numbers. */
-  readonly afterChange: number;
-}
-
 export function withSparedPins(state: ClusterState): ClusterState {
   const pinned = adminPinsOf(state.rules.values()).pinnedRoots();
   const paths = pinned.filter((path) => recordsAround(state, path).length > 0);

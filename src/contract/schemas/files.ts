@@ -133,10 +133,6 @@ export const children = named('Children', {
     flag,
     'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
-  changedPath: optional(
-    text,
-    'a loaded path whose names have changed in the store, so that earlier listings below it may not fit this one',
-  ),
   walkRoot: optional(
     text,
     'in a snapshot: the highest directory that you may list there. Its `recursive` pages with this field have exactly the names of each directory below it',

@@ -188,14 +188,11 @@ export type ShownObject = BrowsedObject & Partial<Layout> & Pick<FileRecord, 'lo
 export interface Caveats {
   /** The store is unreachable. The page has the names of the last load, and proves nothing about the store. */
   readonly isCached?: true;
-  /** The page has other names than the load of this path, so it may not fit earlier pages from there. */
-  readonly changedPath?: string;
 }
 
-export function caveatsOf({ isCached, changedPath }: Caveats): Caveats {
+export function caveatsOf({ isCached }: Caveats): Caveats {
   return {
     ...(isCached && { isCached }),
-    ...(changedPath !== undefined && { changedPath }),
   };
 }
 

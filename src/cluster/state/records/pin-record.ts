@@ -53,3 +53,10 @@ export interface PinState {
   readonly pins: readonly PinRecord[];
   readonly claims: readonly ClaimRecord[];
 }
+
+/** See `../spared-pins.ts`. */
+export interface SparedPins {
+  readonly paths: readonly string[];
+  /** The passes of later loads have higher numbers. */
+  readonly afterChange: number;
+}

@@ -56,7 +56,9 @@ test('checks: a round keeps to the budget, and a met file has all pages checked 
   const story = await Story.open(t);
   const paths = await loadLarge(story);
   const times: number[] = [];
-  story.onRequest = (name) => void (name === 'list' && times.push(story.fleet.world.time.nowMs));
+  story.onRequest = (name) => {
+    if (name === 'list') times.push(story.fleet.world.time.nowMs);
+  };
   await story.fleet.until('a round', () => checkOf(story, LARGE)?.checkedAtMs !== undefined);
   t.true(times.at(-1)! - times[0]! > 1900, 'three pages take two pauses');
 
@@ -207,8 +209,9 @@ test('checks: new leaders begin a long path at different names, and see all of i
   const starts = new Set<string | undefined>();
   for (let count = 0; count < 6; count++) {
     const asked: ListRequest[] = [];
-    story.onRequest = (name, request) =>
-      void (name === 'list' && asked.push(request as ListRequest));
+    story.onRequest = (name, request) => {
+      if (name === 'list') asked.push(request as ListRequest);
+    };
     for (const at of [0, 700, 1400, 2090]) story.ufs.put(paths[at + count]!, Buffer.from('b'));
     rounds.resign();
     rounds.lead();
