@@ -55,25 +55,16 @@ export async function submit(call: LoadCall): Promise<SubmitAnswer | undefined> 
   }
 }
 
-/**
- * A load would change versions under the running pods, so a path that cannot be counted passes.
- * @throws a retryable error while the cluster restores the path
- */
-async function isCached({ load: { path }, client, untilMs, report }: LoadCall): Promise<boolean> {
+/** A path that cannot be counted passes, because its readers get what is missing from the store. */
+async function isCached({ load: { path }, client, untilMs }: LoadCall): Promise<boolean> {
   // Readers of a snapshot would get nothing of a plain load.
   if ((await client.snapshots.list(path)).snapshots.some(({ current }) => current)) return true;
   for (let count = 1; ; count++) {
     const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
-    const { pathState = 'short', reason } = loads[0] ?? {};
+    const { pathState = 'short' } = loads[0] ?? {};
     if (loads.some(({ hasAllBytes }) => hasAllBytes)) return true;
     if (pathState === 'short') return false;
-    const isLast = count >= COUNT_ASK_COUNT || performance.now() + ASK_MIN_MS >= untilMs;
-    if (isLast && pathState === 'unproved') return true;
-    if (isLast) {
-      const message = `restoring ${path}: ${reason}`;
-      report({ type: 'Normal', reason: 'Loading', message });
-      throw new RingloadError('deadline_exceeded', message);
-    }
+    if (count >= COUNT_ASK_COUNT || performance.now() + ASK_MIN_MS >= untilMs) return true;
     await delay(ASK_MIN_MS);
   }
 }

@@ -34,27 +34,6 @@ export function versionsAt(
   return async (path) => (await objectAt(path))?.version;
 }
 
-/** Whether the store gives a loaded version that it has replaced. It reads one byte. @throws if the store fails */
-export function replacedVersionsAt(
-  stores: UnderStores,
-  clock: Clock,
-): (file: Pick<UfsObject, 'path' | 'version' | 'sizeBytes'>) => Promise<boolean> {
-  return async ({ path, version, sizeBytes }) => {
-    if (sizeBytes === 0) return true;
-    const range = { path, version, sizeBytes, offset: 0, length: 1 };
-    try {
-      await withTimeout(clock, STAT_TIMEOUT_MS, async (signal) => {
-        const asked = { ...range, mayBeReplaced: true, isLoaded: true };
-        for await (const _byte of stores.storeOf(path).readRange(asked, signal));
-      });
-      return true;
-    } catch (thrown) {
-      if (['ufs_changed', 'ufs_not_found'].includes(toRingloadError(thrown).code)) return false;
-      throw thrown;
-    }
-  };
-}
-
 /** The right that the store lacks for old versions of the file. Undefined: none, or it does not say. Never rejects. */
 export function lackingRightAt(
   stores: Pick<UnderStores, 'storeOf'>,

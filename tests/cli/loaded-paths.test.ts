@@ -134,7 +134,7 @@ test('loaded paths: commands and volumes pass on the warnings of a submit', asyn
   t.like(events[0], { type: 'Warning', message: 'other filters' });
 });
 
-test('loaded paths: after a refusal, a volume that loads what is missing starts unless the path is short or being restored', async (t) => {
+test('loaded paths: after a refusal, a volume that loads what is missing starts unless the path is short', async (t) => {
   const world = new World();
   world.ifMissing = () => {
     throw new RingloadError('forbidden', 'the token may only read');
@@ -149,7 +149,7 @@ test('loaded paths: after a refusal, a volume that loads what is missing starts 
   } as const;
   const call = { target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined };
   const seen = [];
-  for (const pathState of ['whole', 'unproved', 'restoring', 'short'] as const) {
+  for (const pathState of ['whole', 'unproved', 'short'] as const) {
     world.loads = [
       {
         ...load,
@@ -166,7 +166,7 @@ test('loaded paths: after a refusal, a volume that loads what is missing starts 
     );
     seen.push(`${starts} ${world.submitted.length}`);
   }
-  t.deepEqual(seen, ['true 0', 'true 0', 'false 0', 'false 0']);
+  t.deepEqual(seen, ['true 0', 'true 0', 'false 0']);
 });
 
 test('loaded paths: a volume that loads what is missing follows the peers, and starts after their refusal if it can', async (t) => {

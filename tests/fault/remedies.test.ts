@@ -245,12 +245,12 @@ inCampaign(
       FileSet,
     ];
     await cli(own, 'load', pinned.path, '--keep', '1h');
-    await cli(own, 'load', frozen.path, '--snapshot');
+    await cli(own, 'load', frozen.path, '--snapshot', '--replicas', '1');
     for (const key of [...pinned.keys, ...frozen.keys]) own.origin.objects.put(key, 2 * KIB);
     await own.restore();
     await own.cluster.peers[2]!.kill();
     await mend(t, STATUS, /^peer \S+ is down/, own);
-    await mend(t, STATUS, new RegExp(`^${pinned.path} is short`), own);
+    await mend(t, STATUS, new RegExp(`^the caches lack a part of ${pinned.path}`), own);
     await mend(t, STATUS, /^snapshot .* is lost in part.* --snapshot$/, own);
     await mend(t, STATUS, /^snapshot /, own);
   },

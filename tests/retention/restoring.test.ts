@@ -131,6 +131,20 @@ test('restoring: the state of a plain load tells lost copies from lost bytes', a
   t.deepEqual(await scene.cached(), []);
 });
 
+test('restoring: a load is short once the store has replaced a file, until that is loaded', async (t) => {
+  const { story, fleet, ...scene } = await loaded(t);
+  story.ufs.delete(PATHS[0]!);
+  await fleet.pass(130_000);
+  t.like(await scene.loads(), [{ pathState: 'whole' }]);
+  story.ufs.put(PATHS[1]!, Buffer.from('newer'));
+  await fleet.pass(130_000);
+  const reason = `the store has replaced files such as ${PATHS[1]}`;
+  t.like(await scene.loads(), [{ pathState: 'short', reason }]);
+  await story.load({ path: PATHS[1]! });
+  await fleet.pass(3000);
+  t.like(await scene.loads(), [{ pathState: 'whole' }]);
+});
+
 test('restoring: peers repair a plain load of two copies without the store', async (t) => {
   const { story, ...scene } = await loaded(t, { replicaCount: 2 });
   const { readCount } = story;

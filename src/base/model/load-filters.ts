@@ -37,11 +37,6 @@ export function namesOf({ fileFilterRegex, include, exclude }: LoadFilters): Loa
   };
 }
 
-/** Whether neither the size nor the time of a file matters. */
-export function choosesByName(filters: LoadFilters): boolean {
-  return hasAllFiles(filters, namesOf(filters));
-}
-
 function isSubset(some: readonly string[] = [], all: readonly string[] = []): boolean {
   return some.every((each) => all.includes(each));
 }

@@ -49,7 +49,6 @@ export class RingView {
   readonly #guestZone: string | undefined;
   readonly #epochs = new BoundedMap<number, RingState>(EPOCH_MAX_COUNT);
   #ring: Ring | undefined;
-  #withDown: Ring | undefined;
   #formerRing: Ring | undefined;
   /** The members from which the two rings were built. */
   #ringMembers: Members = new Map();
@@ -75,21 +74,6 @@ export class RingView {
       this.#ring = ringOf({ epoch, members, placement }, this.#ring);
     }
     return this.#ring;
-  }
-
-  /** The owners of a segment if the members that are down were back. */
-  ownersWithDown(...[segment, count]: Parameters<Owners['ownersOf']>): readonly PeerId[] {
-    const { members, placement, epoch } = this.#state();
-    if (this.#withDown?.epoch !== epoch) {
-      const hasPlace: typeof isOnRing = (member) => isOnRing(member) || member.state === 'down';
-      const isSame = [...members.values()].every(({ state }) => state !== 'down');
-      this.#withDown = isSame
-        ? this.ring()
-        : ringOf({ epoch, members, placement }, this.#withDown ?? this.ring(), hasPlace);
-    }
-    return this.#withDown
-      .ownersOf(placementKey(segment), count)
-      .filter((peer) => (members.get(peer)?.state ?? 'left') !== 'left');
   }
 
   /** Must be called after every change of the replicated state, for {@link ownersAt}. */
@@ -283,13 +267,9 @@ export function readPlacementOf(
 type Members = ClusterState['members'];
 
 /** @param like another ring, whose points are used again */
-function ringOf(
-  { epoch, members, placement }: RingState,
-  like: Ring | undefined,
-  hasPlace = isOnRing,
-): Ring {
+function ringOf({ epoch, members, placement }: RingState, like: Ring | undefined): Ring {
   const owners = [...members.values()]
-    .filter(hasPlace)
+    .filter(isOnRing)
     .map(({ id, weight, zone }) => ({ id, weight, zone }));
   return Ring.from({ epoch, byZone: placement === 'zones', members: owners }, like);
 }

@@ -4,7 +4,6 @@ import { EVERY_PEER } from '../../base/model/copies.ts';
 import { formatIsoTime } from '../../base/text/iso-time.ts';
 import { formatExactDuration, formatExactSize } from '../../base/units.ts';
 import type { RecordedSpec } from './records/job-record.ts';
-import { takesAllFiles, type PathRecord } from './records/loaded-paths.ts';
 
 /** A field that is absent gets no flag. */
 type Stated = Partial<RecordedSpec> & { readonly path: string };
@@ -74,19 +73,4 @@ export function loadCommandOf(spec: Stated, everyMs?: number): string {
   const every = everyMs === undefined ? [] : [`--every ${formatExactDuration(everyMs)}`];
   const words = Object.values(FLAGS).flatMap((flag) => flag(spec));
   return ['ringload load', ...words, ...every].join(' ');
-}
-
-/**
- * Undefined unless the load has chosen its files by their names alone. Any other choice may leave out the new version
- * of a file whose old one is lost.
- */
-export function repeatCommandOf(load: PathRecord): string | undefined {
-  const { paths, filters } = load;
-  if (
-    !filters ||
-    takesAllFiles(load) ||
-    (filters.minSizeBytes ?? filters.maxSizeBytes) !== undefined
-  )
-    return undefined;
-  return loadCommandOf({ path: paths[0] ?? '', paths, ...filters });
 }

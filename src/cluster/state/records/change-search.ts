@@ -33,18 +33,6 @@ export function changesWithin({ recent }: Recent, roots: readonly string[], afte
   return itemsAt(recent, union(later));
 }
 
-/** The newest of them that matches. It does not look at the older ones. */
-export function lastChangeWithin(
-  { recent }: Recent,
-  roots: readonly string[],
-  matches: (change: Change) => boolean,
-): Change | undefined {
-  const isMeant = (place: number): boolean =>
-    place < recent.length && matches(recent[place] as Change);
-  const lasts = placesWithin(recent, roots).map((places) => places.findLast(isMeant) ?? -1);
-  return recent[lasts.reduce((most, place) => Math.max(most, place), -1)];
-}
-
 /** The marks at, above or below the paths. */
 export function marksAround(
   { marks }: Pick<ChangeLog, 'marks'>,

@@ -4,7 +4,6 @@ import * as fc from 'fast-check';
 import {
   changesAt,
   changesWithin,
-  lastChangeWithin,
   marksAround,
 } from '../../../../src/cluster/state/records/change-search.ts';
 import type { Change } from '../../../../src/cluster/state/records/changes.ts';
@@ -42,18 +41,15 @@ test('change search: every state of the log gets its own changes', async (t) => 
       logs.push([...before, ...added].slice(foldedCount));
       for (const recent of [logs.at(-1)!, before]) {
         const within = recent.filter((it) => roots.some((each) => isWithin(each, it.path)));
-        const isEven = ({ number }: Change): boolean => number % 2 === 0;
         t.deepEqual(
           [
             changesAt({ recent }, roots[0]!),
             changesWithin({ recent }, roots, after),
-            lastChangeWithin({ recent }, roots, isEven),
             marksAround({ marks: recent }, roots),
           ],
           [
             recent.filter((it) => it.path === roots[0]),
             within.filter(({ number }) => number > after),
-            within.findLast(isEven),
             recent.filter((it) => touches(roots, it.path)),
           ],
         );

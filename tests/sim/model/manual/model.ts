@@ -45,8 +45,6 @@ export interface File extends Held {
   readonly path: string;
   /** Of all loads that have covered it. */
   readonly roots: Set<string>;
-  /** The load that had asked for all its bytes, until a partial load brought another version. */
-  displaced?: Pass | undefined;
   /** When its directory has last become plain again. What a load has listed earlier is compared too. */
   plainMs?: number;
   mostCopies: number;
@@ -423,7 +421,6 @@ export class Model {
 
   #forget(file: File, isSure: boolean): void {
     file.versions = new Set([ABSENT, ...(isSure ? [] : file.versions)]);
-    file.displaced = undefined;
     if (isSure) file.forgottenMs = this.nowMs();
     this.touches.push({ path: file.path, atMs: this.nowMs(), isByPeer: true });
   }
@@ -490,8 +487,6 @@ export class Model {
       const listed = this.bucket.since(file.path, sinceMs);
       const isTaken = listed.every((it) => passes(spec, file.path, it));
       const before = only(file);
-      // A load of all files asks for none that the store has deleted.
-      if (isComplete && takesAll(spec) && !spec.metadataOnly) file.displaced = undefined;
       file.versions = new Set([
         ...this.#outcomes(pass, file),
         ...(isComplete ? [] : file.versions),
@@ -504,12 +499,9 @@ export class Model {
       );
       if (isComplete && isTaken && !spec.metadataOnly && !spec.fit)
         Object.assign(file, this.#fresh(pass), {
-          displaced: undefined,
           isCompared: (file.plainMs ?? NEVER) >= sinceMs,
         });
       else if (only(file) !== before || before === ABSENT) {
-        const full = before === ABSENT ? file.displaced : (file.pass ?? file.displaced);
-        file.displaced = isComplete && isTaken ? full : undefined;
         file.pass = undefined;
         file.risk ??= this.hosts.unsettledUntilMs >= sinceMs ? 'name' : 'bytes';
       } else if (isTaken && file.pass) file.pass = afterCut(file.pass, spec);
