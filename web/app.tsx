@@ -17,7 +17,7 @@ import { entry, hasToken, useToken } from './state/api.ts';
 import { link } from './state/book.ts';
 import { useCell } from './state/cell.ts';
 import { active } from './state/polled.ts';
-import { route, to } from './state/route.ts';
+import { route, to, type Route } from './state/route.ts';
 
 const PAGES: readonly { readonly path: string; readonly name: string; readonly icon: IconName }[] =
   [
@@ -38,8 +38,7 @@ export function App(): JSX.Element {
   const main = useRef<HTMLElement>(null);
   const address = parts.join('/');
   useEffect(() => {
-    const title = main.current?.querySelector('h1')?.textContent ?? '';
-    document.title = title === '' ? 'Ringload' : `${title} · Ringload`;
+    document.title = `${isOpen ? titleOf(place) : 'Token'} · Ringload`;
     scrollTo(0, 0);
   }, [place, isOpen]);
   return (
@@ -94,6 +93,12 @@ export function App(): JSX.Element {
       </main>
     </>
   );
+}
+
+function titleOf({ parts: [name = '', id], values }: Route): string {
+  if (name === 'loads' && id !== undefined) return id === 'new' ? 'New load' : `Load ${id}`;
+  const page = PAGES.find(({ path }) => path === name)?.name ?? 'Cluster';
+  return (name === 'data' && values.get('path')) || page;
 }
 
 function skipTo(event: Event, main: HTMLElement | null): void {

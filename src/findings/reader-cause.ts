@@ -106,7 +106,11 @@ function isUsed({ kind, activity }: Measured, { isPast }: Surroundings): boolean
     entriesOf(activity, 'read'),
     BYTE_SOURCES.flatMap((it) => entriesOf(activity, it)),
   ];
-  if (!isPast) return reads.length + bytes.length + entriesOf(activity, 'write').length > 0;
+  if (!isPast) {
+    if (bytes.length + entriesOf(activity, 'write').length > 0) return true;
+    // At a peer, listings that keep nobody waiting are no reads: the console makes them too.
+    if (kind === 'fuse' || waitShareOf(activity) >= WAITING_MIN_SHARE) return reads.length > 0;
+  }
   if (
     sumOf([...reads, ...bytes], 'amount') > 0 ||
     waitShareOf({ ...activity, waitMs: 0 }) >= WAITING_MIN_SHARE
@@ -207,17 +211,26 @@ async function peerReason(
   const from = alike.length >= ALIKE_PEER_COUNT ? 'the peers' : name;
   if (reader.activity.waitingSeconds < LASTING_SECONDS)
     return unknown(`it may be the network from ${from}`);
-  return ['link', `the network from ${from} to ${reader.name} is the limit`];
+  return ['link', `the network from ${from} to ${hostOf(reader.name)} is the limit`];
 }
 
 function diskReason(name: string, { subject }: Entry): Reason {
   const disk = subject === '' ? 'the cache disk' : `the disk of ${subject}`;
-  return ['disk', `${disk} at ${name} is the limit`, 'give that host more or faster cache disks'];
+  return [
+    'disk',
+    `${disk} at ${hostOf(name)} is the limit`,
+    'give that host more or faster cache disks',
+  ];
 }
 
 function cpuReason(name: string): Reason {
   const remedy = 'read more files at once, or give that host more free cores';
-  return ['cpu', `the CPU at ${name} is the limit`, remedy];
+  return ['cpu', `the CPU at ${hostOf(name)} is the limit`, remedy];
+}
+
+/** The name of a FUSE mount ends in its directory, which has no CPU, disk or network. */
+function hostOf(name: string): string {
+  return name.replace(/(?:^|:)\/.*/s, '') || 'this host';
 }
 
 function cpuShareOf({ cpuMs, spanMs }: Activity): number {

@@ -135,6 +135,11 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
     .locator('.member', { hasText: /zone west.*gpu=h100/ })
     .nth(2)
     .waitFor();
+  const shares = await page.locator('li.member .member-share').allInnerTexts();
+  t.is(
+    shares.reduce((sum, text) => sum + Number.parseInt(text), 0),
+    100,
+  );
   await goTo(page, 'Usage');
   const rowOf = (table: string, text: string): Promise<string> =>
     page
@@ -144,6 +149,9 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
       .innerText();
   t.regex(await rowOf('By path', files.path), /person\s+68\.2 KiB/);
   t.regex(await rowOf('By principal', 'person'), /no limit/);
+  t.is(await page.getByText('snapshot remove').count(), 0, 'it may be waiting for its first job');
+  await page.clock.setFixedTime(Date.now() + 8 * 86_400_000);
+  await page.reload();
   t.regex(await rowOf('nobody has read', files.path), /ringload snapshot remove \S+ --all/);
   await page.getByText(/is free for new data.*have spared the store/).waitFor();
   await stage.cluster.peers[0]!.api.json('POST', '/v1/snapshots/remove', {

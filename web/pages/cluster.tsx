@@ -17,6 +17,7 @@ import { FindingList } from '../parts/finding-list.tsx';
 import { useCell } from '../state/cell.ts';
 import { link } from '../state/book.ts';
 import { active, cluster, faults, loads, readers } from '../state/polled.ts';
+import { outdated } from '../state/polled-cell.ts';
 import { rates } from '../state/rates.ts';
 import { findingsOf, isUrgent, type Finding } from '../../src/findings/findings.ts';
 import { isLeading } from '../words/standing.ts';
@@ -71,9 +72,11 @@ function Verdict({
       : 'good';
   const found = useCell(faults);
   const waits = useCell(readers).value;
-  const unsure = found.error
-    ? 'The checks have no result'
-    : !found.value && 'The peers check themselves';
+  const isOutdated = useCell(outdated) !== undefined;
+  const unsure =
+    found.error || isOutdated
+      ? 'The checks have no result'
+      : !found.value && 'The peers check themselves';
   const { members } = view;
   const leader = members.find((member) => isLeading(member, view));
   const up = members.filter(({ state, reachable }) => state === 'up' && reachable !== false);

@@ -9,8 +9,8 @@ import { route, to } from '../state/route.ts';
 
 export function DataPage(): JSX.Element {
   const { values, parts } = useCell(route);
-  const path = values.get('path');
-  if (path === null || path === '') return <MountList />;
+  const path = values.get('path')?.replace(/(?<=[^:/])\/$/, '');
+  if (!path) return <MountList />;
   return (
     <>
       <Crumbs path={path} />

@@ -1,6 +1,6 @@
 /** One load: its figures, its peers, what failed and why, and what can be done with it. */
 import type { JSX } from 'preact';
-import { useEffect, useMemo } from 'preact/hooks';
+import { exceedsCapacity } from '../../src/base/model/cache-room.ts';
 import { averageRates } from '../../src/cli/progress/view.ts';
 import { repeatedText } from '../../src/cli/text/job-report.ts';
 import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
@@ -17,33 +17,18 @@ import { submitted, Warning } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
 import { usePublished } from '../state/published.ts';
 import { useRights } from '../state/rights.ts';
-import { onEvent } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
-import { Polled } from '../state/polled.ts';
 import { to } from '../state/route.ts';
-import { useDeed } from '../state/use-answer.ts';
+import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { ago, lasting } from '../words/time.ts';
 
 const EVERY_MS = 1000;
 
 export function LoadPage({ id }: { readonly id: string }): JSX.Element {
-  const status = useMemo(
-    () =>
-      new Polled(
-        () => ask<JobStatus>(`v1/jobs/${encodeURIComponent(id)}`),
-        (known) => (known && isActive(known.state) ? EVERY_MS : 15 * EVERY_MS),
-      ),
-    [id],
+  const { value: job, error } = useAnswer<JobStatus>(`v1/jobs/${encodeURIComponent(id)}`, (known) =>
+    known && isActive(known.state) ? EVERY_MS : 15 * EVERY_MS,
   );
-  const { value: job, error } = useCell(status);
   const told = useCell(submitted);
-  useEffect(
-    () =>
-      onEvent((kind) => {
-        if (kind === 'job') status.refresh();
-      }),
-    [status],
-  );
   if (!job) return error ? <Problem error={error} /> : <Waiting />;
   return (
     <>
@@ -81,12 +66,7 @@ export function LoadPage({ id }: { readonly id: string }): JSX.Element {
           )}
         </div>
       )}
-      <Buttons
-        job={job}
-        onDone={() => {
-          status.refresh();
-        }}
-      />
+      <Buttons job={job} />
       <Figures job={job} />
       {job.guests && job.guests.count > 0 && (
         <p class="soft">{`${job.guests.completeCount} of ${job.guests.count} guests have all files.`}</p>
@@ -114,19 +94,12 @@ function wishesOf({ spec }: JobStatus): string {
   return `${wishes.join(', ')}.`;
 }
 
-function Buttons({
-  job,
-  onDone,
-}: {
-  readonly job: JobStatus;
-  readonly onDone: () => void;
-}): JSX.Element {
+function Buttons({ job }: { readonly job: JobStatus }): JSX.Element {
   const { id, state, counters, spec, certificate } = job;
   const { run, isBusy, error } = useDeed();
   const post = (deed: string): void => {
     run(async () => {
       await ask(`v1/jobs/${id}/${deed}`, { method: 'POST' });
-      onDone();
     });
   };
   const rights = useRights();
@@ -135,7 +108,9 @@ function Buttons({
   const mayPublish = isKnown && rights.mayPublish(spec.path, snapshot);
   const mayRepeat =
     !spec.snapshot || (rights.actsFor(spec.owner, spec.path) && (!!spec.from || mayPublish));
-  const canRetry = (state === 'STOPPED' || state === 'FAILED') && maySteer && mayRepeat;
+  const isTooLarge = job.failure !== undefined && exceedsCapacity(job.failure);
+  const canRetry =
+    (state === 'STOPPED' || state === 'FAILED') && maySteer && mayRepeat && !isTooLarge;
   const hasFailedFiles = state === 'FAILED' && counters.failedFiles > 0;
   return (
     <>
@@ -163,8 +138,8 @@ function Buttons({
             <Icon name="again" /> {hasFailedFiles ? 'Load the failed files again' : 'Go on with it'}
           </button>
         )}
-        {!isActive(state) && mayPublish && (
-          <a class="button" href={to('loads/new', { path: spec.path })}>
+        {!isActive(state) && mayPublish && !spec.from && (
+          <a class="button" href={to('loads/new', { like: id })}>
             <Icon name="load" /> Load again
           </a>
         )}

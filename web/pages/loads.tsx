@@ -6,7 +6,7 @@ import type { JobState } from '../../src/load/job/report/job-status.ts';
 import { Icon } from '../parts/icon.tsx';
 import { nameOf, RunningLoads } from '../parts/running-loads.tsx';
 import { Schedules } from '../parts/schedules.tsx';
-import { StateMark } from '../parts/state-mark.tsx';
+import { StateMark, wordOf } from '../parts/state-mark.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { book, type BookJob } from '../state/book.ts';
 import { useRights } from '../state/rights.ts';
@@ -78,7 +78,7 @@ function History({
   const [wanted, setWanted] = useState('');
   const [count, setCount] = useState(PAGE_COUNT);
   const found = jobs.filter(({ path, alias = '', state, id }) =>
-    `${path} ${alias} ${state} ${id}`.toLowerCase().includes(wanted.toLowerCase()),
+    `${path} ${alias} ${wordOf(state)} ${state} ${id}`.toLowerCase().includes(wanted.toLowerCase()),
   );
   if (!isRead) return <Waiting />;
   return (

@@ -3,10 +3,13 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { SubmitAnswer } from '../../src/client/responses.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
+import type { JobStatus } from '../../src/load/job/report/job-status.ts';
+import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import { Icon } from '../parts/icon.tsx';
 import { PathField } from '../parts/path-field.tsx';
 import { PlanView } from '../parts/plan-view.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Waiting } from '../parts/waiting.tsx';
 import { submitted } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
 import { useRights, type Rights } from '../state/rights.ts';
@@ -15,47 +18,42 @@ import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { usePublished } from '../state/published.ts';
 import { go, route, to } from '../state/route.ts';
-import { useDeed } from '../state/use-answer.ts';
-
-interface Wish {
-  readonly path: string;
-  readonly replicas: string;
-  readonly on: string;
-  readonly include: string;
-  readonly exclude: string;
-  readonly minSize: string;
-  readonly maxSize: string;
-  readonly priority: string;
-  readonly keep: string;
-  /** Empty: as a snapshot if the path has some. */
-  readonly change: string;
-}
-
-const NOTHING: Wish = {
-  path: '',
-  replicas: '',
-  on: '',
-  include: '',
-  exclude: '',
-  minSize: '',
-  maxSize: '',
-  priority: 'medium',
-  keep: '',
-  change: '',
-};
+import { useAnswer, useDeed } from '../state/use-answer.ts';
+import { NOTHING, otherFieldsOf, requestOf, wishOf, type Wish } from '../words/wish.ts';
 
 export function NewLoadPage(): JSX.Element {
   const { values } = useCell(route);
-  const [wish, setWish] = useState<Wish>({ ...NOTHING, path: values.get('path') ?? '' });
+  const like = values.get('like');
+  const path = values.get('path') ?? '';
+  const { value, error } = useAnswer<JobStatus>(
+    like === null ? undefined : `v1/jobs/${encodeURIComponent(like)}`,
+    60_000,
+  );
+  if (like !== null && !value) return error ? <Problem error={error} /> : <Waiting />;
+  return <LoadForm key={like ?? path} path={path} earlier={value?.spec} />;
+}
+
+interface Start {
+  readonly path: string;
+  /** The load that is repeated. */
+  readonly earlier: JobSpec | undefined;
+}
+
+function LoadForm({ path: first, earlier }: Start): JSX.Element {
+  const [wish, setWish] = useState<Wish>(earlier ? wishOf(earlier) : { ...NOTHING, path: first });
+  const [hadFilters] = useState(!!(wish.include || wish.exclude || wish.minSize || wish.maxSize));
   const { run, isBusy, error } = useDeed();
   const isPath = /^\w+:\/\/\/?[^/]/.test(wish.path);
   const { isKnown, snapshot } = usePublished(isPath ? wish.path.trim() : undefined);
   const [repeats, setRepeats] = useState(true);
   const change = wish.change || (snapshot ? 'snapshot' : 'files');
   const replaced = change === 'snapshot' ? snapshot : undefined;
+  const others = earlier?.path === wish.path ? otherFieldsOf(earlier, change) : {};
+  const repeated = { ...replaced?.madeWith, ...others };
   const body = {
-    ...(repeats && replaced?.madeWith),
+    ...(repeats && repeated),
     ...requestOf({ ...wish, change, path: replaced?.root ?? wish.path }),
+    ...(repeats && ('paths' in others || 'index' in others) && { path: undefined }),
   };
   const rights = useRights();
   const obstacle = isPath && isKnown ? obstacleOf(rights, wish.path.trim(), replaced) : undefined;
@@ -110,16 +108,18 @@ export function NewLoadPage(): JSX.Element {
                 : 'They will not see this load.'}
             </p>
           )}
-          {replaced?.madeWith && (
+          {Object.keys(repeated).length > 0 && (
             <label class="check">
               <input type="checkbox" checked={repeats} onInput={() => setRepeats(!repeats)} />
               <span>
-                Repeat the marker and filters of the current snapshot (
-                {fieldsText(replaced.madeWith)})
+                {earlier
+                  ? 'Repeat the other settings'
+                  : 'Repeat the marker and filters of the current snapshot'}{' '}
+                ({fieldsText(repeated)})
               </span>
             </label>
           )}
-          <details open={wish.include !== '' || wish.exclude !== ''}>
+          <details open={hadFilters}>
             <summary>Only some files</summary>
             <div class="pair">
               <label>
@@ -195,7 +195,8 @@ interface Choice {
 /** Nothing while no peer has a label. */
 function Label({ value, onInput }: Choice): JSX.Element | null {
   const { members = [], guests = [] } = useCell(cluster).value ?? {};
-  const labels = [...new Set([...members, ...guests].flatMap((peer) => peer.labels ?? []))].sort();
+  const known = [...members, ...guests].flatMap((peer) => peer.labels ?? []);
+  const labels = [...new Set([...known, value])].filter(Boolean).sort();
   if (labels.length === 0) return null;
   return (
     <label>
@@ -221,7 +222,8 @@ function copiesHint(value: string): string {
 
 function Copies({ value, onInput }: Choice): JSX.Element {
   const count = useCell(cluster).value?.members.length ?? 3;
-  const counts = Array.from({ length: Math.min(count, 5) }, (_, place) => String(place + 1));
+  const most = Math.max(Math.min(count, 5), Number(value) || 0);
+  const counts = Array.from({ length: most }, (_, place) => String(place + 1));
   return (
     <fieldset class="copies">
       <legend>Copies, each on another peer</legend>
@@ -246,25 +248,4 @@ function fieldsText(fields: object): string {
   return Object.entries(fields)
     .map(([name, value]) => `${name}: ${String(value)}`)
     .join('; ');
-}
-
-function requestOf(wish: Wish): object {
-  const { path, replicas, priority } = wish;
-  // A comma within braces or brackets, or after a backslash, belongs to its glob.
-  const globs = (text: string): readonly string[] =>
-    text.match(/(?:\\.|\{[^}]*\}|\[[^\]]*\]|[^\s,])+/g) ?? [];
-  const include = globs(wish.include);
-  const exclude = globs(wish.exclude);
-  return {
-    path: path.trim(),
-    ...(replicas !== '' && { replicas: replicas === 'all' ? replicas : Number(replicas) }),
-    ...(wish.on !== '' && { on: wish.on }),
-    ...(include.length > 0 && { include }),
-    ...(exclude.length > 0 && { exclude }),
-    ...(wish.minSize.trim() !== '' && { minSize: wish.minSize.trim() }),
-    ...(wish.maxSize.trim() !== '' && { maxSize: wish.maxSize.trim() }),
-    ...(wish.change === 'snapshot' && { snapshot: true }),
-    ...(priority !== 'medium' && { priority }),
-    ...(wish.keep.trim() !== '' && { keep: wish.keep.trim() }),
-  };
 }

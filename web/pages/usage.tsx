@@ -6,6 +6,7 @@ import {
   limitsOf,
   nothingCachedText,
   pinnedText,
+  removableOf,
   summaryOf,
 } from '../../src/cli/text/usage-text.ts';
 import type { OwnerUsage, PathUsage } from '../../src/contract/schemas/usage.ts';
@@ -20,13 +21,16 @@ const READS = ['last read', 'hits', 'from the store'];
 
 export function UsagePage(): JSX.Element {
   const { value, error } = useCell(usage);
-  const { owners = [], paths = [], unanswered = [], unread = [] } = value ?? {};
+  const { owners = [], paths = [], unanswered = [] } = value ?? {};
+  const unread = value ? removableOf(value, Date.now()) : [];
   return (
     <>
       <h1>Usage</h1>
       {error && <Problem error={error} />}
       {!value && !error && <p class="soft">The peers count what they hold.</p>}
-      {value && paths.length === 0 && <p class="soft">{nothingCachedText(value)}</p>}
+      {value && paths.length === 0 && unanswered.length === 0 && (
+        <p class="soft">{nothingCachedText(value)}</p>
+      )}
       {unanswered.length > 0 && (
         <p class="is-bad">The figures of {unanswered.join(', ')} are missing.</p>
       )}

@@ -1,6 +1,5 @@
 /** One file: is it here, and why or why not. */
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import { explainFile, type CachedExtent } from '../../src/cli/text/explain.ts';
 import { formatCopies, formatSize, plural } from '../../src/cli/text/format.ts';
@@ -9,6 +8,8 @@ import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 import { sentenceOf } from '../words/sentence.ts';
 import { query } from '../state/api.ts';
+import { useCell } from '../state/cell.ts';
+import { cluster as clusterView } from '../state/polled.ts';
 import { useAnswer } from '../state/use-answer.ts';
 import { hueOf } from './hue.ts';
 import { Icon } from './icon.tsx';
@@ -27,23 +28,19 @@ const VERDICTS: Readonly<Record<CachedExtent, readonly [string, string]>> = {
 const SEGMENTS_MAX_COUNT = 400;
 
 export function DataFile({ path }: { readonly path: string }): JSX.Element {
-  const [turn, setTurn] = useState(0);
-  const again = (): void => {
-    setTurn((count) => count + 1);
-  };
   return (
     <>
       <h1 class="path">{path.slice(path.lastIndexOf('/') + 1)}</h1>
-      <Explained key={turn} path={path} />
-      <PathButtons path={path} onChange={again} />
+      <Explained path={path} />
+      <PathButtons path={path} />
     </>
   );
 }
 
 function Explained({ path }: { readonly path: string }): JSX.Element {
   const placement = useAnswer<FilePlacement>(`v1/files/placement${query({ path })}`);
-  const cluster = useAnswer<ClusterView>('v1/cluster').value;
-  const jobs = useAnswer<{ readonly jobs: readonly JobStatus[] }>('v1/jobs');
+  const cluster = useCell(clusterView).value;
+  const jobs = useAnswer<{ readonly jobs: readonly JobStatus[] }>('v1/jobs', 30_000);
   const loads = useAnswer<{ readonly loads: readonly PathLoad[] }>(`v1/loads${query({ path })}`);
   const rules = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(
     `v1/cache/rules${query({ path })}`,

@@ -10,6 +10,8 @@ import { useChildren } from '../state/children.ts';
 import { mounts } from '../state/polled.ts';
 import { to } from '../state/route.ts';
 import { useCheck, type Check } from '../state/use-check.ts';
+import { sentenceOf } from '../words/sentence.ts';
+import { clockOf } from '../words/time.ts';
 import { Bar } from './bar.tsx';
 import { DataFile } from './data-file.tsx';
 import { Icon } from './icon.tsx';
@@ -21,14 +23,10 @@ import { Snapshots } from './snapshots.tsx';
 const ROWS_COUNT = 200;
 
 export function DataTree({ path }: { readonly path: string }): JSX.Element {
-  const [turn, setTurn] = useState(0);
   const isListed = kindOf(path)?.hasNoListing?.(path) !== true;
-  const check = useCheck({ path, store: isListed, turn });
+  const check = useCheck(path, isListed);
   const { report, error, directories, files } = check;
   const isMount = useCell(mounts).value?.mounts.some((mount) => mount.path === path) ?? false;
-  const again = (): void => {
-    setTurn((count) => count + 1);
-  };
   // A caller with paths of its own may look for them, but not use what lies above.
   const isPart = error?.code === 'forbidden';
   if (files[0]?.path === path) return <DataFile path={path} />;
@@ -40,11 +38,19 @@ export function DataTree({ path }: { readonly path: string }): JSX.Element {
         <p class="soft">The store has no listing here, so only what was loaded is shown.</p>
       )}
       {error && !isPart && <Problem error={error} />}
-      {!error && <Summary report={report} found={directories.length + files.length} />}
-      {!isPart && <PathButtons path={path} onChange={again} />}
-      <Snapshots path={path} turn={turn} onChange={again} />
-      <Rows path={path} check={check} isListed={isListed} />
-      <Rules path={path} turn={turn} onChange={again} />
+      {(report ?? !error) && <Summary report={report} found={directories.length + files.length} />}
+      {check.trueAtMs !== undefined && (
+        <p class="soft">
+          Counted at {clockOf(check.trueAtMs)}.{' '}
+          <button type="button" class="quiet" onClick={check.again}>
+            Count again
+          </button>
+        </p>
+      )}
+      {!isPart && <PathButtons path={path} />}
+      <Snapshots path={path} />
+      <Rows path={path} check={check} isListed={isListed && report?.storeError === undefined} />
+      <Rules path={path} />
     </>
   );
 }
@@ -69,28 +75,35 @@ function Summary({
   const isWhole = residentBytes >= sizeBytes && files > 0;
   return (
     <>
-      <p class="summary" role="status">
-        {isWhole ? (
-          <span class="is-good">
-            <Icon name="good" /> All {formatSize(sizeBytes)} are cached
+      {files > 0 && (
+        <p class="summary" role="status">
+          {isWhole ? (
+            <span class="is-good">
+              <Icon name="good" /> All {formatSize(sizeBytes)} are cached
+            </span>
+          ) : (
+            <strong>Cached: {formatPartOf(residentBytes, sizeBytes)}</strong>
+          )}
+          <span class="soft">
+            {plural(files, 'file')}
+            {residentFiles < files && `, ${formatCount(files - residentFiles)} not fully cached`}
+            {copies > 1 && `, in ${copies} copies`}
+            {states.outdated > 0 && `, ${formatCount(states.outdated)} changed in the store`}
+            {states.gone > 0 && `, ${formatCount(states.gone)} gone from the store`}
           </span>
-        ) : (
-          <strong>Cached: {formatPartOf(residentBytes, sizeBytes)}</strong>
-        )}
-        <span class="soft">
-          {plural(files, 'file')}
-          {residentFiles < files && `, ${formatCount(files - residentFiles)} not fully cached`}
-          {copies > 1 && `, in ${copies} copies`}
-          {states.outdated > 0 && `, ${formatCount(states.outdated)} changed in the store`}
-          {states.gone > 0 && `, ${formatCount(states.gone)} gone from the store`}
-        </span>
-      </p>
+        </p>
+      )}
+      {report.unanswered.length > 0 && (
+        <p class="is-bad">
+          {plural(report.unanswered.length, 'peer')} did not answer, so more may be cached.
+        </p>
+      )}
       {storeError !== undefined && (
         <div class="banner warn">
           <Icon name="bad" />
           <div>
-            <strong>The store did not answer, so only files that were loaded are shown</strong>
-            <p class="words">{storeError}</p>
+            <strong>The store cannot be listed, so only files that were loaded are shown</strong>
+            <p class="words">{sentenceOf(storeError.replace(/^ufs_\w+: /, ''))}</p>
           </div>
         </div>
       )}
@@ -137,9 +150,15 @@ function Rows({
   readonly isListed: boolean;
 }): JSX.Element {
   const [count, setCount] = useState(ROWS_COUNT);
-  const rows = rowsOf(useChildren(isListed ? path : undefined), check);
   const { moreFiles, report } = check;
-  if (rows.length === 0) return <>{report && <p class="soft">There is nothing here.</p>}</>;
+  const children = useChildren(isListed && !report ? path : undefined);
+  const rows = rowsOf(children, check);
+  if (rows.length === 0) {
+    const nothing = isListed
+      ? `No file is at or below ${path}. If you expect some, check the spelling.`
+      : 'No file was loaded here.';
+    return <>{report && <p class="card empty words">{nothing}</p>}</>;
+  }
   const hidden = rows.length - count;
   return (
     <>

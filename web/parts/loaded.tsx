@@ -1,21 +1,24 @@
 /** Is my data there? What was loaded, and the state that the cluster gives it. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { formatSize } from '../../src/cli/text/format.ts';
-import { ask, query } from '../state/api.ts';
+import { formatSize, plural } from '../../src/cli/text/format.ts';
+import type { Usage } from '../../src/contract/schemas/usage.ts';
+import { useAnswer } from '../state/use-answer.ts';
+import { ask, query, Refusal } from '../state/api.ts';
 import { useRights } from '../state/rights.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { to } from '../state/route.ts';
 import { ago } from '../words/time.ts';
 import { Icon } from './icon.tsx';
-import { cluster, loads } from '../state/polled.ts';
+import { cluster, loads, USAGE_MAX_COUNT } from '../state/polled.ts';
 import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 import { groupBy } from '../../src/base/collections/group-by.ts';
 
 type LoadedPath = Partial<PathLoad> & { readonly path: string };
 
 const SHOWN_MAX_COUNT = 8;
+const PAGE_COUNT = 100;
 /** A job that saves checkpoints makes many loads of single files, which must not push out the data sets. */
 const FILE_MAX_COUNT = 4;
 
@@ -28,9 +31,12 @@ export function Loaded(): JSX.Element | null {
     ...(plain ?? []).flatMap((load) => load.paths.map((path) => ({ ...load, path }))),
   ];
   const newest = [...groupBy(all, ({ path }) => [path]).values()].flatMap(([it]) => it ?? []);
-  const files = useCachedAmong(newest.filter(isSingleFile).slice(0, FILE_MAX_COUNT), plain);
+  const singles = newest.filter(isSingleFile);
+  const files = useCachedAmong(singles.slice(0, FILE_MAX_COUNT), plain);
+  const sets = useLargestFirst(newest.filter((it) => !isSingleFile(it)));
+  const [count, setCount] = useState(SHOWN_MAX_COUNT);
   if (!plain || !files) return null;
-  const loaded = [...newest.filter((it) => !isSingleFile(it)).slice(0, SHOWN_MAX_COUNT), ...files];
+  const loaded = [...sets.slice(0, count), ...files];
   return (
     <section class="loaded" aria-labelledby="loaded-title">
       <div class="section-head">
@@ -58,8 +64,28 @@ export function Loaded(): JSX.Element | null {
           ))}
         </ul>
       )}
+      {sets.length > count && (
+        <button type="button" class="quiet" onClick={() => setCount(count + PAGE_COUNT)}>
+          and {plural(sets.length - count, 'smaller path')}
+        </button>
+      )}
+      {singles.length > FILE_MAX_COUNT && (
+        <a class="soft" href={to('loads')}>
+          and {plural(singles.length - FILE_MAX_COUNT, 'earlier load')} of single files
+        </a>
+      )}
     </section>
   );
+}
+
+/** If not all of them are shown at first. Only the caches know the size of a snapshot directory. */
+function useLargestFirst(sets: readonly LoadedPath[]): readonly LoadedPath[] {
+  const isMany = sets.length > SHOWN_MAX_COUNT;
+  const address = isMany ? `v1/cache/usage?limit=${USAGE_MAX_COUNT}` : undefined;
+  const rows = useAnswer<Usage>(address, 30_000).value?.paths ?? [];
+  const cached = new Map(rows.map(({ path, cachedBytes }) => [path, cachedBytes]));
+  const bytesOf = ({ path, bytes }: LoadedPath): number => bytes ?? cached.get(path) ?? 0;
+  return isMany ? sets.toSorted((a, b) => bytesOf(b) - bytesOf(a)) : sets;
 }
 
 export function isSingleFile({ state, paths = [], fileCount = 0 }: Partial<PathLoad>): boolean {
@@ -79,7 +105,8 @@ function useCachedAmong(files: readonly LoadedPath[], occasion: unknown): Loaded
     const ifCached = (root: string): Promise<string[]> =>
       ask<{ files: unknown[] }>(`v1/files/list${query({ root, limit: 1 })}`, { signal }).then(
         ({ files }) => files.map(() => root),
-        () => [],
+        // A failed request does not say that the file is gone.
+        (thrown: unknown) => (Refusal.of(thrown).isFinal ? [] : [root]),
       );
     void Promise.all((JSON.parse(text) as string[]).map(ifCached)).then((found) => {
       if (!signal.aborted && occasion) setCached(found.flat());

@@ -1,10 +1,11 @@
 /** The members with their part of the ring, their disks and what comes in. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatPercent, formatSize, plural } from '../../src/cli/text/format.ts';
+import { formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, MemberView } from '../../src/contract/values.ts';
 import { shortNames } from '../words/names.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
+import { shareTextOf } from '../words/shares.ts';
 import { isLeading, type Standing } from '../words/standing.ts';
 import { useCell } from '../state/cell.ts';
 import { recent } from '../state/history.ts';
@@ -91,7 +92,7 @@ function Row({
   readonly isChosen: boolean;
   readonly onChoose: (id: string | undefined) => void;
 }): JSX.Element {
-  const { id, address, share, zone, labels = [] } = member;
+  const { id, address, zone, labels = [] } = member;
   const { peers = [], stepMs = 1 } = useCell(recent).value ?? {};
   const standing = standingOf(member);
   const told = peers.find(({ peerId }) => peerId === id);
@@ -126,7 +127,7 @@ function Row({
         {told && <Traffic {...{ address, series: told.series, stepMs, inflow }} />}
         {!told && inflow > 0 && `${formatSize(inflow)}/s in`}
       </div>
-      <span class="member-share">{formatPercent(share, 1)}</span>
+      <span class="member-share">{shareTextOf(view, id)}</span>
     </li>
   );
 }

@@ -14,13 +14,7 @@ import { Problem } from './problem.tsx';
 import { Warning } from './warnings.tsx';
 import { useFocus } from './use-focus.ts';
 
-export function PathButtons({
-  path,
-  onChange,
-}: {
-  readonly path: string;
-  readonly onChange: () => void;
-}): JSX.Element {
+export function PathButtons({ path }: { readonly path: string }): JSX.Element {
   const rules = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(
     `v1/cache/rules${query({ path })}`,
   );
@@ -37,8 +31,6 @@ export function PathButtons({
       const pinned = pinnedBy === path ? null : true;
       const request = { method: 'POST', body: { path, pinned } } as const;
       setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
-      rules.again();
-      onChange();
     });
   };
   const free = (): void => {
@@ -48,7 +40,6 @@ export function PathButtons({
       for await (const event of askLines<FreeEvent>('v1/cache/free', request)) {
         if ('report' in event) setFreed(event.report);
       }
-      onChange();
     });
   };
   return (
@@ -97,7 +88,8 @@ export function PathButtons({
           {freed.pinned.bytes > 0 && ` ${formatSize(freed.pinned.bytes)} are pinned and stay.`}
           {inLoadBytes > 0 && ` ${formatSize(inLoadBytes)} belong to a running load.`}
           {freed.inSnapshots && ` ${formatSize(freed.inSnapshots.bytes)} belong to snapshots.`}
-          {!freed.complete && ' Peers that did not answer free their part when they are back.'}
+          {freed.peers.some((peer) => peer.error !== undefined) &&
+            ' Peers that did not answer free their part when they are back.'}
         </p>
       )}
     </>

@@ -47,11 +47,6 @@ function Planned({ plan }: { readonly plan: LoadPlan }): JSX.Element {
           {[...warnings, ...(plan.caveats ?? [])].map((warning) => (
             <p key={warning}>{warning}</p>
           ))}
-          {!plan.complete && (
-            <p>
-              The path is large: this covers it up to <span class="path">{plan.coveredTo}</span>.
-            </p>
-          )}
         </div>
       </div>
       <dl class="figures-grid card">
@@ -117,8 +112,11 @@ function verdictOf({
   counters,
   warnings,
   changes,
+  complete,
 }: LoadPlan): readonly ['good' | 'note' | 'warn' | 'bad', string] {
   if (!fits) return ['bad', 'It does not fit'];
+  if (!complete)
+    return ['warn', 'The plan is incomplete, so it is not known whether the load fits'];
   if (counters.loadedFiles > 0)
     return ['note', `It fits: ${formatSize(counters.loadedBytes)} will be loaded`];
   if (changes?.differs)

@@ -1,5 +1,6 @@
 /** A request that was refused: what it means, the words of the peer, and what helps. */
 import type { JSX } from 'preact';
+import { exceedsCapacity } from '../../src/base/model/cache-room.ts';
 import type { Refusal } from '../state/api.ts';
 import { meaningOf } from '../words/problems.ts';
 import { Icon } from './icon.tsx';
@@ -19,7 +20,7 @@ export function Problem({
       <div>
         <strong>{title}</strong>
         {!SAYS_ALL.includes(code) && <p class="words">{message}</p>}
-        {help !== undefined && <p>{help}</p>}
+        {help !== undefined && !exceedsCapacity({ message }) && <p>{help}</p>}
       </div>
     </div>
   );

@@ -1,7 +1,7 @@
 /** The addresses that readers need, as the variables that their clients take. */
 import { shell } from '../../src/base/text/shell.ts';
 import type { JSX } from 'preact';
-import { loads } from '../state/polled.ts';
+import { loads, mounts } from '../state/polled.ts';
 import { useRef, useState } from 'preact/hooks';
 import {
   hubEndpointOf,
@@ -11,23 +11,21 @@ import {
   WHOLE_HUB,
 } from '../../src/cli/text/reader-addresses.ts';
 import type { ClusterView, MemberView } from '../../src/contract/values.ts';
-import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
+import { isSingleFile } from './loaded.tsx';
 
 type Door = Pick<MemberView, 'address' | 'restEndpoint' | 's3Endpoint' | 's3Anonymous'>;
 
-/** Clients learn the other members from any of these. */ import { isSingleFile } from './loaded.tsx';
-
+/** Clients learn the other members from any of these. */
 const PEERS_MAX_COUNT = 3;
 
 export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | null {
-  const { mountPaths } = useCell(book);
+  const mountPaths = useCell(mounts).value?.mounts.map(({ path }) => path) ?? [];
   const hasHub = mountPaths.some(isOfHub);
   const path =
     useCell(loads).value?.find((it) => it.state === 'SUCCEEDED' && !isSingleFile(it))?.paths[0] ??
     view.keptPaths?.[0]?.path ??
-    mountPaths.find((it) => it !== WHOLE_HUB) ??
-    'PATH';
+    mountPaths.find((it) => it !== WHOLE_HUB);
   // Programs on the host of a guest read from its copy.
   const members: readonly Door[] = view.guests?.some(({ self }) => self)
     ? view.guests.filter(({ self }) => self)
@@ -42,15 +40,19 @@ export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | 
         <h2 id="readers-title">Read it</h2>
       </div>
       <ul class="card rows">
-        <Address
-          clients="A training job"
-          note="stays on one snapshot"
-          text={shell`ringload run --cluster --peer ${peers} --load ${path} --mount data -- python train.py`}
-        />
-        <Address
-          clients="Any program, by FUSE"
-          text={shell`ringload fuse mount ${path} /mnt/data --peer ${peers}`}
-        />
+        {path !== undefined && (
+          <>
+            <Address
+              clients="A training job"
+              note="stays on one snapshot"
+              text={shell`ringload run --cluster --peer ${peers} --load ${path} --mount data -- python train.py`}
+            />
+            <Address
+              clients="Any program, by FUSE"
+              text={shell`ringload fuse mount ${path} /mnt/data --peer ${peers}`}
+            />
+          </>
+        )}
         {s3?.s3Endpoint !== undefined && (
           <Address
             clients="S3 clients"

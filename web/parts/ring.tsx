@@ -4,8 +4,9 @@
  */
 import type { JSX } from 'preact';
 import type { ClusterView, MemberView } from '../../src/contract/values.ts';
-import { formatPercent, formatSize } from '../../src/cli/text/format.ts';
+import { formatSize } from '../../src/cli/text/format.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
+import { shareTextOf } from '../words/shares.ts';
 import { isLeading, type Standing } from '../words/standing.ts';
 import { hueOf } from './hue.ts';
 
@@ -134,7 +135,7 @@ function ray(angle: number, from: number, to: number): string {
 function altText(view: ClusterView): string {
   const parts = view.members.map(
     (member) =>
-      `${member.address} ${formatPercent(member.share, 1)}${isLeading(member, view) ? ', leader' : ''}`,
+      `${member.address} ${shareTextOf(view, member.id)}${isLeading(member, view) ? ', leader' : ''}`,
   );
   return `Shares of the ring: ${parts.join('; ')}`;
 }

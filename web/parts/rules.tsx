@@ -4,35 +4,41 @@ import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
 import type { RuleAnswer } from '../../src/client/responses.ts';
 import { ask, query } from '../state/api.ts';
+import { usePublished } from '../state/published.ts';
 import { useRights } from '../state/rights.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { lasting } from '../words/time.ts';
 import { Problem } from './problem.tsx';
 import { Warning } from './warnings.tsx';
 
-export function Rules({
-  path,
-  turn,
-  onChange,
-}: {
-  readonly path: string;
-  /** Another number reads the rules again. */
-  readonly turn: number;
-  readonly onChange: () => void;
-}): JSX.Element | null {
+export function Rules({ path }: { readonly path: string }): JSX.Element | null {
   const address = `v1/cache/rules${query({ path })}`;
-  const { value } = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(address, turn);
+  const { value } = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(address);
   const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const [warning, setWarning] = useState<string | undefined>(undefined);
-  if (!value) return null;
+  const [edits, setEdits] = useState<Partial<Fields>>({});
+  const { isKnown, snapshot } = usePublished(path);
+  if (!value || !isKnown) return null;
   const own = value.rules.find((rule) => rule.path === path);
   const fields = fieldsOf(own);
+  const field = (name: keyof Fields) => ({
+    name,
+    value: edits[name] ?? fields[name],
+    onInput: ({ currentTarget }: { readonly currentTarget: { value: string } }) =>
+      setEdits({ ...edits, [name]: currentTarget.value }),
+  });
   return (
     <section aria-labelledby="rules-title">
       <h2 id="rules-title">Rules</h2>
+      {snapshot && (
+        <p class="soft">The files of a snapshot are never evicted, and do not expire.</p>
+      )}
       {value.rules.length === 0 ? (
-        <p class="soft">No rule holds here: what was not read for longest goes first.</p>
+        <p class="soft">
+          No rule holds here.
+          {!snapshot && ' Unless a snapshot has it, what was not read for longest goes first.'}
+        </p>
       ) : (
         <ul class="card rows">
           {value.rules.map((rule) => (
@@ -50,17 +56,17 @@ export function Rules({
             class="rule-form"
             onSubmit={(event) => {
               event.preventDefault();
-              const changes = changesOf(new FormData(event.currentTarget), fields);
+              const changes = changesOf(edits, fields);
               run(async () => {
                 const request = { method: 'POST', body: { path, ...changes } } as const;
                 setWarning((await ask<{ warning?: string }>('v1/cache/rules', request)).warning);
-                onChange();
+                setEdits({});
               });
             }}
           >
             <label>
               Priority
-              <select name="priority" value={fields.priority}>
+              <select {...field('priority')}>
                 <option value="">as above it</option>
                 <option value="high">high: evicted last</option>
                 <option value="medium">medium</option>
@@ -68,20 +74,16 @@ export function Rules({
               </select>
             </label>
             <label>
-              Kept for
-              <input name="ttl" placeholder="7d" value={fields.ttl} />
+              Removed from the caches after
+              <input {...field('ttl')} placeholder="7d" />
             </label>
             <label>
               May use, with all copies
-              <input name="quota" placeholder="500GiB" value={fields.quota} />
+              <input {...field('quota')} placeholder="500GiB" />
             </label>
             <label>
               Compared with the store
-              <input
-                name="freshness"
-                placeholder="immutable, always, 30s"
-                value={fields.freshness}
-              />
+              <input {...field('freshness')} placeholder="immutable, always, 30s" />
             </label>
             <button type="submit" disabled={isBusy}>
               Set the rule
@@ -107,11 +109,11 @@ function fieldsOf(rule: RuleAnswer | undefined): Fields {
 }
 
 /** Only what was edited: sizes and times are shown rounded. An empty field takes the setting back. */
-function changesOf(sent: FormData, shown: Fields): Readonly<Record<string, string | null>> {
+function changesOf(edits: Partial<Fields>, shown: Fields): Readonly<Record<string, string | null>> {
   return Object.fromEntries(
     Object.entries(shown).flatMap(([name, old]) => {
-      const value = sent.get(name);
-      if (typeof value !== 'string' || value.trim() === old) return [];
+      const value = edits[name as keyof Fields];
+      if (value === undefined || value.trim() === old) return [];
       return [[name, value.trim() === '' ? null : value.trim()]];
     }),
   );
@@ -121,7 +123,7 @@ function wordsOf({ pinned, priority, ttlMs, quotaBytes, freshness }: RuleAnswer)
   const words = [
     ...(pinned === true ? ['pinned'] : []),
     ...(priority === undefined ? [] : [`${priority} priority`]),
-    ...(ttlMs === undefined ? [] : [`kept for ${lasting(ttlMs)}`]),
+    ...(ttlMs === undefined ? [] : [`removed ${lasting(ttlMs)} after it was cached`]),
     ...(quotaBytes === undefined ? [] : [`at most ${formatSize(quotaBytes)}`]),
     ...(freshness === undefined ? [] : [`freshness ${freshness}`]),
   ];

@@ -5,7 +5,7 @@ import type { DiffEvent, FileChange, SnapshotDiff } from '../../src/base/model/f
 import { changedCountOf, totalsText } from '../../src/cli/text/file-changes.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
 import { askLines, query, Refusal } from '../state/api.ts';
-import type { Answer } from '../state/polled.ts';
+import type { Answer } from '../state/polled-cell.ts';
 import { ChangeList } from './change-list.tsx';
 import { Problem } from './problem.tsx';
 

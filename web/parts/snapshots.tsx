@@ -15,18 +15,9 @@ import type { SnapshotStatus } from '../../src/contract/values.ts';
 
 const HOLDER_MAX_COUNT = 5;
 
-export function Snapshots({
-  path,
-  turn,
-  onChange,
-}: {
-  readonly path: string;
-  /** Another number reads the snapshots again. */
-  readonly turn: number;
-  readonly onChange: () => void;
-}): JSX.Element | null {
+export function Snapshots({ path }: { readonly path: string }): JSX.Element | null {
   const address = `v1/snapshots${query({ path })}`;
-  const { value } = useAnswer<{ readonly snapshots: readonly SnapshotStatus[] }>(address, turn);
+  const { value } = useAnswer<{ readonly snapshots: readonly SnapshotStatus[] }>(address);
   const rights = useRights();
   const { run, isBusy, error } = useDeed();
   const [shown, setShown] = useState<SnapshotStatus | undefined>(undefined);
@@ -40,7 +31,6 @@ export function Snapshots({
     run(async () => {
       const body = { path: root, id };
       setShown(await ask<SnapshotStatus>('v1/snapshots/rollback', { method: 'POST', body }));
-      onChange();
     });
   };
   return (

@@ -12,6 +12,10 @@ const MARKS: Readonly<Record<JobState, readonly [string, IconName, string]>> = {
   STOPPED: ['stopped', 'stop', 'is-soft'],
 };
 
+export function wordOf(state: JobState): string {
+  return MARKS[state][0];
+}
+
 export function StateMark({ state }: { readonly state: JobState }): JSX.Element {
   const [word, icon, kind] = MARKS[state];
   return (

@@ -1,6 +1,7 @@
 /** Asks for a token when the cluster wants one. */
 import type { JSX } from 'preact';
-import { entry, useToken } from '../state/api.ts';
+import { useState } from 'preact/hooks';
+import { entry, tokenFaultOf, useToken } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
 import { Icon } from './icon.tsx';
 import { useFocus } from './use-focus.ts';
@@ -8,12 +9,16 @@ import { useFocus } from './use-focus.ts';
 export function TokenDoor(): JSX.Element {
   const isRefused = useCell(entry) === 'refuses-token';
   const field = useFocus<HTMLInputElement>();
+  const [fault, setFault] = useState<string | undefined>(undefined);
   return (
     <form
       class="door card"
       onSubmit={(event) => {
         event.preventDefault();
-        useToken(field.current?.value.trim() ?? '');
+        const token = field.current?.value.trim() ?? '';
+        const found = tokenFaultOf(token);
+        setFault(found);
+        if (found === undefined) useToken(token);
       }}
     >
       <Icon name="lock" />
@@ -27,6 +32,11 @@ export function TokenDoor(): JSX.Element {
         Token
         <input ref={field} type="password" autocomplete="off" required />
       </label>
+      {fault && (
+        <p class="is-bad" role="alert">
+          {fault}
+        </p>
+      )}
       <button type="submit" class="main">
         Enter
       </button>

@@ -22,12 +22,37 @@ export class Refusal extends Error {
     this.code = code;
     this.status = status;
   }
+
+  static of(thrown: unknown): Refusal {
+    return thrown instanceof Refusal ? thrown : new Refusal('internal', 0, String(thrown));
+  }
+
+  /** It is an answer about what was asked, such as "not found", and no failure to give one. */
+  get isFinal(): boolean {
+    return this.status >= 400 && this.status < 500 && ![408, 429].includes(this.status);
+  }
 }
 
 export interface Request {
   readonly method?: 'GET' | 'POST' | 'DELETE';
   readonly body?: object;
   readonly signal?: AbortSignal;
+}
+
+let reads = new AbortController();
+
+/** Fails the reads that wait for a silent peer. They would use up the browser's connections to it. */
+export function giveUpReads(): void {
+  reads.abort(new Error('the peer is silent'));
+  reads = new AbortController();
+}
+
+/** Why the text cannot be a token. A browser refuses to send it. */
+export function tokenFaultOf(token: string): string | undefined {
+  const [odd] = /[^ -~]/u.exec(token) ?? [];
+  if (odd === undefined) return undefined;
+  const code = (odd.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
+  return `No token contains ${odd} (U+${code}). Copy it again, without quotes around it.`;
 }
 
 export function hasToken(): boolean {
@@ -76,7 +101,7 @@ export async function send(path: string, request: Request, key = newKey()): Prom
     },
     cache: 'no-store',
     ...(body && { body: JSON.stringify(body) }),
-    ...(signal && { signal }),
+    signal: AbortSignal.any([signal ?? [], method === 'GET' ? reads.signal : []].flat()),
   }).catch(unreachable);
   if (response.ok) return response;
   if (response.status === 401) {

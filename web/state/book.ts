@@ -1,10 +1,12 @@
 /**
  * Jobs, members, mounts and rules as this peer knows them, kept up to date by `GET /v1/events`. It works
  * without a leader. When the connection breaks, the book goes on after the last event that it has seen.
+ * The stream has a heartbeat, so its silence shows that the peer hangs.
  */
 import type { EventKind } from '../../src/cluster/state/cluster-events.ts';
 import type { JobCounters, JobState } from '../../src/load/job/report/job-status.ts';
-import { entry, Refusal, send, textLines } from './api.ts';
+import { EVENT_HEARTBEAT_MS } from '../../src/contract/event-heartbeat.ts';
+import { entry, giveUpReads, Refusal, send, textLines } from './api.ts';
 import { Cell } from './cell.ts';
 
 export interface BookJob {
@@ -28,7 +30,6 @@ export interface BookJob {
 interface Book {
   /** Newest first. */
   readonly jobs: readonly BookJob[];
-  readonly mountPaths: readonly string[];
   /** False until everything was told once. */
   readonly isRead: boolean;
 }
@@ -37,10 +38,11 @@ interface Book {
 export type Link = { readonly lostSinceMs?: number; readonly reason?: string };
 
 const RETRY_MS = 1000;
+const SILENT_MAX_MS = 3 * EVENT_HEARTBEAT_MS;
 /** Events come in bursts: the page is drawn once for all of them. */
 const DRAW_MS = 100;
 
-export const book = new Cell<Book>({ jobs: [], mountPaths: [], isRead: false });
+export const book = new Cell<Book>({ jobs: [], isRead: false });
 export const link = new Cell<Link>({});
 
 const listeners = new Set<(kind: EventKind) => void>();
@@ -62,6 +64,7 @@ export async function keepBook(): Promise<never> {
     rule: new Map(),
   };
   let after: string | undefined;
+  let heardAtMs = Date.now();
   for (;;) {
     // Browsers keep six connections to a peer at most: tabs that nobody sees leave them to the others.
     await becomes(() => !document.hidden, onSight);
@@ -69,15 +72,26 @@ export async function keepBook(): Promise<never> {
     const end = onSight(() => {
       if (document.hidden) hidden.abort();
     });
+    let silence: ReturnType<typeof setTimeout> | undefined;
+    const listen = (): void => {
+      clearTimeout(silence);
+      silence = setTimeout(giveUpReads, SILENT_MAX_MS);
+    };
+    const hear = (): void => {
+      heardAtMs = Date.now();
+      listen();
+    };
     try {
       await becomes(
         () => entry.value === 'open',
         (listener) => entry.watch(listener),
       );
       const address = `v1/events${after === undefined ? '' : `?after=${after}`}`;
+      listen();
       const response = await send(address, { signal: hidden.signal });
-      link.set({});
-      for await (const { kind, number, value } of eventsIn(response)) {
+      hear();
+      if (link.value.lostSinceMs !== undefined) link.set({});
+      for await (const { kind, number, value } of eventsIn(response, hear)) {
         after = number;
         if (kind === 'reset') for (const each of Object.values(known)) each.clear();
         else tell(known, kind, value);
@@ -85,9 +99,10 @@ export async function keepBook(): Promise<never> {
       }
     } catch (thrown) {
       const reason = thrown instanceof Refusal ? thrown.message : 'the connection broke';
-      const { lostSinceMs = Date.now() } = link.value;
-      if (entry.value === 'open' && !hidden.signal.aborted) link.set({ lostSinceMs, reason });
+      if (entry.value === 'open' && !hidden.signal.aborted)
+        link.set({ lostSinceMs: heardAtMs, reason });
     }
+    clearTimeout(silence);
     end();
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
@@ -120,9 +135,13 @@ interface Told {
   readonly value: { readonly id: string; readonly gone?: true };
 }
 
-async function* eventsIn(response: Response): AsyncGenerator<Told, void, undefined> {
+async function* eventsIn(
+  response: Response,
+  onLine: () => void,
+): AsyncGenerator<Told, void, undefined> {
   let fields: Record<string, string> = {};
   for await (const line of textLines(response)) {
+    onLine();
     const [name, value] = line.split(/: (.*)/s, 2);
     if (line !== '' && name !== undefined) {
       if (name !== '') fields[name] = value ?? '';
@@ -152,7 +171,6 @@ function write(known: Record<EventKind, ReadonlyMap<string, object>>): void {
     const jobs = [...known.job.values()] as BookJob[];
     book.set({
       jobs: jobs.sort((a, b) => b.createdAtMs - a.createdAtMs),
-      mountPaths: [...known.mount.keys()],
       isRead: true,
     });
   }, DRAW_MS);

@@ -1,7 +1,7 @@
 /** The last hour, as the peers have kept it. */
 import type { ClusterHistory } from '../../src/contract/values.ts';
 import { ask } from './api.ts';
-import { Polled } from './polled.ts';
+import { Polled } from './polled-cell.ts';
 
 const everyStep = (value: ClusterHistory | undefined): number => value?.stepMs ?? 10_000;
 

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { ask, Refusal } from './api.ts';
-import type { Answer } from './polled.ts';
+import type { Answer } from './polled-cell.ts';
 
 /** People type: the plan is made when they pause. */
 const PAUSE_MS = 500;

@@ -1,4 +1,4 @@
-/** Answers that are asked for again and again, while a component watches them and the page is visible. */
+/** The answers that several pages share. */
 import type { Usage } from '../../src/contract/schemas/usage.ts';
 import type {
   CheckResult,
@@ -8,69 +8,11 @@ import type {
 } from '../../src/contract/values.ts';
 import type { Readers } from '../../src/contract/schemas/readers.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
-import { ask, Refusal } from './api.ts';
+import { ask } from './api.ts';
 import { onEvent } from './book.ts';
 import { byAddress } from '../words/names.ts';
-import { Cell } from './cell.ts';
+import { Polled } from './polled-cell.ts';
 import type { PathLoad } from '../../src/load/job/report/path-load.ts';
-
-export interface Answer<T> {
-  /** The last one that came; it stays when later requests fail. */
-  readonly value?: T;
-  /** Of the last request. */
-  readonly error?: Refusal;
-}
-
-/** Events come in bursts: one request is enough for them. */
-const BURST_MS = 150;
-
-export class Polled<T> extends Cell<Answer<T>> {
-  readonly #answer: () => Promise<T>;
-  readonly #everyMs: (value: T | undefined) => number;
-  readonly #look = (): void => {
-    if (!document.hidden) this.refresh();
-  };
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #isAsking = false;
-  #wantsMore = false;
-
-  /** @param everyMs time until the next request, by the last answer */
-  constructor(answer: () => Promise<T>, everyMs: (value: T | undefined) => number) {
-    super({});
-    this.#answer = answer;
-    this.#everyMs = everyMs;
-  }
-
-  override watch(watcher: () => void): () => void {
-    if (!this.isWatched) document.addEventListener('visibilitychange', this.#look);
-    const end = super.watch(watcher);
-    this.refresh(0);
-    return () => {
-      end();
-      if (!this.isWatched) document.removeEventListener('visibilitychange', this.#look);
-    };
-  }
-
-  /** Asks soon, if anyone watches. */
-  refresh(inMs: number = BURST_MS): void {
-    this.#wantsMore = this.#isAsking;
-    if (this.#isAsking) return;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#ask(), inMs);
-  }
-
-  async #ask(): Promise<void> {
-    if (!this.isWatched || document.hidden) return;
-    this.#isAsking = true;
-    try {
-      this.set({ value: await this.#answer() });
-    } catch (error) {
-      if (error instanceof Refusal) this.set({ ...this.value, error });
-    }
-    this.#isAsking = false;
-    this.refresh(this.#wantsMore ? BURST_MS : this.#everyMs(this.value.value));
-  }
-}
 
 export const cluster = new Polled(
   async () => {

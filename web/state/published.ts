@@ -1,7 +1,7 @@
 /** The snapshot that the readers of a path get. */
-import { useEffect, useState } from 'preact/hooks';
 import type { SnapshotList, SnapshotStatus } from '../../src/contract/values.ts';
-import { ask, query } from './api.ts';
+import { query } from './api.ts';
+import { useAnswer } from './use-answer.ts';
 
 interface Published {
   /** False until the peer has answered for this very path. */
@@ -11,23 +11,11 @@ interface Published {
 
 /** A path that is refused has none: its plan and its load show the reason. */
 export function usePublished(path: string | undefined): Published {
-  const [answer, setAnswer] = useState<{ path?: string; snapshot?: SnapshotStatus | undefined }>(
-    {},
+  const { value, error } = useAnswer<SnapshotList>(
+    path && `v1/snapshots${query({ path, id: 'current' })}`,
   );
-  useEffect(() => {
-    if (path === undefined) return undefined;
-    const gone = new AbortController();
-    const { signal } = gone;
-    void ask<SnapshotList>(`v1/snapshots${query({ path, id: 'current' })}`, { signal })
-      .catch(() => undefined)
-      .then((list) => {
-        if (!signal.aborted) setAnswer({ path, snapshot: list?.snapshots[0] });
-      });
-    return () => gone.abort();
-  }, [path]);
-  const isKnown = answer.path === path;
   return {
-    isKnown: isKnown || path === undefined,
-    snapshot: isKnown ? answer.snapshot : undefined,
+    isKnown: path === undefined || value !== undefined || error?.isFinal === true,
+    snapshot: value?.snapshots[0],
   };
 }

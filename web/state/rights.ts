@@ -5,7 +5,7 @@ import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import { roleAt } from '../../src/read/rights/principal.ts';
 import { ask } from './api.ts';
 import { useCell } from './cell.ts';
-import { Polled } from './polled.ts';
+import { Polled } from './polled-cell.ts';
 
 const caller = new Polled(
   () => ask<Caller>('v1/whoami'),

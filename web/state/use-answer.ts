@@ -1,42 +1,30 @@
-/** Answers for one component: asked when it appears, and again when it says so. */
-import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+/** Answers for one component, which follow the cluster, and the changes that it makes. */
+import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { ask, isAbort, Refusal } from './api.ts';
-import type { Answer } from './polled.ts';
+import { onEvent } from './book.ts';
+import { Cell, useCell } from './cell.ts';
+import { Polled, type Answer } from './polled-cell.ts';
 
-export interface Asked<T> extends Answer<T> {
-  readonly again: () => void;
-}
+const NOT_ASKED = new Cell<Answer<never>>({});
+/** Counts the changes that this page has made. */
+export const deeds = new Cell(0);
 
 /**
+ * Asked again after each event and each change that the page makes. Tags and cached bytes have no events.
  * @param path undefined: nothing is asked
- * @param occasion another number asks again
  */
-export function useAnswer<T>(path: string | undefined, occasion = 0): Asked<T> {
-  const [answer, setAnswer] = useState<Answer<T>>({});
-  const [turn, setTurn] = useState(0);
-  useEffect(() => {
-    if (path === undefined) {
-      setAnswer({});
-      return undefined;
-    }
-    const gone = new AbortController();
-    const { signal } = gone;
-    ask<T>(path, { signal }).then(
-      (value) => {
-        if (!signal.aborted) setAnswer({ value });
-      },
-      (error: unknown) => {
-        if (!signal.aborted && error instanceof Refusal) setAnswer((old) => ({ ...old, error }));
-      },
-    );
-    return () => {
-      gone.abort();
-    };
-  }, [path, occasion, turn]);
-  const again = useCallback(() => {
-    setTurn((count) => count + 1);
-  }, []);
-  return { ...answer, again };
+export function useAnswer<T>(
+  path: string | undefined,
+  everyMs: number | ((value: T | undefined) => number) = 5000,
+): Answer<T> {
+  const polled = useMemo(() => {
+    if (path === undefined) return undefined;
+    const pace = typeof everyMs === 'number' ? () => everyMs : everyMs;
+    return new Polled((signal) => ask<T>(path, { signal }), pace);
+  }, [path]);
+  useEffect(() => onEvent(() => polled?.refresh()), [polled]);
+  useEffect(() => deeds.watch(() => polled?.refresh(0)), [polled]);
+  return useCell<Answer<T>>(polled ?? NOT_ASKED);
 }
 
 export interface Deed {
@@ -64,6 +52,7 @@ export function useDeed(): Deed {
       .finally(() => {
         busy.current = false;
         setBusy(false);
+        deeds.set(deeds.value + 1);
       });
   }, []);
   return { run, isBusy, error };

@@ -17,3 +17,8 @@ export function ago(atMs: number, nowMs = Date.now()): string {
 export function lasting(durationMs: number): string {
   return formatDuration(durationMs).replace(/(?<=[dhm])00[hms]$/, '');
 }
+
+/** The time of day. */
+export function clockOf(atMs: number): string {
+  return new Date(atMs).toLocaleTimeString();
+}

@@ -1,4 +1,5 @@
 /** The cells that `cache usage` and the console have in common. */
+import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../../base/model/cache-room.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import { formatCount, formatPercent, formatSize } from './format.ts';
 
@@ -20,7 +21,18 @@ export function summaryOf({ room, sparedBytes, readsOf }: Usage): string[] {
 }
 
 export function nothingCachedText({ isPartial }: Usage): string {
-  return isPartial ? 'Nothing is cached in your paths.' : 'Nothing is cached.';
+  return isPartial
+    ? 'No loaded path lies within your own. Your files may be cached as part of a directory above them.'
+    : 'Nothing is cached.';
+}
+
+/** A directory that was just published may be waiting for its first job, so it is named only if room is short. */
+export function removableOf({ room, unread = [] }: Usage, nowMs: number): UnreadSnapshots[] {
+  const isTight = (room?.fullestPercent ?? 0) >= 100 * TIGHT_SHARE;
+  return unread.filter(
+    ({ loadedAtMs, lastReadAtMs }) =>
+      isTight || nowMs - (lastReadAtMs ?? loadedAtMs) > UNREAD_DAYS * 86_400_000,
+  );
 }
 
 /** Hits, and bytes from the store. */

@@ -8,6 +8,7 @@ import {
   figuresOf,
   limitsOf,
   nothingCachedText,
+  removableOf,
   pinnedText,
   summaryOf,
 } from '../../text/usage-text.ts';
@@ -25,7 +26,8 @@ function dateOf(atMs: number | undefined): string {
   return atMs === undefined ? '-' : formatTime(atMs).replace(/\.\d+Z$/, 'Z');
 }
 
-function unreadLines({ unread = [] }: Usage): string[] {
+function unreadLines(usage: Usage): string[] {
+  const unread = removableOf(usage, Date.now());
   if (unread.length === 0) return [];
   const rows = unread.map((it) => [
     formatSize(it.bytes),

@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import * as z from 'zod';
 import { logIndex, type LogIndex } from '../../../base/ids.ts';
 import { EVENT_KINDS, type ClusterEvent } from '../../../cluster/state/cluster-events.ts';
+import { EVENT_HEARTBEAT_MS } from '../../../contract/event-heartbeat.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { beginLiveResponse, clientGone } from '../reply.ts';
 import { oneOf, raw, route, whole, type Route } from '../route.ts';
@@ -15,8 +16,6 @@ import { mayUse, messageFor } from '../../../read/rights/principal.ts';
 import { parseField } from '../../../load/job/spec/fields.ts';
 
 const EVENT_STREAM = 'text/event-stream';
-/** Proxies close connections that are silent for longer. */
-const HEARTBEAT_MS = 15_000;
 
 const eventNumber = whole('must be the number of an event');
 
@@ -66,12 +65,12 @@ async function follow(
   const { events } = deps.services;
   const gone = clientGone(res);
   beginLiveResponse(ctx, EVENT_STREAM);
-  let timer = deps.clock.setTimer(HEARTBEAT_MS, beat);
+  let timer = deps.clock.setTimer(EVENT_HEARTBEAT_MS, beat);
   /** What is complete. Empty while events are sent. */
   let mark = '';
   function beat(): void {
     if (!res.writableNeedDrain) res.write(`:${mark}\n\n`);
-    timer = deps.clock.setTimer(HEARTBEAT_MS, beat);
+    timer = deps.clock.setTimer(EVENT_HEARTBEAT_MS, beat);
   }
   try {
     for (let number = after; !gone.aborted && !events.isClosed;) {

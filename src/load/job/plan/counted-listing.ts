@@ -25,6 +25,7 @@ export interface ListingOptions {
 /** The listing of a load, with the number of its requests to the store. */
 export class CountedListing {
   requestCount = 0;
+  hasAnswer = false;
   /** Their listings are counted. */
   readonly stores: UnderStores;
   readonly lister: JobLister;
@@ -50,9 +51,11 @@ export class CountedListing {
   }
 
   #count(store: UnderStore): UnderStore {
-    const listed = <T>(response: T): T => {
+    const listed = async <T>(response: Promise<T>): Promise<T> => {
       this.requestCount += 1;
-      return response;
+      const page = await response;
+      this.hasAnswer = true;
+      return page;
     };
     return overriding(store, (inner) => ({
       list: (request, signal) => listed(inner.list(request, signal)),

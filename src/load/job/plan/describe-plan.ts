@@ -49,7 +49,7 @@ export interface PlanFacts {
   readonly outcome: PassOutcome;
   readonly owners: PlannedOwners;
   readonly peers: ReadonlyMap<PeerId, PlannedOutcome | undefined>;
-  readonly listing: Pick<CountedListing, 'requestCount' | 'lister' | 'attempts'>;
+  readonly listing: Pick<CountedListing, 'requestCount' | 'hasAnswer' | 'lister' | 'attempts'>;
   readonly filters: Pick<FilterCount, 'counts'>;
   readonly removal: Pick<PlannedRemoval, 'removedFiles' | 'kept' | 'isCut'>;
   readonly changes: Pick<PlannedChanges, 'found' | 'warning'> | undefined;
@@ -211,6 +211,10 @@ function remarksOf(
   if (noMatch !== undefined) remarks.push(noMatch);
   if (listing.lister.warning !== undefined) remarks.push(listing.lister.warning);
   if (!outcome.isWhole) {
+    const { refusal, setback, waitMs } = listing.attempts;
+    const failure = refusal ?? setback;
+    if (failure) remarks.push(`the listing fails: ${failure.message}`);
+    else if (!listing.hasAnswer && waitMs === 0) remarks.push('the store has sent no listing yet');
     const upTo = outcome.cursor === undefined ? 'nothing' : `the files up to ${outcome.cursor}`;
     remarks.push(`the plan covers ${upTo}: its time was over before the end of the listing`);
   }
