@@ -18,6 +18,20 @@ export function globSource(pattern: string): string {
   return isAnchored ? `${scheme}${body}` : `${scheme}(?:.*/)?${body}`;
 }
 
+const JOINT = /\\.|\{[^}]*\}|\[[^\]]*\]|(\s*[,;|]\s*|\s+(?=\*))/g;
+
+/**
+ * The patterns that somebody has joined into one, such as `*.tmp, *.log`. As one pattern it would match nothing.
+ * Undefined if it may well be one name, such as `Smith, J*` or `report *.pdf`.
+ */
+export function joinedIn(pattern: string): string[] | undefined {
+  const parts = pattern.replace(JOINT, (text, joint) => (joint ? '\0' : text)).split('\0');
+  const endsEarly = parts.slice(0, -1).some((part) => /(?:\/|\.(?:[a-z]\w*|\{.*\}))$/i.test(part));
+  return endsEarly || /(?<!\\)[,;|]\s*\*\*?[./]/.test(pattern.replace(/\{[^}]*\}/g, ''))
+    ? parts.filter(Boolean)
+    : undefined;
+}
+
 class Translation {
   readonly #pattern: string;
   #at = 0;

@@ -3,6 +3,7 @@
  * `parse-spec.ts` has the rules that concern several fields.
  */
 import * as z from 'zod';
+import { invalidArgument } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
 import { parseSelectors } from '../../../base/model/copies.ts';
 import { durationOf, RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
@@ -10,6 +11,7 @@ import { parseIsoTimeMs } from '../../../base/text/iso-time.ts';
 import { parseBytes } from '../../../base/units.ts';
 import { fields, flag as strictFlag, lenient, pathText, text } from './fields.ts';
 import { compileGlobs, compileNameFilter } from './file-filter.ts';
+import { joinedIn } from './glob.ts';
 import { JOB_DEFAULTS, JOB_LIMITS, JOB_PRIORITIES, ONE_SOURCE, type JobPriority } from './spec.ts';
 import { canonicalRoot } from './canonical-path.ts';
 import { sentLockOf } from './lock-file.ts';
@@ -67,6 +69,12 @@ function globs(field: 'include' | 'exclude') {
   return lenient(asList, list).transform((given) => {
     if (given.length === 0) return undefined;
     compileGlobs(given, field);
+    for (const glob of given) {
+      const joined = joinedIn(glob);
+      if (!joined) continue;
+      const remedy = `write '{${joined.join(',')}}', or a \\ before a separator that is part of a name`;
+      throw invalidArgument(`${field} '${glob}' is one pattern, not a list: ${remedy}`);
+    }
     return given;
   });
 }

@@ -312,3 +312,22 @@ test('spec: ifMissing is refused with whatever is there to load again', (t) => {
     /ifMissing and every exclude each other/,
   );
 });
+
+test('spec: patterns that are joined into one are refused, and names with a comma are not', (t) => {
+  for (const field of ['include', 'exclude']) {
+    t.throws(() => own({ [field]: '*.tmp, *.log' }), {
+      message: /not a list: write '\{\*\.tmp,\*\.log\}'/,
+    });
+    for (const glob of [
+      'a.tmp,b.log',
+      'tmp/,logs/',
+      '_SUCCESS,*.crc',
+      '*.a *.b',
+      '*.a;*.b',
+      '*.{a,b},c',
+    ])
+      t.throws(() => own({ [field]: [glob] }), { message: /not a list/ }, glob);
+    for (const glob of ['{*.a,*.b}', 'Smith, J*', '*,v', 'report *.pdf', 'a.b\\,*.c', 'x=1.5,y=2/'])
+      t.notThrows(() => own({ [field]: glob }), glob);
+  }
+});
