@@ -444,3 +444,31 @@ further(
     t.regex((await runInside(words, { env })).stderr, /no leader confirms which snapshot/);
   },
 );
+
+further('run: a start that cannot work names its real cause', async (t) => {
+  t.timeout(300_000);
+  await using world = await open();
+  const { site, path, access } = world;
+  const env = { ...access, RINGLOAD_TOKEN: 'writer' };
+  const failure = async (...flags: string[]): Promise<string> => {
+    const job = await site.launch([...RUN, ...flags, '--', 'true'], env);
+    t.not((await job.exited).code, 0, job.logs());
+    return job.logs();
+  };
+  t.regex(await failure('--cluster', '--load', path, '--snapshot', 'r2'), /PATH,snapshot=r2/);
+  t.regex(await failure('--cluster', '--load', `${path}/mistyped`), /mistyped has no files/);
+  const own = site.store.mount.replace('s3://bucket', `${path}/mistyped`);
+  const alone = await failure('--load', own, '--cache-size', '128MiB');
+  t.regex(alone, /RINGLOAD_PEER, add --cluster[^]*mistyped has no files/);
+
+  await world.admin('mount', 'add', 's3://bucket/out', 'writes=live');
+  await site.store.stop();
+  const outage = await failure(
+    '--cluster',
+    '--write',
+    's3://bucket/out',
+    '--write-mount',
+    'mnt-out',
+  );
+  t.regex(outage, /^ringload: --write s3:\/\/bucket\/out needs its store at the start: .*\n?$/);
+});

@@ -78,6 +78,7 @@ export function checkClusterOptions(input: CommandInput): void {
 export function idleOptionWarnings(
   input: CommandInput,
   { cluster }: { readonly cluster?: ClusterPlan },
+  env: NodeJS.ProcessEnv,
 ): string[] {
   // Before `run` it is no error, because an alias of `ringload` may give it to every command.
   if (!cluster && input.text('peer') !== undefined)
@@ -87,6 +88,10 @@ export function idleOptionWarnings(
       'without --cluster, each start of this job makes a new snapshot: to resume on the same files, use --cluster, or a lock file',
     ];
   }
+  if (!cluster && env['RINGLOAD_PEER'])
+    return [
+      'the job loads into a cache of its own; to use the cluster of RINGLOAD_PEER, add --cluster',
+    ];
   if (!cluster || input.list('mount').length > 0) return [];
   return cluster.paths
     .filter(

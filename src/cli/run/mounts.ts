@@ -46,12 +46,33 @@ export class Mounts {
     const { accessFlags, accessVariables } = this.#peers;
     const keeper = services.start([...words, ...flags, ...accessFlags, '--json'], accessVariables);
     await services.until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
-    if (keeper.exit !== undefined) throw await this.#withReason(path, errorOf(keeper, name));
+    if (keeper.exit !== undefined) throw await this.#withReason(path, isWritten, errorOf(keeper, name));
     this.#keepers.set(mountpoint, keeper);
     // The daemon of a keeper that was killed goes on.
     keeper.child.once('exit', () => {
       if (!this.#isEnding) this.#statusOf(mountpoint).catch(this.#loss.resolve);
     });
+  }
+
+  /**
+   * A FUSE mount refuses a mistyped path by itself. This does so for a job without one.
+   * @throws ufs_not_found only if the path is known to have no files
+   */
+  async requireFiles(paths: readonly string[]): Promise<void> {
+    const { plan, signal } = this.#services.options;
+    if (plan.folders.some(({ isWritten }) => !isWritten)) return;
+    await using client = this.#peers.connect(signal);
+    const isEmpty = async (path: string): Promise<boolean> => {
+      if ((await client.listFiles({ root: path, limit: 1 })).files.length > 0) return false;
+      const { files, directories } = await client.children({ path, limit: 2 });
+      if (files.length + directories.length > 0) return false;
+      return !(await client.stat(path).catch(() => undefined));
+    };
+    const mayBeEmpty = [...plan.folders, ...plan.locks].map(({ path }) => path);
+    for (const path of paths.filter((it) => !mayBeEmpty.some((root) => isAtOrBelow(root, it)))) {
+      if (await isEmpty(path).catch(() => false))
+        throw new RingloadError('ufs_not_found', `${path} has no files`);
+    }
   }
 
   /**
@@ -121,7 +142,7 @@ export class Mounts {
   }
 
   /** A folder only hears that its store is away. The peers know why. */
-  async #withReason(path: string, error: RingloadError): Promise<RingloadError> {
+  async #withReason(path: string, isWritten: boolean, error: RingloadError): Promise<RingloadError> {
     if (error.code !== 'ufs_unavailable') return error;
     await using client = this.#peers.connect(this.#services.options.signal);
     const { mounts } = await client.mounts.list().catch(() => ({ mounts: [] }));
@@ -134,7 +155,9 @@ export class Mounts {
         ? []
         : `cannot mount ${path}, because its store ${store?.path ?? ''} fails: ${reason.replace(/^cannot .*?:\/\/.*?: /, '')}`,
     );
-    return reasons.length === 0 ? error : new RingloadError(error.code, [...new Set(reasons)]);
+    const [reason = error.message] = reasons;
+    const flag = isWritten ? '--write' : '--load';
+    return new RingloadError(error.code, `${reason}; ${flag} needs that store at the start`);
   }
 }
 

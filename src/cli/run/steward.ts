@@ -143,7 +143,10 @@ class Steward {
     await meeting?.arrive(address, signal);
     // Before the load: a host that cannot mount shall say so at once.
     for (const folder of plan.folders) await this.#mount(workspace, folder);
-    if (plan.place.hostIndex === 0) await peer.load();
+    if (plan.place.hostIndex === 0) {
+      await peer.load();
+      await this.#mounts.requireFiles(plan.load.paths ?? [plan.load.path ?? []].flat());
+    }
     return peer.variables;
   }
 
@@ -154,6 +157,7 @@ class Steward {
     // Before the load: a job that may not write shall say so at once.
     for (const folder of plan.folders) if (folder.isWritten) await this.#mount(workspace, folder);
     const ids = await cluster.takeSnapshots();
+    await this.#mounts.requireFiles(wanted.paths.flatMap(({ path }, at) => (ids[at] ? [] : path)));
     const read = plan.folders.filter(({ isWritten }) => !isWritten);
     for (const [at, folder] of read.entries()) await this.#mount(workspace, folder, ids[at]);
     await cluster.onMounted();

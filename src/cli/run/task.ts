@@ -43,9 +43,15 @@ export async function runTask(context: CliContext, input: CommandInput): Promise
   // They stay until the process ends: SIGUSR1 must never open the debugger of Node.
   for (const signal of JOB_SIGNALS) process.on(signal, () => task.onSignal(signal));
   const plan = await planOf(input, context.env);
-  printWarnings(context.terminal, idleOptionWarnings(input, plan));
+  printWarnings(context.terminal, idleOptionWarnings(input, plan, context.env));
   if (mayExist(input.argument(0), context.env, plan)) return task.run(plan, input.args);
-  context.terminal.error(`ringload: ${printable(input.argument(0))}: command not found`);
+  const word = printable(input.argument(0));
+  context.terminal.error(`ringload: ${word}: command not found`);
+  // In `fuse mount`, that flag takes an id or a tag.
+  if (process.argv[process.argv.indexOf('--snapshot') + 1] === input.argument(0))
+    context.terminal.error(
+      `ringload: --snapshot takes no value here; to read that snapshot, write --cluster --load PATH,snapshot=${word}`,
+    );
   return EXIT_NOT_FOUND;
 }
 
