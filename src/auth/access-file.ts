@@ -29,7 +29,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import { pasteFaultOf } from '../base/text/pasted-yaml.ts';
+import { parserCauseOf, pasteFaultOf } from '../base/text/pasted-yaml.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
 import { canonicalRoot } from '../stores/path.ts';
 import { LIMIT_NAMES, parseLimit, type PrincipalLimits } from '../base/model/principal-limits.ts';
@@ -107,11 +107,10 @@ export function openAccessDocument(bytes: Uint8Array, file: string): AccessDocum
 }
 
 /** What is wrong with the YAML, without the text at that place: it may be a secret. */
-function ruleOf({ message, pos }: YAMLError, text: string): string {
-  if (/call stack/i.test(message)) return 'nested too deeply';
-  const line = text.slice(text.lastIndexOf('\n', pos[0] - 1) + 1);
+function ruleOf(fault: YAMLError, text: string): string {
+  const line = text.slice(text.lastIndexOf('\n', fault.pos[0] - 1) + 1);
   if (/^ *\t/.test(line)) return 'begins with a tab: indent with blanks';
-  return message.replace(/: ".*$/s, '');
+  return parserCauseOf(fault).replace(/: ".*$/s, '');
 }
 
 function decode(bytes: Uint8Array, file: string): string {

@@ -456,12 +456,17 @@ further('run: a start that cannot work names its real cause', async (t) => {
     return job.logs();
   };
   t.regex(await failure('--cluster', '--load', path, '--snapshot', 'r2'), /PATH,snapshot=r2/);
-  t.regex(await failure('--cluster', '--load', `${path}/mistyped`), /mistyped has no files/);
+  t.regex(
+    await failure('--cluster', '--load', `${path}/mistyped`),
+    /no file at or below \S+mistyped/,
+  );
   const own = site.store.mount.replace('s3://bucket', `${path}/mistyped`);
   const alone = await failure('--load', own, '--cache-size', '128MiB');
   t.regex(alone, /RINGLOAD_PEER, add --cluster[^]*mistyped has no files/);
 
-  await world.admin('mount', 'add', 's3://bucket/out', 'writes=live');
+  const add = ['mount', 'add', 's3://bucket/out', 'writes=live'];
+  const { stderr } = await runInside(add, { env: { ...access, RINGLOAD_TOKEN: 'admin' } });
+  t.regex(stderr, /reads of s3:\/\/bucket\/out now ask the store/, 'it has no loaded files');
   await site.store.stop();
   const outage = await failure(
     '--cluster',
@@ -470,5 +475,8 @@ further('run: a start that cannot work names its real cause', async (t) => {
     '--write-mount',
     'mnt-out',
   );
-  t.regex(outage, /^ringload: --write s3:\/\/bucket\/out needs its store at the start: .*\n?$/);
+  t.regex(
+    outage,
+    /^ringload: cannot mount s3:\/\/bucket\/out, .*; --write needs that store at the start\n?$/,
+  );
 });

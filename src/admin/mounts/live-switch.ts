@@ -1,4 +1,5 @@
 /** What a change of the stores does to the readers of a path that becomes live, or stops being live. Pure. */
+import { loadedPathsOf, touches } from '../../cluster/state/records/loaded-paths.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -48,7 +49,11 @@ export function checkLiveSwitch(
   const [set] = sets;
   if (!set) {
     const isNew = mountOf(path, [...stores.keys()]) === undefined;
-    return isNew ? undefined : effectOn(path, isLive);
+    if (isNew) return undefined;
+    const isLoaded = loadedPathsOf(state).some(({ paths }) => touches(paths, path));
+    return isLive && !isLoaded
+      ? `reads of ${path} now ask the store, and fail while it is down`
+      : effectOn(path, isLive);
   }
   const roots = sets.length > 1 ? `${set.root} and ${sets.length - 1} more directories` : set.root;
   const effect = isLive

@@ -28,3 +28,16 @@ export function pasteFaultOf(
   }
   return undefined;
 }
+
+/** The parser's words for a fault, unless they are meant for programmers. */
+export function parserCauseOf({
+  code,
+  message,
+}: {
+  readonly code: string;
+  readonly message: string;
+}): string {
+  if (code === 'MULTIPLE_DOCS') return 'a second document begins: make one of both';
+  // When nesting exhausts the parser's stack, the parser reports it as an error in the file.
+  return /call stack/i.test(message) ? 'nested too deeply' : message;
+}

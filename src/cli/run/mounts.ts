@@ -46,7 +46,8 @@ export class Mounts {
     const { accessFlags, accessVariables } = this.#peers;
     const keeper = services.start([...words, ...flags, ...accessFlags, '--json'], accessVariables);
     await services.until(name, () => keeper.stdout.length > 0 || keeper.exit !== undefined);
-    if (keeper.exit !== undefined) throw await this.#withReason(path, isWritten, errorOf(keeper, name));
+    if (keeper.exit !== undefined)
+      throw await this.#withReason(path, isWritten, errorOf(keeper, name));
     this.#keepers.set(mountpoint, keeper);
     // The daemon of a keeper that was killed goes on.
     keeper.child.once('exit', () => {
@@ -142,7 +143,11 @@ export class Mounts {
   }
 
   /** A folder only hears that its store is away. The peers know why. */
-  async #withReason(path: string, isWritten: boolean, error: RingloadError): Promise<RingloadError> {
+  async #withReason(
+    path: string,
+    isWritten: boolean,
+    error: RingloadError,
+  ): Promise<RingloadError> {
     if (error.code !== 'ufs_unavailable') return error;
     await using client = this.#peers.connect(this.#services.options.signal);
     const { mounts } = await client.mounts.list().catch(() => ({ mounts: [] }));

@@ -36,7 +36,7 @@ export function checkLeave(
   if (ownerCount >= replicaCount) return;
   const copies = replicaCount === 1 ? '1 copy' : `${String(replicaCount)} copies`;
   const example = path && replicaCount > 1 ? ` (${path} has so many)` : '';
-  const message = `remove peer ${member.id}: loads have up to ${copies}, each on its own peer, and ${String(ownerCount)} would remain; add a peer first, or use force${example}`;
+  const message = `remove peer ${member.id}: loads have up to ${copies}, each on its own peer, and ${String(ownerCount)} would remain; add a peer first, or add --force${example}`;
   throw new RingloadError('conflict', message, { details: { ownerCount, replicaCount } });
 }
 

@@ -129,3 +129,10 @@ test('yaml: each kind of file names what pasting has done to it', (t) => {
   ])
     t.is(readYamlLayer(text, 'f').layer.get('peer.zone')?.value, 'a');
 });
+
+test('yaml: a second document and a map of labels are told the right form, and a zone keeps its zeros', async (t) => {
+  const two = 'peer:\n  zone: a\n---\npeer:\n  zone: b\n';
+  t.regex(await refused(t, { yaml: two }), /line 3: a second document begins/);
+  t.regex(await refused(t, { yaml: 'peer:\n  labels: {team: vision}\n' }), /\[team=vision\]/);
+  t.is((await load(t, { yaml: 'peer:\n  zone: 01\n' })).config.peer.zone, '01');
+});

@@ -90,6 +90,13 @@ test.serial('snapshots: cache free tells what keeps the segments', async (t) => 
   t.is(exitCode, 1);
   t.regex(stdout, /kept +3 B: snapshots need them/);
   t.notRegex(stdout, /running load/);
+  t.regex(stdout, /snapshot remove \S+ --all/);
+  const part = await world.run(['cache', 'free', `${root}/a`]);
+  t.regex(part.stdout, /a part of \S+ cannot be freed/);
+  t.notRegex(part.stdout, /--all/);
+  t.notRegex((await world.run(['cache', 'usage'])).stdout, /snapshot remove/, 'it is new');
+  await world.run(['snapshot', 'tag', root, 'paper']);
+  t.regex((await world.run(['cluster', 'export'])).stderr, /leaves out \d+ tags?: .*lock file/);
   t.regex((await world.run(['cache', 'free', own])).stderr, /path of a snapshot.*snapshot remove/);
 });
 

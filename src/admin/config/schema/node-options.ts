@@ -163,7 +163,9 @@ export const peer = z.strictObject({
   labels: list({
     description: 'Labels by which `load --on` selects this peer, such as `team=vision`.',
     flag: 'label',
-    item: z.string().regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
+    item: z
+      .string('expected a list such as [team=vision]')
+      .regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
     maxCount: LABEL_MAX_COUNT,
     placeholder: 'label=value',
     range: `up to ${LABEL_MAX_COUNT} ${LABEL_FORM}`,
@@ -188,7 +190,9 @@ export const cluster = z.strictObject({
     description:
       'Labels that guests may have. `load --on` accepts these labels even while no such guest is running. The setting of the leader applies.',
     flag: 'guest-label',
-    item: z.string().regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
+    item: z
+      .string('expected a list such as [team=vision]')
+      .regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
     maxCount: 256,
     placeholder: 'label=value',
     range: `up to 256 ${LABEL_FORM}`,

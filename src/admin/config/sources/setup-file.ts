@@ -14,7 +14,7 @@ import {
   type Document,
 } from 'yaml';
 import { invalidArgument, type RingloadError } from '../../../base/errors.ts';
-import { pasteFaultOf } from '../../../base/text/pasted-yaml.ts';
+import { parserCauseOf, pasteFaultOf } from '../../../base/text/pasted-yaml.ts';
 import { decodeSavedText, textOf } from '../../../base/text/saved-text.ts';
 import { lowerFirst } from './layer.ts';
 
@@ -94,11 +94,7 @@ export class SetupFile {
     });
     const fault = errors[0] ?? warnings[0];
     if (!fault) return;
-    const isSecond = fault.code === 'MULTIPLE_DOCS';
-    const cause = isSecond
-      ? 'a second document begins: make one of both'
-      : lowerFirst(fault.message);
-    throw this.#refused(this.#lineOf(fault.pos[0]), cause);
+    throw this.#refused(this.#lineOf(fault.pos[0]), lowerFirst(parserCauseOf(fault)));
   }
 
   #convert(): SetupFile['content'] {

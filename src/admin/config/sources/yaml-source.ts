@@ -21,7 +21,7 @@ import {
   type SourceResult,
   unknownName,
 } from './layer.ts';
-import { pasteFaultOf } from '../../../base/text/pasted-yaml.ts';
+import { parserCauseOf, pasteFaultOf } from '../../../base/text/pasted-yaml.ts';
 import { parseYamlValue } from './text-sources.ts';
 import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../schema/schema.ts';
 
@@ -74,9 +74,11 @@ function parse(text: string, file: string, lines: LineCounter): Document {
   const fault = document.errors[0] ?? document.warnings[0];
   if (fault) {
     const { line } = lines.linePos(fault.pos[0]);
-    // Why: when nesting exhausts the parser's stack, the parser reports it as an error in the file.
-    const what = /call stack/i.test(fault.message) ? 'nested too deeply' : fault.message;
-    throw configInvalid(`${file} line ${line}: ${lowerFirst(what)}`, { file, line }, fault);
+    throw configInvalid(
+      `${file} line ${line}: ${lowerFirst(parserCauseOf(fault))}`,
+      { file, line },
+      fault,
+    );
   }
   return document;
 }
@@ -122,7 +124,10 @@ function readSection(
       throw configInvalid(`${message}${where(context, line)}`, { key, line });
     }
     const origin = place(context, line);
-    layer.set(key, { value: parseYamlValue(option, toValue(context, node, line), origin), origin });
+    // As it was written: the zone 01 is not 1.
+    const isText = option.kind === 'text' && isScalar(node) && typeof node.value === 'number';
+    const value = isText ? node.source : toValue(context, node, line);
+    layer.set(key, { value: parseYamlValue(option, value, origin), origin });
   }
 }
 

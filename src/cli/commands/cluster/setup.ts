@@ -12,10 +12,15 @@ import type { CommandInput } from '../../input.ts';
 import type { SetupChange } from '../../../contract/values.ts';
 
 export async function runClusterExport(context: CliContext): Promise<number> {
-  const { setup, stale } = await (await context.connect()).setup.export();
+  const client = await context.connect();
+  const { setup, stale } = await client.setup.export();
   if (context.json) await context.terminal.writeJson(setup);
   else await context.terminal.write(formatSetupFile(setup));
   requireCurrent(stale);
+  const { snapshots } = await client.snapshots.list();
+  const count = snapshots.flatMap(({ tags = [] }) => tags).length;
+  const leftOut = `the file has no snapshots, so it leaves out ${plural(count, 'tag')}: keep each tagged version as a lock file, with 'ringload snapshot export'`;
+  if (count > 0) printWarnings(context.terminal, [leftOut]);
   return 0;
 }
 

@@ -27,6 +27,7 @@ import {
   printable,
   tableLines,
 } from '../../text/format.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
 import { printWarnings } from '../../text/warn.ts';
 
 export async function runCacheFree(context: CliContext, input: CommandInput): Promise<number> {
@@ -99,7 +100,7 @@ function freeLines(report: FreeReport, nameOf: NameOf, root?: string): string[] 
       inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
       inSnapshots !== undefined && [
         'kept',
-        `${amountText(inSnapshots)}: snapshots need them; to remove these, run: ${shell`ringload snapshot remove ${root ?? 'PATH'} --all`}`,
+        `${amountText(inSnapshots)}: snapshots need them; ${snapshotAdviceOf(report.path, root)}`,
       ],
       pinned.segments > 0 && [
         'kept',
@@ -118,6 +119,14 @@ function freeLines(report: FreeReport, nameOf: NameOf, root?: string): string[] 
       ? ['', ...tableLines(['PEER', '>FREED', failed.length > 0 ? 'NOTE' : ''], rows)]
       : []),
   ];
+}
+
+/** Never advises the removal of more than was to be freed. */
+function snapshotAdviceOf(path: string, root: string | undefined): string {
+  if (root === undefined) return `'ringload snapshot list' shows them`;
+  return root === path || !isAtOrBelow(root, path)
+    ? `to remove these, run: ${shell`ringload snapshot remove ${root} --all`}`
+    : `a part of ${printable(root)} cannot be freed, so publish that directory without these files, and remove its earlier snapshots`;
 }
 
 /** Exit code 0 when the whole path is known to be cached, else 1. */

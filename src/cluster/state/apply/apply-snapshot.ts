@@ -265,7 +265,7 @@ export function removeSnapshot(
   if (held) {
     const [holder] = held.holders;
     const remedy = holder?.isOfNamedJobs ? "run 'ringload snapshot forget-job'" : 'end that';
-    const message = `remove snapshot ${held.id} of ${root}: ${holder?.name ?? ''} holds it; ${remedy}, or use force`;
+    const message = `remove snapshot ${held.id} of ${root}: ${holder?.name ?? ''} holds it; ${remedy}, or add --force`;
     return refuse(state, 'conflict', message);
   }
   const tagged = force ? undefined : meant.find((each) => each.tags && each.id === (id ?? each.id));
@@ -274,7 +274,7 @@ export function removeSnapshot(
     const [what, remedy] = tag.isPin
       ? ['a pin', shell`ringload cache unpin ${tag.name}`]
       : [`the tag ${tag.name}`, shell`ringload snapshot untag ${root} ${tag.name}`];
-    const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; use force, or first run: ${remedy}`;
+    const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; add --force, or first run: ${remedy}`;
     return refuse(state, 'conflict', message);
   }
   // The loads and the schedule there are those of its coming publisher.
