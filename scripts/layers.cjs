@@ -5,7 +5,11 @@
 'use strict';
 
 /** How loads are asked for and reported. */
-const JOB_FORMS = ['load/job/spec', 'load/job/report'];
+const JOB_FORMS = [
+  'load/job/spec',
+  'load/job/report',
+  ...['lock-file', 'lock-reader', 'snapshot-warnings'].map((it) => `load/job/snapshots/${it}.ts`),
+];
 /** What verifications, frees and checks of the caches report. */
 const REPORTS = ['repair/verify/verify-report.ts', 'retention/cache-report.ts'];
 /** The state itself, and the classes that keep it, the ring and the members, as collaborators. */
@@ -146,7 +150,7 @@ const WIRING = [
   'admin/config/disk-shares.ts',
   'cli/commands/server.ts',
   'cli/commands/fuse.ts',
-  'cli/commands/loads/lock-source.ts',
+  'cli/snapshots/lock-source.ts',
   'cli/run/cache.ts',
   'cli/run/own-peer.ts',
   'cli/run/workspace.ts',
@@ -224,6 +228,9 @@ const SERVICES = [
     'read',
   ],
   ...['repair', 'retention', 'write', 'guests', 'peers', 'admin', 'http'],
+  ...['freeze', 'freeze-pass', 'pass-freeze', 'settled-listing'].map(
+    (it) => `load/job/snapshots/${it}.ts`,
+  ),
   ...['load/fill/segment-loader.ts', 'load/fill/copier.ts', 'auth/audit-trail.ts'],
 ];
 /** The exceptions: settings, rights, a constant, the memory of the state, and the work of a store thread. */

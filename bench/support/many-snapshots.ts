@@ -7,10 +7,10 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { logIndex, term, type JobId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { SHARED_END, snapshotIdOf } from '../../src/base/model/snapshot-path.ts';
+import { SHARED_END, snapshotIdOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import { recordDigestText } from '../../src/cache/digest.ts';
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
-import { noteOf } from '../../src/cache/sharing/stored-forms.ts';
+import { noteOf } from '../../src/cache/snapshots/stored-forms.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { raftFolder } from '../../src/cluster/membership/io/identity.ts';
 import { serializeState, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
@@ -18,8 +18,8 @@ import {
   currentOf,
   isPublished,
   type PublishedSet,
-} from '../../src/cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+} from '../../src/cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { openEnvelope } from '../../src/raft/calls/proposals.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
 import { ENTRY_TYPE } from '../../src/raft/log/log-storage.ts';

@@ -116,7 +116,7 @@ export function nameOf(record: Pick<FileRecord, 'path' | 'space' | 'spaces'>): s
   return `${space}/${path}${record.spaces ? JOINT_END + record.spaces.join() : ''}`;
 }
 
-/** The space of the records that stand for several snapshots (`sharing/shared-spaces.ts`). */
+/** The space of the records that stand for several snapshots (`snapshots/shared-spaces.ts`). */
 export const JOINT_SPACE = '@';
 /** Follows the path in their names, which so have the order of the paths. */
 export const JOINT_END = '\0';

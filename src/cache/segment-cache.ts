@@ -8,7 +8,7 @@ import type { DiskShortage } from '../base/model/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { Admission, Retention } from './index/retention.ts';
-import { livePathOf } from '../base/model/snapshot-path.ts';
+import { livePathOf } from '../base/model/snapshots/snapshot-path.ts';
 
 /** Names one segment of one version of one file. */
 export interface SegmentKey {

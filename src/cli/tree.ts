@@ -15,7 +15,7 @@ import { csi } from './tree/csi.ts';
 import { fuse } from './tree/fuse.ts';
 import { cache, fs, job, load, priority } from './tree/loads.ts';
 import { run } from './tree/run.ts';
-import { snapshot } from './tree/snapshots.ts';
+import { snapshot } from './snapshots/snapshots.ts';
 
 const FILE_ARGUMENT = { name: '<path>', description: 'such as s3://bucket/key' } as const;
 

@@ -12,7 +12,7 @@ import { shortTimers, type ShortTimers } from '../base/short-timers.ts';
 import { errorFields, type RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { livePathOf } from '../base/model/snapshot-path.ts';
+import { livePathOf } from '../base/model/snapshots/snapshot-path.ts';
 import { Exchanger, transportError } from './exchange.ts';
 import { addressOf } from './peer-list.ts';
 import type { RingPeer } from '../contract/values.ts';

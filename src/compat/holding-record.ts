@@ -14,7 +14,7 @@ import {
   type ProvedRecord,
 } from '../cluster/state/records/loaded-paths.ts';
 import { hasCatalogue } from '../cluster/state/records/member.ts';
-import { setsAround } from '../cluster/state/records/snapshot-record.ts';
+import { setsAround } from '../cluster/state/snapshots/snapshot-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 
 export type HeldRecord = PathRecord & { readonly held?: Holding };

@@ -21,7 +21,7 @@ import {
   setsAround,
   startsDigestOf,
   type SnapshotRecord,
-} from '../cluster/state/records/snapshot-record.ts';
+} from '../cluster/state/snapshots/snapshot-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import {
   countOfVerdict,

@@ -7,7 +7,7 @@
  */
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
 import { apply } from '../cluster/state/apply/apply.ts';
-import { laterWritesOf } from '../cluster/state/apply/later-writes.ts';
+import { laterWritesOf } from '../cluster/state/snapshots/later-writes.ts';
 import {
   done,
   parseState,

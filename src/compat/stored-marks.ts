@@ -16,7 +16,7 @@ import {
 } from '../cache/file-catalog.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { CHANGES_FORMAT, type Change } from '../cluster/state/records/changes.ts';
-import { snapshotRoots } from '../cluster/state/records/snapshot-record.ts';
+import { snapshotRoots } from '../cluster/state/snapshots/snapshot-record.ts';
 import { mergeRuns } from '../read/snapshots/runs.ts';
 import { recordsBelow, scanIn } from '../read/snapshots/spaces.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';

@@ -23,7 +23,7 @@ import {
   type WireError,
 } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import {
   type MounterCalls,
   type MounterResponse,

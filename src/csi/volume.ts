@@ -1,5 +1,5 @@
 /** Reads a request of kubelet. Whoever may create a pod writes its attributes, so all others are refused. */
-import { isTagName } from '../base/model/snapshot-path.ts';
+import { isTagName } from '../base/model/snapshots/snapshot-path.ts';
 import { isSelector, LABEL_FORM } from '../base/model/copies.ts';
 import type { SubmitRequest } from '../client/client.ts';
 import { invalidArgument } from '../base/errors.ts';

@@ -2,7 +2,11 @@
 import { shell } from '../base/text/shell.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
-import { REPEAT_ADVICE, riskText, type NextSnapshot } from '../base/model/snapshot-risk.ts';
+import {
+  REPEAT_ADVICE,
+  riskText,
+  type NextSnapshot,
+} from '../base/model/snapshots/snapshot-risk.ts';
 import type { CheckResult, ClusterView, MemberView } from '../contract/values.ts';
 import {
   CLUSTER,

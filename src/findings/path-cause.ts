@@ -28,7 +28,7 @@ import {
   type PathRecord,
 } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
-import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
 import { AFTER_FAILURE, MORE_ROOM } from './check.ts';
 import { causeOfFailure, isGivenUp, lackedRoom } from './failed-jobs.ts';

@@ -1,8 +1,8 @@
 /** The pins of versioned paths that keep no snapshot. Pure. */
 import { shell } from '../base/text/shell.ts';
-import { versionedPinsOf } from '../cluster/state/apply/apply-tag.ts';
+import { versionedPinsOf } from '../cluster/state/snapshots/apply-tag.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { resolveSnapshot } from '../cluster/state/snapshot-ids.ts';
+import { resolveSnapshot } from '../cluster/state/snapshots/snapshot-ids.ts';
 import type { CheckResult } from '../contract/values.ts';
 import { note } from './check.ts';
 

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
 import { accessOf, type AccessSettings } from './access.ts';
 import type { Hold, FuseSettings } from './settings.ts';

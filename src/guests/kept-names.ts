@@ -18,17 +18,17 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isWithin, type Selection } from '../cluster/state/records/guests.ts';
 import { touches, selectionsOf } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
-import { isDeadSpace } from '../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { GuestNames } from '../read/engine/records/record-search.ts';
 import { namesInSnapshots, recordsBelow } from '../read/snapshots/spaces.ts';
-import { spacesIn } from '../cache/sharing/shared-spaces.ts';
+import { spacesIn } from '../cache/snapshots/shared-spaces.ts';
 import type { FileChoice } from '../versions/copies/copy-responder.ts';
 import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
 import type { CopyQuery, OwnCopy, Differences } from '../versions/copies/own-copy.ts';
 import { type Subtree, requestIn } from '../versions/copies/views.ts';
 import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
 import { type NameQuery, listedIn, type NameHolders } from '../versions/loads/whole-names.ts';
-import { isSpace } from '../base/model/snapshot-path.ts';
+import { isSpace } from '../base/model/snapshots/snapshot-path.ts';
 
 export interface KeptNamesOptions {
   readonly catalog: FileCatalog;

@@ -19,7 +19,11 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { Selection } from '../cluster/state/records/guests.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
 import { fewPathsAbove, mayHaveLost, provedLoadOf } from '../cluster/state/records/loaded-paths.ts';
-import { currentOf, setsAround, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  setsAround,
+  snapshotSetAt,
+} from '../cluster/state/snapshots/snapshot-record.ts';
 import type { FilePage } from '../read/engine/door.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { isAtOrBelow } from '../stores/path.ts';
@@ -35,7 +39,7 @@ import { type TakenRoot, namesStateOf } from './names-state.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { CopyProgress } from './copy-progress.ts';
-import type { SnapshotSharing } from './snapshot-sharing.ts';
+import type { SnapshotSharing } from './snapshots/snapshot-sharing.ts';
 
 /** The plain records at some paths, or those of one snapshot. */
 export interface Scope {

@@ -25,7 +25,7 @@ import { checkMarks } from './mark-checks.ts';
 import type { RingCopies } from './ring-copies.ts';
 import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './selection-walk.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
-import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
+import { spaceOfPass } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { FollowedState, GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { RecordChecker } from '../versions/checks/record-checker.ts';

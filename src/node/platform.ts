@@ -61,7 +61,7 @@ import type { EarlierParts, Translations } from './earlier-releases.ts';
 import type { Reloads } from './reloads.ts';
 import type { Identity } from '../cluster/membership/membership.ts';
 import type { LinkRules } from '../cluster/membership/link-rules.ts';
-import type { LockShelf } from '../load/job/locks/sent-locks.ts';
+import type { LockShelf } from '../load/job/snapshots/sent-locks.ts';
 
 export interface Platform {
   readonly version: string;

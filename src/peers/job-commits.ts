@@ -1,6 +1,6 @@
 /** How the leader commits the commands of jobs, so that readers and writes see them in the right order. */
 import type { Command } from '../cluster/state/commands.ts';
-import type { StepParts } from '../write/changes/steps.ts';
+import type { StepParts } from '../write/snapshots/steps.ts';
 import type { WriteOrder } from '../write/changes/write-order.ts';
 
 export interface JobCommitsOptions {

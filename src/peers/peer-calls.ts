@@ -7,7 +7,7 @@ import type { AuditEntry } from '../base/model/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
 import type { DiskShortage } from '../base/model/disk-shortage.ts';
-import type { SnapshotRisk } from '../base/model/snapshot-risk.ts';
+import type { SnapshotRisk } from '../base/model/snapshots/snapshot-risk.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import {
@@ -65,7 +65,7 @@ import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
 import type { LoadCondition } from '../base/model/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/path-mender.ts';
 import type { SnapshotReport } from '../retention/snapshots/snapshot-watch.ts';
-import type { LockPiece } from '../load/job/locks/sent-locks.ts';
+import type { LockPiece } from '../load/job/snapshots/sent-locks.ts';
 import type { PathCheck } from '../base/model/path-check.ts';
 
 type Records = readonly FileRecord[];

@@ -7,13 +7,13 @@ import {
   type Span,
   nameOf,
 } from '../cache/file-catalog.ts';
-import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
-import { isUnder } from '../cache/sharing/snapshot-view.ts';
+import { isSharedSpace } from '../cache/snapshots/shared-spaces.ts';
+import { isUnder } from '../cache/snapshots/snapshot-view.ts';
 import { nameAfter, spansOf } from '../cache/sums/spans.ts';
 import type { OwnSums } from '../versions/sums/own-sums.ts';
 import type { RangeQuery, RingRange, RingRanges } from '../versions/sums/ring-sums.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
-import type { SnapshotSet } from '../cluster/state/records/snapshot-record.ts';
+import type { SnapshotSet } from '../cluster/state/snapshots/snapshot-record.ts';
 
 export interface KeptSnapshot {
   readonly root: string;

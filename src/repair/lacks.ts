@@ -1,5 +1,5 @@
 /** Counts what repair could not restore. */
-import { isSpace } from '../base/model/snapshot-path.ts';
+import { isSpace } from '../base/model/snapshots/snapshot-path.ts';
 
 export interface SavedLacks {
   readonly missingCount: number;

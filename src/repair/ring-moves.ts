@@ -20,7 +20,7 @@ import {
   JOINT_SPACE,
   LIVE_SPACES,
 } from '../cache/file-catalog.ts';
-import { frozenFileOf, isSameFile } from '../cache/sharing/stored-forms.ts';
+import { frozenFileOf, isSameFile } from '../cache/snapshots/stored-forms.ts';
 import { segmentCountOf } from './copy-plan.ts';
 import { type FileTask, checkOf } from './repair-page.ts';
 

@@ -30,7 +30,7 @@ import type {
   CheckedDirectory,
 } from './cache-report.ts';
 import { isAmong } from '../stores/path.ts';
-import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import { askHolders, holdersIn, isHeldAt, type AskedSegment } from '../repair/holders.ts';
 import type { RepairNetwork } from '../repair/repair-network.ts';
 

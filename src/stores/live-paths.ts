@@ -1,5 +1,5 @@
 /** Which paths are in a store with `writes=live`. The innermost store of a path decides. */
-import { livePathOf } from '../base/model/snapshot-path.ts';
+import { livePathOf } from '../base/model/snapshots/snapshot-path.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import { canonicalRoot, isAtOrBelow, mountOf } from './path.ts';
 

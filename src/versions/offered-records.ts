@@ -1,11 +1,11 @@
 /** Stores the records that other members send to this one: in repair, in moves, and after it has missed a load. */
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { RingloadError } from '../base/errors.ts';
-import { isSpace } from '../base/model/snapshot-path.ts';
+import { isSpace } from '../base/model/snapshots/snapshot-path.ts';
 import { nameOf, type FileCatalog, type FileRecord, type FileRef } from '../cache/file-catalog.ts';
-import { passSpaceOf, spacesOf } from '../cache/sharing/shared-spaces.ts';
+import { passSpaceOf, spacesOf } from '../cache/snapshots/shared-spaces.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
-import { isDeadSpace } from '../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 import { storeOffered, type JobOrder, type OfferOutcome } from './record-order.ts';
 

@@ -19,7 +19,7 @@ import {
   type FileRecord,
   type FileCatalog,
 } from '../cache/file-catalog.ts';
-import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
+import { isSharedSpace } from '../cache/snapshots/shared-spaces.ts';
 
 /**
  * Gives the number of a job's newest pass, or a value between -1 and 0 if its passes have no numbers.

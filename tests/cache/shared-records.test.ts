@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import type { DescribedFile } from '../../src/cache/file-catalog.ts';
-import { snapshotIdOf, snapshotPathOf } from '../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import { hashSegmentKey, isSameHash } from '../../src/cache/index/key-hash.ts';
 import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
 import { SharedRecords } from '../../src/cache/index/shared-records.ts';

@@ -6,14 +6,14 @@ import type { FileRecord } from '../../src/cache/file-catalog.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { startsOf } from '../../src/cluster/state/cluster-format.ts';
 import { serializeState } from '../../src/cluster/state/cluster-state.ts';
-import type { SnapshotRecord } from '../../src/cluster/state/records/snapshot-record.ts';
+import type { SnapshotRecord } from '../../src/cluster/state/snapshots/snapshot-record.ts';
 import { OLD_RULES } from '../../src/compat/old-log.ts';
 import { StoredMarks } from '../../src/compat/stored-marks.ts';
 import { ChangesInForce } from '../../src/versions/changes-in-force.ts';
-import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
+import { SnapshotWrites } from '../../src/write/snapshots/snapshot-writes.ts';
 import { World } from '../cluster/state/support.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
-import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../src/cluster/state/snapshots/snapshot-sets.ts';
 
 const ROOT = 's3://b/d';
 const [WRITTEN, OTHER] = [`${ROOT}/written`, `${ROOT}/other`];

@@ -7,7 +7,7 @@ import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-
 import type { CommandOf, SubmitResult } from '../../src/cluster/state/commands.ts';
 import { Bandwidth } from '../../src/load/fill/limits/bandwidth.ts';
 import { Restorer } from '../../src/retention/snapshots/restorer.ts';
-import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
+import { SnapshotWrites } from '../../src/write/snapshots/snapshot-writes.ts';
 import { PLANTED_BUGS, replaced } from '../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../sim/model/draw.ts';
 import { BUCKET, overlaps, type Load, type Run, type Step } from '../sim/model/manual/steps.ts';

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { unpacked } from '../../src/base/io/unpacked.ts';
 import { randomInt } from '../../src/base/random.ts';
-import { LockSum, type LockEntry } from '../../src/load/job/spec/lock-file.ts';
-import { LockReader } from '../../src/load/job/spec/lock-reader.ts';
+import { LockSum, type LockEntry } from '../../src/load/job/snapshots/lock-file.ts';
+import { LockReader } from '../../src/load/job/snapshots/lock-reader.ts';
 import { oneOf } from '../support/mutations.ts';
 import { drawnName, isCount, JSON_WORDS, type Parser } from './parser.ts';
 

@@ -50,7 +50,7 @@ export const GUEST_DEFECTS = [
   {
     name: 'guest sums: a snapshot shares the files that it has left out',
     breaks: 'rules',
-    file: 'guests/snapshot-sharing.ts',
+    file: 'guests/snapshots/snapshot-sharing.ts',
     find: '...query, isOfPlain: true',
     replace: '...query, space: undefined',
     tests,

@@ -3,7 +3,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a version that returns joins earlier ones',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'counters.set(name, this.#counter);',
     replace: '',
     tests: ['cache/sharing.test.js'],
@@ -11,7 +11,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a deleted record is not copied out',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'if (before) leaving.push(before);',
     replace: 'if (before && record) leaving.push(before);',
     tests: ['cache/sharing.test.js'],
@@ -19,7 +19,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a record that the pass does not hold is frozen',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'withCounter(it, counter)',
     replace: 'it',
     tests: ['cache/sharing.test.js'],
@@ -27,7 +27,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a write passes a freeze that is under way',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'this.#ordered.add(order);',
     replace: '',
     tests: ['cache/sharing.test.js'],
@@ -35,7 +35,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: records of any sum are frozen',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'return a.recordCount === b.recordCount && a.digest === b.digest;',
     replace: 'return true;',
     tests: ['cache/sharing.test.js'],
@@ -43,7 +43,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a repaired catalogue shares without a proof',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'sum.toString() === it.sum.digest',
     replace: 'true',
     tests: ['cache/sharing.test.js'],
@@ -51,7 +51,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a repair counts as checked before its freezes',
     breaks: 'rules',
-    file: 'cache/sharing/sharing-catalog.ts',
+    file: 'cache/snapshots/sharing-catalog.ts',
     find: '      await snapshots.checked();\n',
     replace: '',
     tests: ['cache/sharing.test.js'],
@@ -59,7 +59,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a lost counter begins at 1',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'Math.floor(this.#options.clock.wallMs())',
     replace: '0',
     tests: ['cache/sharing.test.js'],
@@ -67,7 +67,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a pass is frozen before its checkpoint',
     breaks: 'rules',
-    file: 'load/job/leader/effects/freeze.ts',
+    file: 'load/job/snapshots/freeze.ts',
     find: "await commit({ kind: 'job.checkpoint',",
     replace: "void ({ kind: 'job.checkpoint',",
     tests: ['read/snapshots/freezes.test.js'],
@@ -75,7 +75,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a refused freeze counts as done',
     breaks: 'rules',
-    file: 'load/job/leader/effects/freeze.ts',
+    file: 'load/job/snapshots/freeze.ts',
     find: ', error: toWireError(error)',
     replace: '',
     tests: ['read/snapshots/freezes.test.js'],
@@ -91,7 +91,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: a note belongs to all later snapshots',
     breaks: 'rules',
-    file: 'cache/sharing/snapshot-records.ts',
+    file: 'cache/snapshots/snapshot-records.ts',
     find: 'await this.notes.freeze(freeze, isHeld);',
     replace: '',
     tests: ['read/snapshots/freezes.test.js'],
@@ -116,7 +116,7 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'repair by sums: a segment counts without its protection',
     breaks: 'rules',
-    file: 'versions/sums/snapshot-shelf.ts',
+    file: 'versions/snapshots/snapshot-shelf.ts',
     find: 'hash, space as JobId',
     replace: 'hash',
     tests: ['versions/snapshot-sums.test.js'],

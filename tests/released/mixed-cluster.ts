@@ -26,7 +26,7 @@ import { systemClock } from '../../src/node/system.ts';
 import { laterPartsOf } from '../../src/node/later-parts-of.ts';
 import { LASTING_SNAPSHOTS } from '../support/stand-ins/cache.ts';
 import { StallWatch } from '../../src/base/stall-watch.ts';
-import { withSharing } from '../../src/cache/sharing/sharing-catalog.ts';
+import { withSharing } from '../../src/cache/snapshots/sharing-catalog.ts';
 import { SNAPSHOT_PIECE_MAX_CHARS } from '../../src/cluster/membership/consensus/raft-link.ts';
 
 export interface PeerParts {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { Turns } from '../../src/repair/snapshots/turns.ts';
 import { setOf } from '../support/snapshot-sets.ts';
 

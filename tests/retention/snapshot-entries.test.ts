@@ -1,7 +1,7 @@
 /** The leader's watch over thousands of snapshots: what a change touches, what is due, and what is reported. */
 import test from 'ava';
 import { StopController } from '../../src/base/stop-signal.ts';
-import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../src/cluster/state/snapshots/snapshot-sets.ts';
 import {
   SnapshotEntries,
   type WatchedSnapshot,

@@ -2,8 +2,8 @@
 import test from 'ava';
 import type { NoteFile } from '../../src/base/model/note-file.ts';
 import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
-import type { SnapshotSet } from '../../src/cluster/state/records/snapshot-set.ts';
-import { SnapshotSets } from '../../src/cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSet } from '../../src/cluster/state/snapshots/snapshot-set.ts';
+import { SnapshotSets } from '../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { loadRemedyOf } from '../../src/findings/room-checks.ts';
 import { NamedPaths } from '../../src/retention/usage/named-paths.ts';
 import { NO_READS, ReadBook } from '../../src/retention/usage/read-book.ts';
@@ -12,7 +12,7 @@ import {
   largestSnapshotsOf,
   spareSnapshotOf,
   unreadSnapshotsOf,
-} from '../../src/retention/usage/unread-snapshots.ts';
+} from '../../src/retention/snapshots/unread-snapshots.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { setOf } from '../support/snapshot-sets.ts';
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
-import { lockText } from '../../src/load/job/spec/lock-file.ts';
+import { lockText } from '../../src/load/job/snapshots/lock-file.ts';
 
 type Entry = Pick<FileRecord, 'sizeBytes' | 'version'>;
 

@@ -1,10 +1,10 @@
 /** Snapshot directories for states that no load has made. */
 import type { JobId } from '../../src/base/ids.ts';
-import { snapshotIdOf } from '../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import type {
   SnapshotRecord,
   SnapshotSet,
-} from '../../src/cluster/state/records/snapshot-record.ts';
+} from '../../src/cluster/state/snapshots/snapshot-record.ts';
 
 /** A directory with one snapshot of one file. @param number no other snapshot may have it */
 export function setOf(

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { RingloadError } from '../../src/base/errors.ts';
-import { snapshotIdOf } from '../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import { DEFAULT_TIMERS } from '../../src/base/short-timers.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../src/load/job/spec/spec.ts';
 import { LEASE_MS } from '../../src/versions/leases/read-lease.ts';

@@ -10,7 +10,7 @@ import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
 import { SnapshotChanges } from './snapshot-changes.tsx';
 import { isPrincipal } from '../../src/cluster/state/shares.ts';
-import { livePathOf } from '../../src/base/model/snapshot-path.ts';
+import { livePathOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
 
 const HOLDER_MAX_COUNT = 5;

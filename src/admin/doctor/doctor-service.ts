@@ -25,7 +25,7 @@ import { checkTeams } from './team-checks.ts';
 import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
 import { hasLackedRoom } from '../../findings/failed-jobs.ts';
 import { checkRoom } from '../../findings/room-checks.ts';
-import { checkWrittenSnapshots } from '../../findings/written-snapshots.ts';
+import { checkWrittenSnapshots } from '../../findings/snapshots/written-snapshots.ts';
 import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
 import { checkFollowing } from '../../findings/store-checks.ts';

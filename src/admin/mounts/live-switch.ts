@@ -1,7 +1,7 @@
 /** What a change of the stores does to the readers of a path that becomes live, or stops being live. Pure. */
 import { loadedPathsOf, touches } from '../../cluster/state/records/loaded-paths.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { LiveStores } from '../../cluster/state/live-stores.ts';
 import type { WrittenMount } from '../../stores/live-paths.ts';

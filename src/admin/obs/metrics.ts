@@ -32,7 +32,7 @@ import {
 } from './metric-table.ts';
 import { metricsSeenBy } from './seen-metrics.ts';
 import type { EvictedTotal } from '../../cache/index/evictions.ts';
-import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
+import type { SnapshotRisk } from '../../base/model/snapshots/snapshot-risk.ts';
 import type { SnapshotCondition } from '../../base/model/path-state.ts';
 
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';

@@ -13,7 +13,7 @@ import { compileFilters, type FilteredFile } from '../../load/job/spec/file-filt
 import { type Clock, pollUntil, sleep } from '../../base/clock.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { snapshotPlaceOf, isSpace } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf, isSpace } from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -38,7 +38,7 @@ import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import { namedTagsOf, setsAround } from '../../cluster/state/records/snapshot-record.ts';
+import { namedTagsOf, setsAround } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */

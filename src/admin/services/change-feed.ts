@@ -16,7 +16,7 @@ import type { ReplicatedState } from '../../cluster/membership/consensus/replica
 import { isAtOrBelow } from '../../stores/path.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import { watchRefetches } from './refetches.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 
 export interface ChangeFeedOptions {
   readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;

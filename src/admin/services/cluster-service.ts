@@ -1,5 +1,5 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
-import { publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
+import { publishedSetOf } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { Ailment } from '../../base/ailments.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -10,9 +10,9 @@ import { clusterId, type PeerId } from '../../base/ids.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
-import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
+import type { SnapshotRisk } from '../../base/model/snapshots/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { nextSnapshotOf } from '../../cluster/state/next-snapshot.ts';
+import { nextSnapshotOf } from '../../cluster/state/snapshots/next-snapshot.ts';
 import { isPresent, isSlow, presentIds, type Member } from '../../cluster/state/records/member.ts';
 import type {
   ClusterView,

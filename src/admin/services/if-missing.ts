@@ -13,13 +13,13 @@ import type { JobId, PeerId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { pathStateText, type PathCondition } from '../../base/model/path-state.ts';
-import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { membersHolding, TEAMS_FORMAT } from '../../cluster/state/cluster-format.ts';
 import { rivalOf } from '../../cluster/state/apply/apply-submit.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../../cluster/state/load-fields.ts';
-import { markerOf, markersAround, whyAwaited } from '../../cluster/state/markers.ts';
-import { nextSnapshotText } from '../../cluster/state/next-snapshot.ts';
+import { markerOf, markersAround, whyAwaited } from '../../cluster/state/snapshots/markers.ts';
+import { nextSnapshotText } from '../../cluster/state/snapshots/next-snapshot.ts';
 import {
   brings,
   isUnfreedAt,
@@ -47,9 +47,9 @@ import {
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
-import { currentOf, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
+import { currentOf, type PublishedSet } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
-import { snapshotSettingsOf } from '../../cluster/state/snapshot-settings.ts';
+import { snapshotSettingsOf } from '../../cluster/state/snapshots/snapshot-settings.ts';
 import type { Submitted } from '../../contract/values.ts';
 import { filtersText } from '../../load/job/report/warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';

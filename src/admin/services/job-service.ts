@@ -38,8 +38,8 @@ import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
 import { mainLoadsAmong } from '../../cluster/state/records/main-loads.ts';
 import { lackOf } from '../../findings/path-cause.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import { submitImport, type ImportsOptions } from './imports.ts';
-import type { LockFiles } from '../../load/job/locks/lock-files.ts';
+import { submitImport, type ImportsOptions } from './snapshots/imports.ts';
+import type { LockFiles } from '../../load/job/snapshots/lock-files.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;

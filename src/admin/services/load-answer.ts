@@ -11,11 +11,11 @@ import {
   departureWarningsOfJob,
   expiryWarnings,
   stayingWarning,
-} from '../../load/job/report/snapshot-warnings.ts';
+} from '../../load/job/snapshots/snapshot-warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
-import { importWarnings } from './imports.ts';
-import { importOf } from '../../cluster/state/records/snapshot-record.ts';
+import { importWarnings } from './snapshots/imports.ts';
+import { importOf } from '../../cluster/state/snapshots/snapshot-record.ts';
 
 export type Answer = SubmitResult & Pick<Submitted, 'shortfall' | 'warnings'>;
 

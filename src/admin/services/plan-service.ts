@@ -1,5 +1,5 @@
 /** Plans loads, on any peer. Every peer tells what is in its own caches. */
-import { publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
+import { publishedSetOf } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
@@ -19,11 +19,11 @@ import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { fewerCopies, inheriting } from '../../cluster/state/inherited-copies.ts';
-import { checkSnapshotLimits } from '../../cluster/state/snapshot-limits.ts';
+import { checkSnapshotLimits } from '../../cluster/state/snapshots/snapshot-limits.ts';
 import { jobId } from '../../base/ids.ts';
 import { apply } from '../../cluster/state/apply/apply.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
-import { whyNotOwner } from '../../cluster/state/directory-owners.ts';
+import { whyNotOwner } from '../../cluster/state/snapshots/directory-owners.ts';
 import { claimOf } from '../../load/job/leader/coordinator.ts';
 import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
 import type { PermittedNames } from '../../read/engine/permitted-files.ts';

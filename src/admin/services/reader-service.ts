@@ -20,8 +20,8 @@ import type { FuseReport } from '../../contract/requests.ts';
 import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';
 import { rowOf } from '../../findings/reader-row.ts';
-import type { BehindSnapshots } from './behind-snapshots.ts';
-import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import type { BehindSnapshots } from './snapshots/behind-snapshots.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { Member } from '../../cluster/state/records/member.ts';
 
 type Span = 'recent' | 'total';

@@ -7,7 +7,7 @@ import { loadCommandOf } from '../../cluster/state/load-command.ts';
 import { isBehind, type ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
-import { loweredCountWarnings } from '../../load/job/report/snapshot-warnings.ts';
+import { loweredCountWarnings } from '../../load/job/snapshots/snapshot-warnings.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
 import { answerOf, type Answer } from './load-answer.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../load/job/spec/spec.ts';
@@ -18,7 +18,7 @@ import {
   type JobRecord,
   type RecordedSpec,
 } from '../../cluster/state/records/job-record.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
 import type { CheckedListing } from '../../load/job/leader/checked-listing.ts';
 import type { ScheduleRequest, ScheduleStatus } from '../../contract/values.ts';

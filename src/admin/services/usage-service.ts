@@ -19,7 +19,7 @@ import {
   type SnapshotRecord,
   type SnapshotSet,
   isPublished,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
@@ -28,15 +28,15 @@ import { type CacheRoomFigures, exceedsCapacity } from '../../base/model/cache-r
 import type { Clock } from '../../base/clock.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { ReadDates } from '../../retention/usage/read-dates.ts';
-import { SnapshotParts } from '../../retention/usage/snapshot-parts.ts';
-import { ownerOf } from '../../cluster/state/directory-owners.ts';
+import { SnapshotParts } from '../../retention/snapshots/snapshot-parts.ts';
+import { ownerOf } from '../../cluster/state/snapshots/directory-owners.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 import type { SnapshotStatus } from '../../contract/values.ts';
 import {
   largestSnapshotsOf,
   spareSnapshotOf,
   unreadSnapshotsOf,
-} from '../../retention/usage/unread-snapshots.ts';
+} from '../../retention/snapshots/unread-snapshots.ts';
 import type { WireError } from '../../base/errors.ts';
 import { MORE_CAPACITY } from '../../findings/check.ts';
 import { loadRemedyOf, type LackingLoad } from '../../findings/room-checks.ts';

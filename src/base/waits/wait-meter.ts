@@ -4,7 +4,7 @@
  * mostly meets no tick, and costs two looks at the clock.
  */
 import { UsagePaths } from '../model/read-tally.ts';
-import { livePathOf } from '../model/snapshot-path.ts';
+import { livePathOf } from '../model/snapshots/snapshot-path.ts';
 import { bucketOf, commonDirectory, isInside, keyOf } from './activity.ts';
 import type { Entry, EntryKind } from './activity.ts';
 import { RingloadError, type ErrorCode } from '../errors.ts';

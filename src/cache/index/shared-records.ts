@@ -25,7 +25,7 @@ import {
   isAmongOwnPaths,
   snapshotPathOf,
   snapshotPlaceOf,
-} from '../../base/model/snapshot-path.ts';
+} from '../../base/model/snapshots/snapshot-path.ts';
 import {
   catalogRange,
   type DescribedFile,

@@ -13,7 +13,7 @@ import {
 } from '../../base/limits/process-limits.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { MIB } from '../../base/units.ts';
 import { retried } from '../../client/retried.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { splitMount } from '../../admin/config/schema/list-items.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import { isJobName, JOB_NAME_RULE, RESUME_MS } from '../../base/model/job-names.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { parseDurationMs } from '../../base/units.ts';
 import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
 import { authoritiesIn, type ClusterAccess, clusterAccessOf, parseTimeoutMs } from '../context.ts';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import { isLocalLock, readLocalLock } from '../commands/loads/lock-source.ts';
+import { isLocalLock, readLocalLock } from '../snapshots/lock-source.ts';
 
 /** The text of a `--load` without its `from=`, and that file. @throws invalid_argument */
 export function splitLock(text: string): { readonly rest: string; readonly from?: string } {

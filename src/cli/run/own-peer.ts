@@ -6,7 +6,7 @@ import { hashOf } from '../../auth/access-list.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
-import { PUBLISHES_FIRST } from '../../load/job/spec/lock-file.ts';
+import { PUBLISHES_FIRST } from '../../load/job/snapshots/lock-file.ts';
 import { type Started, textOf } from '../processes.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import { hubEndpointOf } from '../text/reader-addresses.ts';
@@ -18,7 +18,7 @@ import { listenHostOf } from './place.ts';
 import { poll } from './poll.ts';
 import { CALL_MAX_MS, errorOf, loadFailure, type Peers, type Services } from './services.ts';
 import { whyTooFull } from './workspace.ts';
-import { withSentLock } from '../commands/loads/lock-source.ts';
+import { withSentLock } from '../snapshots/lock-source.ts';
 import { makesSnapshot } from './plan.ts';
 
 const REGION_MAX_BYTES = 256 * MIB;

@@ -20,7 +20,7 @@ import {
 import { ownCpus } from './cpus.ts';
 import { type PlaceInJob, placeOf, reachablePlaceOf } from './place.ts';
 import { isWritten, type NamedPath, loadedPathOf, namedPathOf, storesOf } from './stores.ts';
-import { isLocalLock } from '../commands/loads/lock-source.ts';
+import { isLocalLock } from '../snapshots/lock-source.ts';
 import { checkLocks } from './locks.ts';
 
 export interface Folder {

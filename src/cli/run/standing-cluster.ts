@@ -1,7 +1,7 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { shell } from '../../base/text/shell.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import type { ClientOptions } from '../../client/peer-caller.ts';
@@ -12,11 +12,11 @@ import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
 import { formatDuration, printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.ts';
-import { JobHold } from './job-hold.ts';
-import { NamedJob } from './named-job.ts';
+import { JobHold } from '../snapshots/job-hold.ts';
+import { NamedJob } from '../snapshots/named-job.ts';
 import { startPlainly } from './plain-start.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
-import { untilImported } from '../commands/loads/load-from.ts';
+import { untilImported } from '../snapshots/load-from.ts';
 
 /** Of a load that the job starts, if the cluster has so many members. */
 const COPY_COUNT = 2;

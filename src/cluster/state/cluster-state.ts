@@ -23,15 +23,15 @@ import {
 import type { PathRecord } from './records/loaded-paths.ts';
 import type { Member } from './records/member.ts';
 import type { MountRecord } from './records/mount-record.ts';
-import type { NamedJob } from './records/named-jobs.ts';
+import type { NamedJob } from './snapshots/named-jobs.ts';
 import type { PinState, SparedPins } from './records/pin-record.ts';
 import { NO_RENAMES, type RenameLog } from './records/renames.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import type { SnapshotState, SnapshotSet } from './records/snapshot-record.ts';
+import type { SnapshotState, SnapshotSet } from './snapshots/snapshot-record.ts';
 import type { GuestState } from './records/guests.ts';
 import type { LoadMark } from './records/load-marks.ts';
 import type { RequestTable } from './records/requests.ts';
-import { SnapshotSets } from './records/snapshot-sets.ts';
+import { SnapshotSets } from './snapshots/snapshot-sets.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */

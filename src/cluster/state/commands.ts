@@ -12,12 +12,12 @@ import type { ChangeGroup } from './records/changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './records/job-record.ts';
 import type { Announcement, Slowness } from './records/member.ts';
 import type { MountChanges, MountRecord } from './records/mount-record.ts';
-import type { NamedJobKey } from './records/named-jobs.ts';
+import type { NamedJobKey } from './snapshots/named-jobs.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
-import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
-import type { SharedBytes } from './records/snapshot-set.ts';
-import type { HostStart, JobHold } from './records/snapshot-set.ts';
+import type { SnapshotHolder, SnapshotRecord } from './snapshots/snapshot-record.ts';
+import type { SharedBytes } from './snapshots/snapshot-set.ts';
+import type { HostStart, JobHold } from './snapshots/snapshot-set.ts';
 import type { RequestKey } from './records/requests.ts';
 
 export type Command = Change & {

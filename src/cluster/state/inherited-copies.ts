@@ -33,7 +33,7 @@ import {
 import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
 import { isOnRing, isSuspected } from './records/member.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
-import { currentOf } from './records/snapshot-record.ts';
+import { currentOf } from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 /** More copies can cause these failures. */

@@ -11,9 +11,9 @@ import {
   importsPushedOut,
   inOrderOfKeeping,
   type SnapshotRecord,
-} from './records/snapshot-record.ts';
-import type { SnapshotSet } from './records/snapshot-set.ts';
-import { addedBytesOf, type Sized } from './shared-bytes.ts';
+} from './snapshots/snapshot-record.ts';
+import type { SnapshotSet } from './snapshots/snapshot-set.ts';
+import { addedBytesOf, type Sized } from './snapshots/shared-bytes.ts';
 
 export interface KeptItem {
   /** `load`: what a load has listed, and the other items do not contain yet. */

@@ -6,7 +6,7 @@
  * writes as in any other store, so a store can be switched in both directions.
  */
 import { LivePaths } from '../../stores/live-paths.ts';
-import { SnapshotSets } from './records/snapshot-sets.ts';
+import { SnapshotSets } from './snapshots/snapshot-sets.ts';
 
 const NO_SETS = SnapshotSets.of();
 

@@ -18,7 +18,7 @@ import {
 } from './records/job-record.ts';
 import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import { setsAround, snapshotSetAt, type PublishedSet } from './records/snapshot-record.ts';
+import { setsAround, snapshotSetAt, type PublishedSet } from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 export type Presence =

@@ -2,7 +2,7 @@
 import type { ClusterState } from './cluster-state.ts';
 import { activeJobsAround, recordsAround, takesAllFiles } from './records/loaded-paths.ts';
 import { rootsOf } from './records/job-record.ts';
-import { startsDigestOf } from './records/snapshot-record.ts';
+import { startsDigestOf } from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 /** Changes whenever a member may have lost records, or become their owner. */

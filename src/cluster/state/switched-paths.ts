@@ -1,7 +1,7 @@
 /** The paths at which loads, frees, snapshots and mounts have changed what readers get, between two states. */
 import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf } from './records/job-record.ts';
-import { haveSeriesMoved } from './snapshot-ids.ts';
+import { haveSeriesMoved } from './snapshots/snapshot-ids.ts';
 
 /** Undefined among them: a load of an index file, whose paths the state does not have. */
 export function pathsBetween(before: ClusterState, after: ClusterState): (string | undefined)[] {

@@ -46,7 +46,7 @@ import { PAGE_COUNT } from './name-pager.ts';
 import { findName, MISSING } from './name-search.ts';
 import { WalkAhead } from './walk-ahead.ts';
 import { WalkedNames } from './walked-names.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 
 export interface TreeOptions extends LoadedNamesOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;

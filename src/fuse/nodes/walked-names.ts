@@ -13,7 +13,7 @@
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { SNAPSHOT_DIRECTORY, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { SNAPSHOT_DIRECTORY, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { ChildrenPage } from '../../contract/values.ts';

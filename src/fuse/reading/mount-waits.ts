@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { toRingloadError } from '../../base/errors.ts';
 import { busiestThreadMeter } from '../../base/io/thread-use.ts';
 import { UsagePaths } from '../../base/model/read-tally.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { STEP_MS, WaitBook } from '../../base/waits/wait-book.ts';
 import type { RingloadClient } from '../../client/client.ts';

@@ -5,7 +5,7 @@
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { asSeenFrom, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { asSeenFrom, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import type { LocalPeers } from '../places/local-peers.ts';

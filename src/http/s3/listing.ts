@@ -23,7 +23,7 @@ import { xmlResponse, type S3Response } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../../contract/s3-xml.ts';
-import { asSeenFrom } from '../../base/model/snapshot-path.ts';
+import { asSeenFrom } from '../../base/model/snapshots/snapshot-path.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {

@@ -2,7 +2,7 @@
  * GetObjectTagging. Clients ask it before they copy in parts, so it has the tags of the version that a copy
  * takes. Tags change without a new version, and neither the caches nor snapshots have them.
  */
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { pathOf, type Bucket } from '../../contract/buckets.ts';
 import { taggingXml } from '../../contract/s3-xml.ts';
 import type { Call } from './authenticator.ts';

@@ -5,7 +5,7 @@ import type { Coordinator } from './leader/coordinator.ts';
 import type { Executor } from './owner/executor.ts';
 import type * as task from './protocol.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
-import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
+import { spaceOfPass } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { Comparison, RangeReply } from './comparison.ts';
 import type { DriverOptions } from './leader/effects/effect-context.ts';
 

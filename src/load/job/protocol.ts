@@ -353,7 +353,7 @@ export function shareOf(jobId: JobId, { priority = 'medium', principal }: MoveOp
 }
 
 export { leaseOf } from '../../base/ids.ts';
-import type { FreezeOrder } from '../../cache/sharing/snapshot-records.ts';
+import type { FreezeOrder } from '../../cache/snapshots/snapshot-records.ts';
 
 /** The inverse of {@link leaseOf}. The lease of a fill names only the job, not the run. */
 export function parseLease(holder: JobId): {

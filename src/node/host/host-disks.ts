@@ -36,7 +36,7 @@ import { lockCacheDirectories } from './cache-locks.ts';
 import { dataDirAilment, measureDisks } from './disk-probes.ts';
 import { openAccess } from './open-access.ts';
 import { provenRevision } from './proven-revision.ts';
-import { openLockShelf } from '../../load/job/locks/io/lock-shelf.ts';
+import { openLockShelf } from '../../load/job/snapshots/io/lock-shelf.ts';
 
 /** @param scan reads the bytes of checks and moves outside the main thread */
 export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {

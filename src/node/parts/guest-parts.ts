@@ -2,7 +2,7 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { GuestUsage } from '../../cluster/membership/guests/log-follower.ts';
-import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
+import { SnapshotSharing } from '../../guests/snapshots/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';

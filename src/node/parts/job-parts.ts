@@ -1,6 +1,6 @@
 /** Opens load jobs on this peer: its part as an owner, and the coordinator for when it is the leader. */
 import { jobCommits } from '../../peers/job-commits.ts';
-import { sharesOfPass } from '../../retention/usage/snapshot-parts.ts';
+import { sharesOfPass } from '../../retention/snapshots/snapshot-parts.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { DeletedWaits } from '../../load/job/owner/deleted-waits.ts';
 import type { Executor } from '../../load/job/owner/executor.ts';
@@ -17,14 +17,14 @@ import type { RepairParts } from './caches/repair-parts.ts';
 import { openDeadVersions, openRemovals } from './write/removal-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
 import type { ChangeParts } from './write/change-parts.ts';
-import { isSpace } from '../../base/model/snapshot-path.ts';
+import { isSpace } from '../../base/model/snapshots/snapshot-path.ts';
 import { gatedStores } from '../../write/renames/rename-gate.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ReadParts } from './read-parts.ts';
 import { openExecutor, openMover } from './owner-parts.ts';
 import { unpacked } from '../../base/io/unpacked.ts';
-import { LockFiles } from '../../load/job/locks/lock-files.ts';
-import { SentLocks } from '../../load/job/locks/sent-locks.ts';
+import { LockFiles } from '../../load/job/snapshots/lock-files.ts';
+import { SentLocks } from '../../load/job/snapshots/sent-locks.ts';
 import { FormatSwitch } from '../../peers/format-switch.ts';
 
 interface Context {

@@ -29,7 +29,7 @@ import type { RepairParts } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { openLostParts } from './lost-parts.ts';
 import { ShownRecords } from '../../read/snapshots/shown-records.ts';
-import { shown } from '../../cache/sharing/sharing-catalog.ts';
+import { shown } from '../../cache/snapshots/sharing-catalog.ts';
 import { drainAwareCatalog } from '../../read/engine/records/draining.ts';
 import { ServedCurrency } from '../../read/engine/records/served-currency.ts';
 import { RenameGate } from '../../write/renames/rename-gate.ts';

@@ -53,7 +53,7 @@ import { threadRanges } from './source-calls.ts';
 import { type PeerId, isGuestId } from '../../base/ids.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import {
   UsagePaths,
   type UsagePathChange,

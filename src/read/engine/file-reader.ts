@@ -12,7 +12,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { OpenStoreRange } from '../../load/fill/pieces.ts';
 import {
   versionGone,

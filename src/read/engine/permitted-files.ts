@@ -29,7 +29,7 @@ import type {
   OpenRange,
 } from './door.ts';
 import type { MarkedFile } from './records/file-finder.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { withMarkerAttributes } from './records/markers.ts';
 import { caveatsOf, parsedLevel, type Caveats } from './door.ts';
 

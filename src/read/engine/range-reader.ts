@@ -9,7 +9,7 @@
 import { fromWireError, toRingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { OuterRoom } from '../../base/limits/byte-room.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { OpenStoreRange, PieceFlow, Pieces } from '../../load/fill/pieces.ts';

@@ -2,7 +2,7 @@
  * Finds the ranges of a probed path that need no listing: readers see exactly this peer's own records there, no
  * unfinished load has brought one, and all their segments are in the cache.
  */
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { type Span, nameOf } from '../../cache/file-catalog.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { Shelf } from '../../cache/sums/shelves.ts';
@@ -12,8 +12,8 @@ import {
   currentOf,
   setsAround,
   snapshotSetAt,
-} from '../../cluster/state/records/snapshot-record.ts';
-import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
 import type { LaterWrites } from '../snapshots/written-files.ts';
 import type { CopyShelf } from '../../versions/copies/copy-shelf.ts';
 import type { OwnCopy } from '../../versions/copies/own-copy.ts';

@@ -36,13 +36,13 @@ import {
   type ProvedRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
-import { setsAround, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { setsAround, snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { CompileChoice } from '../../versions/copies/copy-responder.ts';
 import type { FileService, FilePage } from '../engine/door.ts';
 import type { KnownNames } from '../engine/listing/known-names.ts';
 import { keyOf } from '../engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-spans.ts';

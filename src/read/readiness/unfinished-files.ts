@@ -13,7 +13,7 @@ import {
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import type { CompileChoice } from '../../versions/copies/copy-responder.ts';
 import type { RecordOrigin } from '../../versions/copies/copy-shelf.ts';

@@ -16,7 +16,7 @@ import { isAmong } from '../../stores/path.ts';
 import type { LinkLimit, UnderStores } from '../../stores/under-store.ts';
 import type { Principal } from './principal.ts';
 import { hasLinks } from '../../stores/table.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 
 /** The path that links lead this one to now. Undefined if they leave the mount. Never rejects. */
 export type ResolveLinks = (path: string) => Promise<string | undefined>;

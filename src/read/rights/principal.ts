@@ -2,7 +2,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { ANYONE_NAME, type PrincipalLimits } from '../../base/model/principal-limits.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
-import { asSeenFrom, livePathOf } from '../../base/model/snapshot-path.ts';
+import { asSeenFrom, livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 
 /** What a principal may do. Each role includes the roles before it. */
 export const ROLES = ['read', 'load', 'admin'] as const;

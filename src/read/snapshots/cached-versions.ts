@@ -4,7 +4,7 @@
  */
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileReader } from '../engine/file-reader.ts';
 import type { SnapshotNames } from './snapshot-names.ts';

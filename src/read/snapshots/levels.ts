@@ -7,7 +7,7 @@ import { browseByList, isWithinLimit } from '../../stores/browse.ts';
 import type { BrowseRequest } from '../../stores/under-store.ts';
 import { filledRun, type Named, type Run } from './runs.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 
 /** A group has nothing but its path. */
 export type LevelRun = Run<NameLevel['objects'][number] | Named>;

@@ -13,8 +13,8 @@ import { isPresent } from '../../cluster/state/records/member.ts';
 import {
   type SnapshotRecord,
   startsDigestOf,
-} from '../../cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 
 export interface ProofRequest {
   readonly space: string;

@@ -2,8 +2,8 @@
  * The share of the snapshot directories in one page of a listing. A path may have thousands of them below it,
  * so they are asked in the order of their names, and only until the page is full.
  */
-import { type PublishedSet, isPublished } from '../../cluster/state/records/snapshot-record.ts';
-import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import { type PublishedSet, isPublished } from '../../cluster/state/snapshots/snapshot-record.ts';
+import type { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 import { groupOf, HIGHEST } from '../../stores/browse.ts';
 import type { Named, Run } from './runs.ts';
 import type { BrowseRequest } from '../../stores/under-store.ts';

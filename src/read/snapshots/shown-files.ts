@@ -1,6 +1,6 @@
 /** The files that readers get of a snapshot directory, in the order of their paths, for the plan of its next load. */
-import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
-import { currentOf, type PublishedSet } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotPathOf } from '../../base/model/snapshots/snapshot-path.ts';
+import { currentOf, type PublishedSet } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { FilePages } from '../../versions/file-comparison.ts';
 import type { PermittedNames } from '../engine/permitted-files.ts';

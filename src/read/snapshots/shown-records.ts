@@ -5,16 +5,16 @@
  * A record of a current snapshot has its live path, which also serves for the own path (`SharedRecords`). If the file
  * was written since, or is in a live store, the record has only the own path.
  */
-import { snapshotPathOf, type SnapshotPlace } from '../../base/model/snapshot-path.ts';
+import { snapshotPathOf, type SnapshotPlace } from '../../base/model/snapshots/snapshot-path.ts';
 import { catalogRange, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
-import { recordIn, spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { recordIn, spacesOf } from '../../cache/snapshots/shared-spaces.ts';
 import { spanBelow } from '../../cache/sums/spans.ts';
 import {
   currentOf,
   type SnapshotRecord,
   type SnapshotState,
-} from '../../cluster/state/records/snapshot-record.ts';
-import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { PAGE_COUNT, type Pages } from '../engine/records/record-walks.ts';
 import type { ShownSnapshots } from '../engine/records/served-records.ts';

@@ -3,7 +3,7 @@
  * so no store is asked. A principal gets the files that it may list, and all of them or an error.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { asSeenFrom, livePathOf } from '../../base/model/snapshot-path.ts';
+import { asSeenFrom, livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { PermittedNames } from '../engine/permitted-files.ts';

@@ -28,7 +28,7 @@ import {
   snapshotJobs,
   snapshotSetAt,
   type SnapshotState,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import { recordsBelow } from './spaces.ts';
 import {
   recordIn,
@@ -36,12 +36,12 @@ import {
   isSharedSpace,
   passSpaceOf,
   spacesIn,
-} from '../../cache/sharing/shared-spaces.ts';
-import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
-import { PromisedSegments } from '../../cache/sharing/promised-segments.ts';
+} from '../../cache/snapshots/shared-spaces.ts';
+import type { SharingParts } from '../../cache/snapshots/sharing-catalog.ts';
+import { PromisedSegments } from '../../cache/snapshots/promised-segments.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
-import { isSpace } from '../../base/model/snapshot-path.ts';
-import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import { isSpace } from '../../base/model/snapshots/snapshot-path.ts';
+import { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 
 export interface SnapshotKeeperOptions extends SharingParts {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };

@@ -16,7 +16,7 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   startsDigestOf,
   type SnapshotRecord,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { listFiles, type SkippedMembers } from '../engine/records/names.ts';

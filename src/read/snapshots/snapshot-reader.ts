@@ -23,7 +23,7 @@ import {
   snapshotPathOf,
   snapshotPlaceOf,
   type SnapshotPlace,
-} from '../../base/model/snapshot-path.ts';
+} from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import {
   currentOf,
@@ -32,7 +32,7 @@ import {
   type SnapshotRecord,
   type SnapshotState,
   type PublishedSet,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import {
   caveatsOf,
   parsedLevel,
@@ -57,10 +57,10 @@ import { WrittenSources } from './written-sources.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
 import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
-import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
 import { lackingRightText } from '../../stores/store-versions.ts';
 import { isInOrder } from '../engine/permitted-files.ts';
-import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 import { runsOfSets } from './set-runs.ts';
 import { shown } from './shown-records.ts';
 

@@ -7,7 +7,7 @@
  * | `@PASS`  | the files of a snapshot, which never change     | their homes; repair hands them on  |
  * | `@PASS+` | the same, where only their segments are         | the other owners of their segments |
  *
- * From cluster format 9 on, snapshots share both kinds (`cache/sharing`), and a member's `@PASS` is a view.
+ * From cluster format 9 on, snapshots share both kinds (`cache/snapshots`), and a member's `@PASS` is a view.
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
@@ -15,7 +15,7 @@ import {
   type SnapshotState,
   setsAround,
   currentOf,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 
 const PAGE_MAX_COUNT = 500;

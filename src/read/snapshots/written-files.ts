@@ -11,7 +11,7 @@ import type { UfsObject } from '../../stores/under-store.ts';
 import { groupOf } from '../../stores/browse.ts';
 import { groupShownBy, type DirectoryLevel, type LevelScan } from '../engine/records/level-scan.ts';
 import { mergeRuns, type Named, type Run } from './runs.ts';
-import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import type { SnapshotRecord } from '../../cluster/state/snapshots/snapshot-record.ts';
 
 /** Written files that a snapshot lacks. */
 export interface WrittenRun extends Run<Named> {

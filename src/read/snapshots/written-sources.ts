@@ -5,7 +5,10 @@
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  snapshotSetAt,
+  type SnapshotState,
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 import { isUnreachable } from '../../stores/reach.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import type { LevelRequest } from '../engine/door.ts';

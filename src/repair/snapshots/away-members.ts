@@ -9,7 +9,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { isOnRing, isPresent } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { PeerNetwork } from '../../cluster/peer-network.ts';
-import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 
 export interface AwayMembersOptions {
   readonly self: PeerId;

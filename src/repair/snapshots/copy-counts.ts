@@ -4,7 +4,7 @@ import { hasSecondCopy, ownersOfCopies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { type FileRecord, type Span, nameOf } from '../../cache/file-catalog.ts';
-import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { spacesOf } from '../../cache/snapshots/shared-spaces.ts';
 import type { RangeQuery, RingRanges, RingSum } from '../../versions/sums/ring-sums.ts';
 import { batchesOf } from '../copy-plan.ts';
 import { type KeptSnapshot, groupsOf, spanIn } from '../differences.ts';

@@ -34,7 +34,7 @@ import type { CopyOrder, CopyResult, RecordSegment, RepairNetwork } from '../rep
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { pagesOf, type Pages, within } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { isSharedSpace, recordIn, spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { isSharedSpace, recordIn, spacesOf } from '../../cache/snapshots/shared-spaces.ts';
 import { SpanList } from '../../cache/sums/spans.ts';
 import type { RingRange, SnapshotCounts } from '../../versions/sums/ring-sums.ts';
 import {
@@ -47,7 +47,7 @@ import {
 } from '../differences.ts';
 import type { RepairLoop } from '../repair-loop.ts';
 import { peersOn } from '../ring-moves.ts';
-import type { SegmentNotes } from '../../cache/sharing/segment-notes.ts';
+import type { SegmentNotes } from '../../cache/snapshots/segment-notes.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { StoppingPeers } from '../../cluster/membership/stopping.ts';
 import type { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';

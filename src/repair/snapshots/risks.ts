@@ -3,7 +3,7 @@
  * that is not away. Its report has the result, so a status costs no count.
  */
 import { sleep } from '../../base/clock.ts';
-import { type SnapshotRisk, riskText } from '../../base/model/snapshot-risk.ts';
+import { type SnapshotRisk, riskText } from '../../base/model/snapshots/snapshot-risk.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { type KeptSnapshot, keptSnapshots } from '../differences.ts';

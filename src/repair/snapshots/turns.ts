@@ -3,8 +3,8 @@
  * A round that only the time has brought takes the next few in turn, and those that are not in order yet. So a
  * cluster at rest works no more with 10,000 directories than with a few hundred.
  */
-import type { SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
-import type { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSet } from '../../cluster/state/snapshots/snapshot-record.ts';
+import type { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 import { HIGHEST } from '../../stores/browse.ts';
 
 /** With a routine round every ten minutes, each of 10,000 directories has its turn in seven hours. */

@@ -19,7 +19,7 @@ import type { Copies } from '../../base/model/copies.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KeptCopies, KeptCopy, SegmentKey } from '../../cache/segment-cache.ts';
-import { PromisedSegments } from '../../cache/sharing/promised-segments.ts';
+import { PromisedSegments } from '../../cache/snapshots/promised-segments.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
 import { peersOn } from '../ring-moves.ts';

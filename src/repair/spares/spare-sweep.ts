@@ -10,7 +10,7 @@
  * A spare copy is dropped, and not only unprotected. It would otherwise push out data that has no other copy, and a
  * restart would have to remember that its pin does not count.
  */
-import { isUnder } from '../../cache/sharing/snapshot-view.ts';
+import { isUnder } from '../../cache/snapshots/snapshot-view.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';

@@ -5,8 +5,8 @@
  */
 import type { JobId } from '../../base/ids.ts';
 import type { StopController } from '../../base/stop-signal.ts';
-import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../cluster/state/records/snapshot-sets.ts';
+import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
 import { Turns } from '../../repair/snapshots/turns.ts';
 
 export interface WatchedSnapshot extends SnapshotRecord {

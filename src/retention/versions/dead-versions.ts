@@ -23,7 +23,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { Owners } from '../../base/model/placement.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentName, type SegmentCache } from '../../cache/segment-cache.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';

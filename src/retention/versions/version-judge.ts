@@ -37,7 +37,7 @@ import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { type SegmentCache, type SegmentKey, segmentKeyOf } from '../../cache/segment-cache.ts';
 import type { GuestHost } from '../../cluster/membership/guests/guest-host.ts';
 import { isJobActive } from '../../cluster/state/records/job-record.ts';
-import { isSpace } from '../../base/model/snapshot-path.ts';
+import { isSpace } from '../../base/model/snapshots/snapshot-path.ts';
 import type { PinnedVersions } from './pinned-versions.ts';
 import { changesAt } from '../../cluster/state/records/change-search.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';

@@ -10,7 +10,7 @@ import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import { Absences } from '../../stores/absence.ts';
 import { isAtOrBelow } from '../../stores/path.ts';

@@ -15,7 +15,7 @@ import {
 } from '../../cache/file-catalog.ts';
 import { type Shelf, Shelves, recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import { isDeadSpace } from '../../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { isInForce } from '../decide.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';

@@ -26,7 +26,7 @@ import {
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotRoots, publishedSetOf } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotRoots, publishedSetOf } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun } from './mark-table.ts';
 

@@ -6,7 +6,7 @@ import {
   type ChangeLog,
   type ChangeMark,
 } from '../../cluster/state/records/changes.ts';
-import { fileAfter } from '../../cluster/state/records/later-write.ts';
+import { fileAfter } from '../../cluster/state/snapshots/later-write.ts';
 import { type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { UfsObject } from '../../stores/under-store.ts';

@@ -18,7 +18,7 @@ import type { ChangesInForce } from '../changes-in-force.ts';
 import { isInForce } from '../decide.ts';
 import { addSum, emptySum, type MemberSum, type SumsRequest, type RingSum } from './ring-sums.ts';
 import { kindOf, ShelfSum, type RecordKind } from './shelf-sum.ts';
-import { SnapshotShelves, type SnapshotShelvesOptions } from './snapshot-shelves.ts';
+import { SnapshotShelves, type SnapshotShelvesOptions } from '../snapshots/snapshot-shelves.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 export interface OwnSumsOptions extends SnapshotShelvesOptions {

@@ -19,7 +19,7 @@ import { type Copies, copiesOf } from '../../base/model/copies.ts';
 import {
   type SnapshotSet,
   type SnapshotRecord,
-} from '../../cluster/state/records/snapshot-record.ts';
+} from '../../cluster/state/snapshots/snapshot-record.ts';
 
 export interface SumsRequest {
   readonly root: string;

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { WriteResult } from '../../cluster/state/records/changes.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 
 /** What a writer knows of the file that the store has confirmed. Null: the store has deleted it. */

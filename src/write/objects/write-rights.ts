@@ -1,7 +1,7 @@
 /** Who may write where. */
 import { shell } from '../../base/text/shell.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import {
   asLoader,
   requireLoad,

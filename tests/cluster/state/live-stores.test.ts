@@ -1,8 +1,8 @@
 import test from 'ava';
-import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { LiveStores } from '../../../src/cluster/state/live-stores.ts';
-import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSet } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 
 const LIVE = 's3://b/runs';

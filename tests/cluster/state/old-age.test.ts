@@ -11,13 +11,13 @@ import {
   provedLoadOf,
   recordsAround,
 } from '../../../src/cluster/state/records/loaded-paths.ts';
-import { snapshotJobs } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { snapshotJobs } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { laterNamesOf } from '../../../src/versions/loads/later-names.ts';
 import { partOfChanged } from '../../../src/versions/loads/loaded-part.ts';
 import { passNumberOf } from '../../../src/versions/loads/pass-number.ts';
 import { isInUse } from '../../../src/versions/record-sweep.ts';
-import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
 import { countWork } from '../../support/counted-work.ts';
 import { announcement, World } from './support.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';

@@ -5,8 +5,8 @@ import { ENDED_JOB_MAX_COUNT } from '../../../src/cluster/state/apply/apply-subm
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
-import { ownerOf } from '../../../src/cluster/state/directory-owners.ts';
-import type { PublishedSet } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { ownerOf } from '../../../src/cluster/state/snapshots/directory-owners.ts';
+import type { PublishedSet } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { startsOf, TEAMS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { SHARES_FORMAT } from '../../../src/cluster/state/shares.ts';
 import { checkRoom, STATE_LIMITS } from '../../../src/cluster/state/state-limits.ts';

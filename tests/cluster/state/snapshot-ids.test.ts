@@ -1,10 +1,10 @@
 /** The ids of snapshots that repeat each other. */
 import test from 'ava';
-import { partsOfId, snapshotIdFrom } from '../../../src/base/model/snapshot-path.ts';
+import { partsOfId, snapshotIdFrom } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../src/cluster/state/commands.ts';
-import type { PublishedSet } from '../../../src/cluster/state/records/snapshot-record.ts';
-import { nextId, resolveSnapshot } from '../../../src/cluster/state/snapshot-ids.ts';
+import type { PublishedSet } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
+import { nextId, resolveSnapshot } from '../../../src/cluster/state/snapshots/snapshot-ids.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { World } from './support.ts';
 

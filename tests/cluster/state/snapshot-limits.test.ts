@@ -4,9 +4,9 @@ import { jobId } from '../../../src/base/ids.ts';
 import { DATA_SETS_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import type { CommandOf } from '../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
-import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.ts';
-import { checkSnapshotLimits } from '../../../src/cluster/state/snapshot-limits.ts';
+import type { SnapshotSet } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../../src/cluster/state/snapshots/snapshot-sets.ts';
+import { checkSnapshotLimits } from '../../../src/cluster/state/snapshots/snapshot-limits.ts';
 import { setOf } from '../../support/snapshot-sets.ts';
 import { World } from './support.ts';
 

@@ -1,6 +1,6 @@
 /** The listings that a walk takes from pages that span directories, and what they cost. */
 import test from 'ava';
-import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { compareUtf8 } from '../../../src/base/text/utf8-order.ts';
 import type { RingloadClient } from '../../../src/client/client.ts';
 import type { ChildrenPage } from '../../../src/contract/values.ts';

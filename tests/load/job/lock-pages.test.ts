@@ -1,9 +1,9 @@
 /** What an import makes of its entries: their links, and the versions that the store lacks. */
 import { Readable } from 'node:stream';
 import test from 'ava';
-import { LockPages, type LockPagesOptions } from '../../../src/load/job/locks/lock-pages.ts';
-import { missingVersionError } from '../../../src/load/job/locks/missing-version.ts';
-import { LockReader } from '../../../src/load/job/spec/lock-reader.ts';
+import { LockPages, type LockPagesOptions } from '../../../src/load/job/snapshots/lock-pages.ts';
+import { missingVersionError } from '../../../src/load/job/snapshots/missing-version.ts';
+import { LockReader } from '../../../src/load/job/snapshots/lock-reader.ts';
 import { staysWithin } from '../../../src/read/rights/link-rights.ts';
 import type { Principal } from '../../../src/read/rights/principal.ts';
 import { lockOf } from '../../support/lock-text.ts';

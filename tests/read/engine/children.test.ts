@@ -1,5 +1,5 @@
 import test from 'ava';
-import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { PermittedNames } from '../../../src/read/engine/permitted-files.ts';
 import { ReadWorld } from './support.ts';

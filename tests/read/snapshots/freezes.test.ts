@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { JobId } from '../../../src/base/ids.ts';
 import { nameOf } from '../../../src/cache/file-catalog.ts';
-import { currentOf } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { currentOf } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
 
 const SNAPSHOT = { replicaCount: 2, snapshot: true, keepSnapshots: 3 } as const;

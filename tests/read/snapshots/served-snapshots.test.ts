@@ -1,6 +1,6 @@
 /** Which files of a snapshot the serving threads find before any read, among members and guests on virtual time. */
 import test from 'ava';
-import { snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { FILE_COUNT, open, POOL, ROOT, type Scene } from '../../sim/fleet/guest-scene.ts';
 

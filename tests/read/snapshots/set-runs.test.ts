@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { mergeRuns } from '../../../src/read/snapshots/runs.ts';
 import { runsOfSets } from '../../../src/read/snapshots/set-runs.ts';
 import { groupOf } from '../../../src/stores/browse.ts';

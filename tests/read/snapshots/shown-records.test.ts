@@ -1,12 +1,12 @@
 /** Walks through snapshots, a page at a time, and what they cost. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { MIB } from '../../../src/base/units.ts';
 import type { FileRecord, ScanRequest } from '../../../src/cache/file-catalog.ts';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
-import type { SnapshotSet } from '../../../src/cluster/state/records/snapshot-record.ts';
-import { SnapshotSets } from '../../../src/cluster/state/records/snapshot-sets.ts';
+import type { SnapshotSet } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
+import { SnapshotSets } from '../../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { ServedRecords } from '../../../src/read/engine/records/served-records.ts';
 import { ShownRecords } from '../../../src/read/snapshots/shown-records.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';

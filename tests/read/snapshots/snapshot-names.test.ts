@@ -3,7 +3,7 @@ import test from 'ava';
 import type { PeerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
-import type { SnapshotRecord } from '../../../src/cluster/state/records/snapshot-record.ts';
+import type { SnapshotRecord } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../../src/base/model/placement.ts';
 import { SnapshotNames } from '../../../src/read/snapshots/snapshot-names.ts';

@@ -1,5 +1,5 @@
 /** The ways of file data at a simulated peer. Everything runs in its one thread, over streams. */
-import { snapshotPlaceOf } from '../../../src/base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { unframeChunks } from '../../../src/http/s3/writes/request-body.ts';
 import { rangesOf } from '../../../src/load/fill/pieces.ts';

@@ -11,7 +11,7 @@ import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { DIRECTED_ROUNDS, runHistory, type Directed, runRename, runStory } from './run-history.ts';
-import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
 import { WriteOrder } from '../../../src/write/changes/write-order.ts';
 import { ServedCurrency } from '../../../src/read/engine/records/served-currency.ts';
 import { RenameGate } from '../../../src/write/renames/rename-gate.ts';

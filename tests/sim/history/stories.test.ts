@@ -8,7 +8,7 @@ import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { MarkTable } from '../../../src/versions/loads/mark-table.ts';
-import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
 import { Attempts } from '../../../src/write/once/attempt.ts';
 import { Pauses } from '../../../src/write/once/pauses.ts';
 import { DRAWN_RELOADS, STORIES, type Story } from '../../history/stories.ts';

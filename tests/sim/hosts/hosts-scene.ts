@@ -3,8 +3,8 @@
  * the store has replaced, and plain files beside it.
  */
 import { toRingloadError } from '../../../src/base/errors.ts';
-import { snapshotPathOf } from '../../../src/base/model/snapshot-path.ts';
-import type { SnapshotRisk } from '../../../src/base/model/snapshot-risk.ts';
+import { snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
+import type { SnapshotRisk } from '../../../src/base/model/snapshots/snapshot-risk.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { keysOf } from '../cluster/history.ts';

@@ -1,6 +1,6 @@
 /** Collaborators of loads that do nothing. A test spreads them first, and then gives those that it looks at. */
 import type { PeerId } from '../../../src/base/ids.ts';
-import { SnapshotRecords } from '../../../src/cache/sharing/snapshot-records.ts';
+import { SnapshotRecords } from '../../../src/cache/snapshots/snapshot-records.ts';
 import { LASTING_SNAPSHOTS } from './cache.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';

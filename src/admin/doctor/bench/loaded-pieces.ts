@@ -1,7 +1,7 @@
 /** Finds ranges of loaded files that can be read without a miss, because a miss would fetch and evict. */
 import type { Call } from '../../../base/calls/peer-call.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { livePathOf } from '../../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import type { BenchPiece } from '../../../contract/schemas/bench.ts';

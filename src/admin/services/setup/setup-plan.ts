@@ -23,7 +23,7 @@ import {
   expiryOf,
   expiryWarnings,
   loweredCountWarnings,
-} from '../../../load/job/report/snapshot-warnings.ts';
+} from '../../../load/job/snapshots/snapshot-warnings.ts';
 import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';

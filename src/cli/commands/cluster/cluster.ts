@@ -17,7 +17,7 @@ import type { CommandInput } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
-import { lostLines, lostSnapshots } from '../data/snapshot.ts';
+import { lostLines, lostSnapshots } from '../../snapshots/snapshot.ts';
 import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
 import { MORE_ROOM } from '../../../findings/check.ts';
 import { findingsOf, isUrgent } from '../../../findings/findings.ts';

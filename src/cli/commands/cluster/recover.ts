@@ -7,7 +7,7 @@ import { pause } from '../../../client/peer-caller.ts';
 import type { CliContext } from '../../context.ts';
 import { formatCount, plural, printable, tableLines } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
-import { lostLines, lostSnapshots } from '../data/snapshot.ts';
+import { lostLines, lostSnapshots } from '../../snapshots/snapshot.ts';
 
 const POLL_MS = 200;
 

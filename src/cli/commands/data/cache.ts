@@ -12,7 +12,7 @@ import type { RuleAnswer } from '../../../client/responses.ts';
 import type { RuleRequest } from '../../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
-import { endedTagLines } from './snapshot.ts';
+import { endedTagLines } from '../../snapshots/snapshot.ts';
 import { namesOf } from '../../partial.ts';
 import {
   type Field,

@@ -61,7 +61,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
   if (request.submit.from !== undefined)
-    return (await import('./load-from.ts')).loadFrom(context, client, request);
+    return (await import('../../snapshots/load-from.ts')).loadFrom(context, client, request);
   if (request.submit.ifMissing) return loadIfMissing(context, client, request);
   const earlier = request.every === undefined ? [] : await client.schedules.list().catch(() => []);
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);

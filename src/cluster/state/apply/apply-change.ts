@@ -17,7 +17,7 @@ import {
 import { done, type Applied, type ClusterState } from '../cluster-state.ts';
 import { isPresent } from '../records/member.ts';
 import { pathsUpwards } from '../rule-book.ts';
-import { laterWritesOf } from './later-writes.ts';
+import { laterWritesOf } from '../snapshots/later-writes.ts';
 import { isGuestId } from '../../../base/ids.ts';
 import type { CommandOf } from '../commands.ts';
 

@@ -3,7 +3,12 @@ import { done, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import { distinctSelections, selectionOf, type Selection } from '../records/guests.ts';
 import { isActiveState, mayPublish, type RecordedSpec } from '../records/job-record.ts';
-import { currentOf, setsAround, isPublished, publishedSetOf } from '../records/snapshot-record.ts';
+import {
+  currentOf,
+  setsAround,
+  isPublished,
+  publishedSetOf,
+} from '../snapshots/snapshot-record.ts';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 

@@ -9,11 +9,11 @@ import {
   type JobRecord,
   lineOf,
 } from '../records/job-record.ts';
-import { publish, withNewRun } from './apply-snapshot.ts';
+import { publish, withNewRun } from '../snapshots/apply-snapshot.ts';
 import { withNumber } from './apply-change.ts';
 import { withLoadMark } from './apply-load-mark.ts';
 import { knowsDataSets } from '../cluster-format.ts';
-import { departureOf } from '../snapshot-settings.ts';
+import { departureOf } from '../snapshots/snapshot-settings.ts';
 import { withStopped } from './follow-ups.ts';
 import { fewerCopies, mayHaveFailedForCopies } from '../inherited-copies.ts';
 

@@ -5,7 +5,7 @@
  * No load is refused for lack of room here. The smallest loads of the principal whose records take the most
  * room are merged into a record that only says where their files lie, and how many copies they may have.
  */
-import { isPublished } from '../records/snapshot-record.ts';
+import { isPublished } from '../snapshots/snapshot-record.ts';
 import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
 import { knowsDataSets } from '../cluster-format.ts';
@@ -22,7 +22,7 @@ import {
   type PathRecord,
 } from '../records/loaded-paths.ts';
 import { isWithin } from '../records/guests.ts';
-import type { SnapshotRecord, SnapshotSet } from '../records/snapshot-record.ts';
+import type { SnapshotRecord, SnapshotSet } from '../snapshots/snapshot-record.ts';
 import { sizeOf } from '../record-size.ts';
 
 type Records = readonly PathRecord[];

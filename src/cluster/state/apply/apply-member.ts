@@ -14,7 +14,7 @@ import {
   readsFormat,
   startsOf,
 } from '../cluster-format.ts';
-import { withPublishersAsOwners } from '../directory-owners.ts';
+import { withPublishersAsOwners } from '../snapshots/directory-owners.ts';
 import {
   hasSameLabels,
   isOnRing,

@@ -6,14 +6,14 @@ import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
 import { checkpoint, finish, markMissed, numberPass, prune, stop, yieldRoom } from './apply-job.ts';
-import { holdForJob, leaveJob } from './apply-job-hold.ts';
+import { holdForJob, leaveJob } from '../snapshots/apply-job-hold.ts';
 import {
   expireNamedJob,
   forgetNamedJob,
   reportNamedJob,
   startNamedJob,
   withRolledBackJobs,
-} from './apply-named-job.ts';
+} from '../snapshots/apply-named-job.ts';
 import { retry } from './apply-submit.ts';
 import {
   admitJoiner,
@@ -55,12 +55,12 @@ import {
   removeSnapshot,
   rollBack,
   withoutRoots,
-} from './apply-snapshot.ts';
-import { tag, untag, withPinTags } from './apply-tag.ts';
+} from '../snapshots/apply-snapshot.ts';
+import { tag, untag, withPinTags } from '../snapshots/apply-tag.ts';
 import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
-import { whyNotOwner } from '../directory-owners.ts';
+import { whyNotOwner } from '../snapshots/directory-owners.ts';
 import { withLaterJobs } from '../narrow-pins.ts';
 
 export function apply(state: ClusterState, command: Command, notes?: LoadNotes): Applied {

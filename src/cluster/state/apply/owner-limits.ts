@@ -5,16 +5,16 @@
  */
 import type { ErrorCode } from '../../../base/errors.ts';
 import type { PrincipalLimits } from '../../../base/model/principal-limits.ts';
-import { isTagName } from '../../../base/model/snapshot-path.ts';
+import { isTagName } from '../../../base/model/snapshots/snapshot-path.ts';
 import { formatSize } from '../../../base/units.ts';
 import { refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { Command } from '../commands.ts';
 import { countedJobs } from '../records/job-record.ts';
 import { keptItems, sumOfBytes, type KeptItem } from '../kept-bytes.ts';
-import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshot-limits.ts';
+import { ROOTS_REMEDY, ownRootMaxCountOf, snapshotRootsOf } from '../snapshots/snapshot-limits.ts';
 import { DATA_SETS_FORMAT, knowsDataSets } from '../cluster-format.ts';
-import { currentOf, publishedSetOf } from '../records/snapshot-record.ts';
-import { resolveSnapshot } from '../snapshot-ids.ts';
+import { currentOf, publishedSetOf } from '../snapshots/snapshot-record.ts';
+import { resolveSnapshot } from '../snapshots/snapshot-ids.ts';
 
 /** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
 const PIN_MAX_COUNT = 250;

@@ -38,7 +38,7 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly when?: string;
   /** The snapshot may lack the files that appear after the start of the load. */
   readonly ignoreNew?: true;
-  /** The load is an import: see `apply/apply-import.ts`. From cluster format 11 on. */
+  /** The load is an import: see `snapshots/apply-import.ts`. From cluster format 11 on. */
   readonly from?: LockSource;
   readonly metadataOnly?: boolean;
   readonly reload?: boolean;

@@ -34,7 +34,7 @@ import {
   type RecordedState,
 } from './job-record.ts';
 import { isOnRing, type Member } from './member.ts';
-import type { SnapshotState } from './snapshot-record.ts';
+import type { SnapshotState } from '../snapshots/snapshot-record.ts';
 import type { LastingFilters } from '../../../base/model/load-filters.ts';
 import { KEPT_PATHS_FORMAT } from './pin-record.ts';
 import { PathIndex } from './path-index.ts';

@@ -7,7 +7,7 @@
  * *measures* what the caches hold, which also finds what readers and other loads have added.
  */
 import type { JobId } from '../../../base/ids.ts';
-import type { SharedBytes } from './snapshot-set.ts';
+import type { SharedBytes } from '../snapshots/snapshot-set.ts';
 
 /** The first one in which pins are narrowed, are set without a load, and are restored. */
 export const KEPT_PATHS_FORMAT = 9;

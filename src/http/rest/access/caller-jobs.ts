@@ -26,7 +26,7 @@ import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
 import { requireAdmin, type Use } from './use.ts';
 import type { HttpServices } from '../services.ts';
 import type { RequestLimits } from '../request-limits.ts';
-import { sentLockOf } from '../../../load/job/spec/lock-file.ts';
+import { sentLockOf } from '../../../load/job/snapshots/lock-file.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 

@@ -5,7 +5,7 @@ import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
 import { boolean, json, lines, oneOf, route, whole, type Route, type Call } from '../route.ts';
 import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
-import { expiryOf } from '../../../load/job/report/snapshot-warnings.ts';
+import { expiryOf } from '../../../load/job/snapshots/snapshot-warnings.ts';
 import * as schemas from '../../../contract/schemas/files.ts';
 import type { ValueOf } from '../../../base/model/json-schema.ts';
 import { usage } from '../../../contract/schemas/usage.ts';

@@ -16,12 +16,12 @@ import { EVENT_ROUTES } from './events.ts';
 import { FILE_ROUTES } from './files.ts';
 import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
-import { LOCK_ROUTES } from './lock-files.ts';
+import { LOCK_ROUTES } from './snapshots/lock-files.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
-import { DIFF_ROUTES } from './snapshot-diff.ts';
-import { NAMED_JOB_ROUTES } from './named-jobs.ts';
-import { SNAPSHOT_ROUTES } from './snapshots.ts';
+import { DIFF_ROUTES } from './snapshots/snapshot-diff.ts';
+import { NAMED_JOB_ROUTES } from './snapshots/named-jobs.ts';
+import { SNAPSHOT_ROUTES } from './snapshots/snapshots.ts';
 import { KEY_HEADER } from '../../../base/http/write-headers.ts';
 
 type Json = Readonly<Record<string, unknown>>;

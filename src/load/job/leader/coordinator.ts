@@ -26,7 +26,7 @@ import { passNumberOf, type PassNumber } from '../../../versions/loads/pass-numb
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 import { commonRootOf } from '../listing/roots.ts';
 import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
-import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
+import { setsAround } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { CheckedListing } from './checked-listing.ts';
 import { EarlyPages, type ExpectedJob } from './early-pages.ts';
 import { pageLimitOf } from './pass/pass-listing.ts';

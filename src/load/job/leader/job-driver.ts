@@ -29,7 +29,7 @@ import type { RunEffect, RunEvent } from './run/run-events.ts';
 import { GuestWait } from './effects/guest-wait.ts';
 import type { GuestTally } from '../../../cluster/state/records/job-record.ts';
 import { mayLackFreesAfter } from '../../../cluster/state/apply/apply-free.ts';
-import { freeze } from './effects/freeze.ts';
+import { freeze } from '../snapshots/freeze.ts';
 
 const TICK_MS = 100;
 const REFUSAL_LOG_INTERVAL_MS = 60_000;

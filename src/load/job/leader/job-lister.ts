@@ -23,7 +23,7 @@ import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { KeptPages } from './checked-listing.ts';
-import { LockPages, type LockPagesOptions } from '../locks/lock-pages.ts';
+import { LockPages, type LockPagesOptions } from '../snapshots/lock-pages.ts';
 
 /** After so many attempts a load goes on with what the caches know, if they know everything. */
 const ATTEMPTS_BEFORE_CACHES = 3;

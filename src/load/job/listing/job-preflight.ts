@@ -12,7 +12,7 @@ import { FREE_ADVICE } from '../report/warnings.ts';
 import { beyondPatience, haveExpired } from '../retry-policy.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
-import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { formatExactSize } from '../../../base/units.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 

@@ -40,7 +40,7 @@ import type { EndedTask } from './task-work.ts';
 import { TaskQueue, type Order } from './task-queue.ts';
 import { SharedCount } from './shared-count.ts';
 import type { RecordWriter } from './record-writer.ts';
-import { isSharedSpace, secondSpaceOf } from '../../../cache/sharing/shared-spaces.ts';
+import { isSharedSpace, secondSpaceOf } from '../../../cache/snapshots/shared-spaces.ts';
 import { Orders, type OrdersOptions } from './orders.ts';
 
 export interface ExecutorLimits extends IntakeLimits {

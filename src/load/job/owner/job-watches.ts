@@ -1,6 +1,6 @@
 /** What an owner takes from the jobs in the cluster state, apart from their tasks. */
 import type { JobId } from '../../../base/ids.ts';
-import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { ExpectedFiles } from '../../../cache/index/eviction-order.ts';
 import type { SegmentCache } from '../../../cache/segment-cache.ts';
 import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';

@@ -24,7 +24,7 @@ import {
 import { InventorySum } from '../leader/progress/counters.ts';
 import { leaseOf } from '../protocol.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
+import type { SharingParts } from '../../../cache/snapshots/sharing-catalog.ts';
 import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
 import type { Executor } from './executor.ts';
 import type { Consensus } from '../../../raft/consensus.ts';

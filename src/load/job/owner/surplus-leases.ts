@@ -19,7 +19,7 @@ import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { parseLease, type RoomWait, type RoomRivals } from '../protocol.ts';
 import { reachOf } from '../../../cluster/state/records/guests.ts';
 import { touches } from '../../../cluster/state/records/loaded-paths.ts';
-import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 
 type IsMeant = (lease: JobId) => boolean;
 

@@ -29,7 +29,7 @@ import {
   type Work,
   type WorkOptions,
 } from './task-work.ts';
-import { secondSpaceOf } from '../../../cache/sharing/shared-spaces.ts';
+import { secondSpaceOf } from '../../../cache/snapshots/shared-spaces.ts';
 
 export interface PerformerOptions extends TaskRecordsOptions, Pick<WorkOptions, 'endpointOf'> {
   readonly cache: Pick<SegmentCache, 'lookup' | 'open' | 'drop' | 'lease'>;

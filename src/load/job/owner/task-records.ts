@@ -12,9 +12,9 @@ import type { StartedTasks, Stored, Work } from './task-work.ts';
 import { outranking } from '../../../versions/loads/pass-number.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
-import { isSharedSpace } from '../../../cache/sharing/shared-spaces.ts';
-import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
-import { isImportSpace } from '../../../base/model/snapshot-path.ts';
+import { isSharedSpace } from '../../../cache/snapshots/shared-spaces.ts';
+import type { SharingParts } from '../../../cache/snapshots/sharing-catalog.ts';
+import { isImportSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 
 export interface TaskRecordsOptions
   extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {

@@ -24,7 +24,7 @@ import {
   storeWaitWarning,
 } from '../report/warnings.ts';
 import { advisesFit, partialLoadWarnings } from '../report/partial-warnings.ts';
-import { departureWarnings } from '../report/snapshot-warnings.ts';
+import { departureWarnings } from '../snapshots/snapshot-warnings.ts';
 import type { LoadPlan, PlannedCounters, PlannedPeer } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { CountedListing, FilterCount, PlannedRemoval } from './counted-listing.ts';

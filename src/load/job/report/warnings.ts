@@ -12,8 +12,8 @@ import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
 import { hasSeveralCopies } from '../../../base/model/copies.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { nextSnapshotText } from '../../../cluster/state/next-snapshot.ts';
-import { currentOf } from '../../../cluster/state/records/snapshot-record.ts';
+import { nextSnapshotText } from '../../../cluster/state/snapshots/next-snapshot.ts';
+import { currentOf } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { LiveStores } from '../../../cluster/state/live-stores.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;

@@ -14,7 +14,7 @@ import { compileGlobs, compileNameFilter } from './file-filter.ts';
 import { joinedIn } from './glob.ts';
 import { JOB_DEFAULTS, JOB_LIMITS, JOB_PRIORITIES, ONE_SOURCE, type JobPriority } from './spec.ts';
 import { canonicalRoot } from './canonical-path.ts';
-import { sentLockOf } from './lock-file.ts';
+import { sentLockOf } from '../snapshots/lock-file.ts';
 
 const lowerCase = (value: unknown): unknown =>
   typeof value === 'string' ? value.toLowerCase() : value;

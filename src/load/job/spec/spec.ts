@@ -86,7 +86,7 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly hasOneCopy?: true;
   /** Only in jobs of earlier releases, and without effect. Clients neither send nor see it. */
   readonly sparesCached?: boolean;
-  /** See `cluster/state/directory-owners.ts`. A job or a schedule does not have it. */
+  /** See `cluster/state/snapshots/directory-owners.ts`. A job or a schedule does not have it. */
   readonly asOwner?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;

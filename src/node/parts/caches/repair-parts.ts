@@ -8,7 +8,11 @@ import type { PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
 import { OwnStart } from '../../../peers/own-start.ts';
 import { namesInSnapshots } from '../../../read/snapshots/spaces.ts';
-import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
+import {
+  openSnapshotCare,
+  type CareContext,
+  type SnapshotCare,
+} from '../snapshots/snapshot-care.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { differencesOf } from '../../../repair/differences.ts';
@@ -18,7 +22,7 @@ import { OwnerWait } from '../../../repair/spares/owner-wait.ts';
 import { SpareJudge } from '../../../repair/spares/spare-judge.ts';
 import { SpareSweep } from '../../../repair/spares/spare-sweep.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
-import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { mendPath } from '../../../retention/path-mender.ts';
 import { LoadStates } from '../../../retention/load-states.ts';

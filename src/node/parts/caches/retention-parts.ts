@@ -3,7 +3,7 @@ import { hashSegmentKey } from '../../../cache/index/key-hash.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { EvictionLog } from '../../../retention/eviction-log.ts';
 import { RetentionKeeper } from '../../../retention/retention-keeper.ts';
-import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 import { bytesByRuleOf } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 

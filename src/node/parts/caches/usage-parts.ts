@@ -10,7 +10,7 @@ import { UsageService } from '../../../admin/services/usage-service.ts';
 import { readTotalsOf, type HistoryService } from '../../../admin/services/history-service.ts';
 import { presentIds } from '../../../cluster/state/records/member.ts';
 import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
-import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 import { ReadDates } from '../../../retention/usage/read-dates.ts';
 
 export function openReadBook(

@@ -3,7 +3,7 @@ import { ReaderService, READER_CALLS } from '../../../admin/services/reader-serv
 import { WaitBook } from '../../../base/waits/wait-book.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import { BehindSnapshots } from '../../../admin/services/behind-snapshots.ts';
+import { BehindSnapshots } from '../../../admin/services/snapshots/behind-snapshots.ts';
 import type { SnapshotReader } from '../../../read/snapshots/snapshot-reader.ts';
 import { pathCauses } from '../../../admin/services/path-causes.ts';
 import type { PlanService } from '../../../admin/services/plan-service.ts';

@@ -13,7 +13,7 @@ import type { Revisions } from '../../../read/engine/records/revisions.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import type { PathReadiness } from '../../../read/readiness/path-readiness.ts';
 import { linkResolver } from '../../../read/rights/link-rights.ts';
-import { ShareMeter } from '../../../retention/usage/share-meter.ts';
+import { ShareMeter } from '../../../retention/snapshots/share-meter.ts';
 import { PinMeter } from '../../../retention/usage/pin-meter.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
 import { openUsage } from '../caches/usage-parts.ts';

@@ -7,7 +7,7 @@ import { type LocalView, votersSeen } from '../../../peers/quorum.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
-import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { CheckRounds } from '../../../read/engine/checks/check-rounds.ts';
 
 interface Context {

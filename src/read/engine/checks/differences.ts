@@ -13,7 +13,7 @@ import { CHECKS_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ChangeDraft } from '../../../cluster/state/records/changes.ts';
 import { activeJobsAround } from '../../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { isSpared } from '../../../cluster/state/spared-pins.ts';
 import { isWithinLimit, pagesOf } from '../../../stores/browse.ts';

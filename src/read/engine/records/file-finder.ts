@@ -14,7 +14,7 @@ import type { ObjectAttributes } from '../../../base/model/object-attributes.ts'
 import type { Freshness } from '../../../base/model/path-rule.ts';
 import { type FileRecord, type ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
-import { livePathOf } from '../../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';

@@ -7,7 +7,7 @@
  */
 import { toRingloadError, toWireError, type RingloadError } from '../../../base/errors.ts';
 import type { OpenedVersion } from '../../../base/http/opened-version.ts';
-import { livePathOf } from '../../../base/model/snapshot-path.ts';
+import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { versionGone } from '../door.ts';
 import type { FileFinder, FileFinderOptions, MarkedFile } from './file-finder.ts';
 

@@ -14,7 +14,7 @@ import {
   isSpace,
   snapshotPlaceOf,
   type SnapshotPlace,
-} from '../../../base/model/snapshot-path.ts';
+} from '../../../base/model/snapshots/snapshot-path.ts';
 import {
   nameOf,
   type DescribedFile,

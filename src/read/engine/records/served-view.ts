@@ -8,13 +8,13 @@ import {
   isAmongOwnPaths,
   snapshotDirectoryOf,
   snapshotPathOf,
-} from '../../../base/model/snapshot-path.ts';
+} from '../../../base/model/snapshots/snapshot-path.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RuledMount } from '../../../cluster/state/rule-book.ts';
-import { haveSeriesMoved } from '../../../cluster/state/snapshot-ids.ts';
+import { haveSeriesMoved } from '../../../cluster/state/snapshots/snapshot-ids.ts';
 import type { ServedRecords } from './served-records.ts';
-import { SnapshotSets } from '../../../cluster/state/records/snapshot-sets.ts';
-import { shownBy, type SnapshotSet } from '../../../cluster/state/records/snapshot-record.ts';
+import { SnapshotSets } from '../../../cluster/state/snapshots/snapshot-sets.ts';
+import { shownBy, type SnapshotSet } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import { DATA_SETS_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import { DigestSum, digestOf } from '../../../cache/digest.ts';
 

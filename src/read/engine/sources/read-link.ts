@@ -5,7 +5,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { AskedKey, SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isDeadSpace } from '../../../cluster/state/records/snapshot-record.ts';
+import { isDeadSpace } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';

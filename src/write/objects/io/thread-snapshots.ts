@@ -5,7 +5,7 @@
  */
 import type { ByteRange } from '../../../base/http/byte-range.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { MIB } from '../../../base/units.ts';
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import { SegmentClient, type SegmentClientOptions } from '../../../load/fill/io/segment-client.ts';

@@ -3,7 +3,7 @@ import test from 'ava';
 import {
   absentHostsOf,
   type JobHoldResult,
-} from '../../../../src/cluster/state/apply/apply-job-hold.ts';
+} from '../../../../src/cluster/state/snapshots/apply-job-hold.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../../src/cluster/state/commands.ts';
 import { ROOT, Snapshots } from './snapshot-world.ts';

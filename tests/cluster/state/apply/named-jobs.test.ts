@@ -3,7 +3,7 @@ import test from 'ava';
 import {
   NAMED_JOB_MAX_COUNT,
   type NamedJobStart,
-} from '../../../../src/cluster/state/apply/apply-named-job.ts';
+} from '../../../../src/cluster/state/snapshots/apply-named-job.ts';
 import { apply } from '../../../../src/cluster/state/apply/apply.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../../src/cluster/state/commands.ts';

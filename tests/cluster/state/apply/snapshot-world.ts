@@ -1,6 +1,6 @@
 /** A cluster state in which loads publish snapshots of one directory. */
 import type { CommandOf } from '../../../../src/cluster/state/commands.ts';
-import type { PublishedSet } from '../../../../src/cluster/state/records/snapshot-record.ts';
+import type { PublishedSet } from '../../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { World } from '../support.ts';
 
 export const ROOT = 's3://b/ds';

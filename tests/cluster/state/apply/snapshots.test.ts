@@ -6,10 +6,10 @@ import {
   snapshotIdOf,
   snapshotPathOf,
   snapshotPlaceOf,
-} from '../../../../src/base/model/snapshot-path.ts';
+} from '../../../../src/base/model/snapshots/snapshot-path.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
-import { currentOf, isDeadSpace } from '../../../../src/cluster/state/records/snapshot-record.ts';
+import { currentOf, isDeadSpace } from '../../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { parseJobSpec } from '../../../../src/load/job/spec/parse-spec.ts';
 import { ROOT, Snapshots } from './snapshot-world.ts';
 import { LOADS_FORMAT } from '../../../../src/cluster/state/records/changes.ts';

@@ -1,7 +1,7 @@
 /** Tags of snapshots, and the pins of versioned paths, which keep a snapshot in the same way. */
 import test from 'ava';
 import { jobId } from '../../../../src/base/ids.ts';
-import { snapshotPathOf } from '../../../../src/base/model/snapshot-path.ts';
+import { snapshotPathOf } from '../../../../src/base/model/snapshots/snapshot-path.ts';
 import {
   DATA_SETS_FORMAT,
   startsOf,
@@ -10,7 +10,7 @@ import {
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
 import { keptItems, sumOfBytes } from '../../../../src/cluster/state/kept-bytes.ts';
-import { resolveSnapshot } from '../../../../src/cluster/state/snapshot-ids.ts';
+import { resolveSnapshot } from '../../../../src/cluster/state/snapshots/snapshot-ids.ts';
 import { checkVersionedPins } from '../../../../src/findings/pin-checks.ts';
 import { World } from '../support.ts';
 

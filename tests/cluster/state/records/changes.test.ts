@@ -11,9 +11,9 @@ import type { Command } from '../../../../src/cluster/state/commands.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { World } from '../support.ts';
 import { DATA_SETS_FORMAT } from '../../../../src/cluster/state/cluster-format.ts';
-import { SnapshotWrites } from '../../../../src/write/changes/snapshot-writes.ts';
-import { LATER_MAX_CHARS } from '../../../../src/cluster/state/apply/later-writes.ts';
-import type { SnapshotRecord } from '../../../../src/cluster/state/records/snapshot-record.ts';
+import { SnapshotWrites } from '../../../../src/write/snapshots/snapshot-writes.ts';
+import { LATER_MAX_CHARS } from '../../../../src/cluster/state/snapshots/later-writes.ts';
+import type { SnapshotRecord } from '../../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 
 const A = 's3://b/d/a';

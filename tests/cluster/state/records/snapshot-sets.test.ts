@@ -1,6 +1,6 @@
 import test from 'ava';
 
-import { SnapshotSets } from '../../../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { setOf } from '../../../support/snapshot-sets.ts';
 
 const ROOTS = ['s3://b/d/z', 's3://b/d-1', 's3://b/d/a', 's3://b/d0', 's3://c'];

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { unpacked } from '../../../../src/base/io/unpacked.ts';
 import { comparePaths } from '../../../../src/stores/path.ts';
-import { LockReader } from '../../../../src/load/job/spec/lock-reader.ts';
+import { LockReader } from '../../../../src/load/job/snapshots/lock-reader.ts';
 import { lockOf } from '../../../support/lock-text.ts';
 
 const ROOT = 's3://b/d';

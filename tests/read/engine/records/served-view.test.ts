@@ -1,9 +1,9 @@
 import test from 'ava';
 import type { PathRule } from '../../../../src/base/model/path-rule.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../../src/cluster/state/cluster-state.ts';
-import type { SnapshotSet } from '../../../../src/cluster/state/records/snapshot-record.ts';
+import type { SnapshotSet } from '../../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { ServedView } from '../../../../src/read/engine/records/served-view.ts';
-import { SnapshotSets } from '../../../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../../../src/cluster/state/snapshots/snapshot-sets.ts';
 
 const ROOT = 's3://b/root';
 

@@ -6,7 +6,7 @@ import type { Logger } from '../../../../base/logger.ts';
 import type { Random } from '../../../../base/random.ts';
 import type { JobId } from '../../../../base/ids.ts';
 import type { Command, CommandOf } from '../../../../cluster/state/commands.ts';
-import type { SharedBytes } from '../../../../cluster/state/records/snapshot-set.ts';
+import type { SharedBytes } from '../../../../cluster/state/snapshots/snapshot-set.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { Placement } from '../../../../base/model/placement.ts';
 import type {
@@ -32,7 +32,7 @@ import type { AwaitGuests, GuestWait } from './guest-wait.ts';
 import type { PassNumbers } from './pass-numbers.ts';
 import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
 import type { KeptPages } from '../checked-listing.ts';
-import type { LockFiles } from '../../locks/lock-files.ts';
+import type { LockFiles } from '../../snapshots/lock-files.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {

@@ -5,7 +5,7 @@ import { ListedNames } from '../../listing/listed-names.ts';
 import { directoriesOf } from '../../listing/roots.ts';
 import { RoomCheck } from '../../room/room-check.ts';
 import { lackingPage } from '../catch-up/lacking-page.ts';
-import { listAgain, untilMarker, type GrowingPass } from '../settled-listing.ts';
+import { listAgain, untilMarker, type GrowingPass } from '../../snapshots/settled-listing.ts';
 import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
 import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';

@@ -1,7 +1,7 @@
 /** After a pass: takes what it has outdated out of the caches, and marks the members that have missed that. */
 import { leaseOf } from '../../protocol.ts';
 import { DeletedFiles } from '../deleted-files.ts';
-import { unprovedError } from '../settled-listing.ts';
+import { unprovedError } from '../../snapshots/settled-listing.ts';
 import { listFailed, type EffectContext } from './effect-context.ts';
 import { directoriesOf } from '../../listing/roots.ts';
 

@@ -32,7 +32,7 @@ import { buildBatch } from '../tasks/task-batch.ts';
 import { TaskFailures } from '../tasks/task-failures.ts';
 import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
 import { PassListing, type PassListingOptions } from './pass-listing.ts';
-import { missingVersionError } from '../../locks/missing-version.ts';
+import { missingVersionError } from '../../snapshots/missing-version.ts';
 
 export interface PassOptions extends PassListingOptions, Pick<RunStart, 'placement' | 'random'> {
   readonly ref: PassRef;

@@ -9,8 +9,8 @@ import {
   type GuestTally,
 } from '../../../../cluster/state/records/job-record.ts';
 import { isPresent, isReplaced, isSuspected } from '../../../../cluster/state/records/member.ts';
-import { importOf } from '../../../../cluster/state/records/snapshot-record.ts';
-import { resolveSnapshot } from '../../../../cluster/state/snapshot-ids.ts';
+import { importOf } from '../../../../cluster/state/snapshots/snapshot-record.ts';
+import { resolveSnapshot } from '../../../../cluster/state/snapshots/snapshot-ids.ts';
 import type { Bottlenecks } from './bottleneck-watch.ts';
 import { addTally, countersFrom, InventorySum } from './counters.ts';
 import type { RunView } from '../run/run-contract.ts';
@@ -34,7 +34,7 @@ import {
   setbackWarning,
   storeWaitWarning,
 } from '../../report/warnings.ts';
-import { departureWarningsOfJob, keptCountWarnings } from '../../report/snapshot-warnings.ts';
+import { departureWarningsOfJob, keptCountWarnings } from '../../snapshots/snapshot-warnings.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { jobBefore } from '../job-queue.ts';
 import { selectionText } from '../../../../base/model/copies.ts';

@@ -25,14 +25,18 @@ import type { PassRef } from '../../protocol.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
 import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';
 import { InventorySum } from '../progress/counters.ts';
-import { changingError, CHANGED_PASS_MAX_COUNT, type Settled } from '../settled-listing.ts';
+import {
+  changingError,
+  CHANGED_PASS_MAX_COUNT,
+  type Settled,
+} from '../../snapshots/settled-listing.ts';
 import { RunCheckpoints } from './checkpoint.ts';
 import { PassProof, type ProofResult } from './pass-proof.ts';
 import type { RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 import { RunOwners } from './run-owners.ts';
 import { RunPasses } from './run-passes.ts';
-import { PassFreeze } from './pass-freeze.ts';
+import { PassFreeze } from '../../snapshots/pass-freeze.ts';
 import { MOVE_AFTER_MS } from './pass-moves.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */

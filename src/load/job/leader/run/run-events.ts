@@ -30,8 +30,8 @@ import type {
   RoomRivals,
 } from '../../protocol.ts';
 import type { SkippedFiles } from '../pass/file-window.ts';
-import type { Listed, Settled } from '../settled-listing.ts';
-import type { Inventories } from './pass-freeze.ts';
+import type { Listed, Settled } from '../../snapshots/settled-listing.ts';
+import type { Inventories } from '../../snapshots/pass-freeze.ts';
 
 /** By path: the indexes of the units that some owner lacks, in order. */
 export type LackingUnits = ReadonlyMap<string, readonly number[]>;

@@ -29,9 +29,9 @@ import { InventorySum } from '../progress/counters.ts';
 import { type Caches, DeletedFiles } from '../deleted-files.ts';
 import { InventoryRound } from '../run/inventory-comparison.ts';
 import { JobLister, type JobListerOptions } from '../job-lister.ts';
-import { sumListing, type Listed } from '../settled-listing.ts';
+import { sumListing, type Listed } from '../../snapshots/settled-listing.ts';
 import { compileFilters } from '../../spec/file-filter.ts';
-import { currentOf, publishedSetOf } from '../../../../cluster/state/records/snapshot-record.ts';
+import { currentOf, publishedSetOf } from '../../../../cluster/state/snapshots/snapshot-record.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
 
 export interface RunCheckOptions

@@ -17,7 +17,7 @@ import type {
 } from '../../../../cluster/state/records/job-record.ts';
 import { InventorySum } from '../../leader/progress/counters.ts';
 import { leaseOf, type MoveRequest } from '../../protocol.ts';
-import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
+import { secondSpaceOf } from '../../../../cache/snapshots/shared-spaces.ts';
 import type { RingView } from '../../../../cluster/membership/ring-view.ts';
 
 export interface HeldParts {

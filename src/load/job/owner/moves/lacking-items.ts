@@ -25,8 +25,8 @@ import {
   type LackingRequest,
 } from '../../protocol.ts';
 import type { HeldParts } from './held-items.ts';
-import { isSharedSpace, secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
-import { isImportSpace } from '../../../../base/model/snapshot-path.ts';
+import { isSharedSpace, secondSpaceOf } from '../../../../cache/snapshots/shared-spaces.ts';
+import { isImportSpace } from '../../../../base/model/snapshots/snapshot-path.ts';
 
 export interface LackingParts {
   readonly cache: Pick<SegmentCache, 'lookup' | 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;

@@ -29,8 +29,8 @@ import {
   type HeldItem,
   type HeldParts,
 } from './held-items.ts';
-import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
-import type { SegmentNotes } from '../../../../cache/sharing/segment-notes.ts';
+import { secondSpaceOf } from '../../../../cache/snapshots/shared-spaces.ts';
+import type { SegmentNotes } from '../../../../cache/snapshots/segment-notes.ts';
 import type { ReplicatedState } from '../../../../cluster/membership/consensus/replicated-state.ts';
 import type { Call } from '../../../../base/calls/peer-call.ts';
 

@@ -9,13 +9,13 @@ import type {
   JobRecord,
   PeerTally,
 } from '../../../../../src/cluster/state/records/job-record.ts';
-import type { SnapshotSet } from '../../../../../src/cluster/state/records/snapshot-record.ts';
+import type { SnapshotSet } from '../../../../../src/cluster/state/snapshots/snapshot-record.ts';
 import { viewJob, type ViewContext } from '../../../../../src/load/job/leader/progress/job-view.ts';
 import type { RunView } from '../../../../../src/load/job/leader/run/run-contract.ts';
 import { ZERO_COUNTERS, type FailedFile } from '../../../../../src/load/job/report/job-status.ts';
 import { JOB_DEFAULTS } from '../../../../../src/load/job/spec/spec.ts';
 import { idOf, jobOf, memberOf, stateOf } from '../../../../node/support/fakes.ts';
-import { SnapshotSets } from '../../../../../src/cluster/state/records/snapshot-sets.ts';
+import { SnapshotSets } from '../../../../../src/cluster/state/snapshots/snapshot-sets.ts';
 import { NO_LIVE_STORES } from '../../../../../src/cluster/state/live-stores.ts';
 
 const NOTHING = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };

@@ -2,7 +2,10 @@
 import { open } from 'node:fs/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../../src/base/logger.ts';
-import { snapshotIdOf, snapshotPathOf } from '../../../../../../src/base/model/snapshot-path.ts';
+import {
+  snapshotIdOf,
+  snapshotPathOf,
+} from '../../../../../../src/base/model/snapshots/snapshot-path.ts';
 import type { FileSegmentCache } from '../../../../../../src/cache/io/file-segment-cache.ts';
 import { decodeRecord } from '../../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../../src/cache/index/shared-records.ts';

@@ -1,0 +1,181 @@
+/** The share of this host in a job that has a name, and so keeps its snapshots. `apply-named-job.ts` has the rule. */
+import { toRingloadError } from '../../base/errors.ts';
+import { isBinding } from '../../base/model/job-names.ts';
+import { shell } from '../../base/text/shell.ts';
+import { formatExactDuration } from '../../base/units.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { pause } from '../../client/peer-caller.ts';
+import { isUnknownRoute } from '../../client/route-calls.ts';
+import type { NamedJobList } from '../../contract/values.ts';
+import type { WaitContext } from '../commands/loads/job-end.ts';
+import { printable } from '../text/format.ts';
+import { printWarnings } from '../text/warn.ts';
+import type { JobIdentity } from '../run/cluster-plan.ts';
+import type { JobHold } from './job-hold.ts';
+import type { PlaceInJob } from '../run/place.ts';
+
+const RENEW_MAX_MS = 60_000;
+const CHOICE_MAX_LENGTH = 250;
+const CURRENT = 'current';
+
+/** A snapshot that this host reads. */
+interface Taken {
+  readonly path: string;
+  readonly id: string;
+  readonly choice: string;
+}
+
+interface NamedJobOptions {
+  readonly context: WaitContext;
+  readonly client: RingloadClient;
+  readonly identity: JobIdentity;
+  readonly place: PlaceInJob;
+  readonly jobHold: JobHold;
+}
+
+/** Where a method resolves with no id, the cluster keeps no snapshot for the job, and the caller goes on without. */
+export class NamedJob {
+  readonly #options: NamedJobOptions;
+  readonly #taken: Taken[] = [];
+  #hasOldPeers = false;
+
+  constructor(options: NamedJobOptions) {
+    this.#options = options;
+  }
+
+  /** Whether an earlier start has taken what was current then. */
+  async hasSnapshotOf(path: string): Promise<boolean> {
+    return (await this.#earlier(path)).jobs.some(({ choice }) => choice === CURRENT);
+  }
+
+  /** The snapshot that was current at the job's first start. */
+  async takeCurrent(path: string): Promise<string | undefined> {
+    const { jobHold } = this.#options;
+    if (this.#hasOldPeers) return undefined;
+    return jobHold.joinThrough(path, (attempt) => this.#start(path, CURRENT, CURRENT, attempt));
+  }
+
+  /**
+   * It needs no leader.
+   * @param name an id or a tag
+   * @param from the lock file whose import has that id
+   * @throws conflict if the lock file gave other files at an earlier start
+   */
+  async takeNamed(path: string, name: string, from?: string): Promise<string | undefined> {
+    const choice = from === undefined ? name : `from=${from.slice(-CHOICE_MAX_LENGTH)}`;
+    const { jobs, stale } = await this.#earlier(path);
+    if (stale) return jobs.find((it) => it.choice === choice)?.id;
+    return this.#start(path, name, choice).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'not_found') throw thrown;
+      return undefined;
+    });
+  }
+
+  /** After all paths are taken: says where an earlier start has asked for other data. */
+  async warnOfChanges(): Promise<void> {
+    const { context, identity } = this.#options;
+    for (const { path, id } of this.#taken) {
+      const isOwn = (other: string): boolean => this.#taken.some((it) => it.id === other);
+      const { jobs } = await this.#earlier(path);
+      const other = jobs.findLast((it) => it.state !== 'succeeded' && !isOwn(it.id));
+      if (!other) continue;
+      const text = `job ${identity.name} has read snapshot ${other.id} of ${path} before, but the --load of this start gives ${id}`;
+      printWarnings(context.terminal, text);
+    }
+  }
+
+  /** Never rejects. */
+  async leave(client: RingloadClient, hasFailed: boolean): Promise<void> {
+    const { context, identity } = this.#options;
+    const outcome = hasFailed ? 'failed' : 'succeeded';
+    const ends = await Promise.allSettled(
+      this.#taken.map((taken) => this.#report(client, taken, outcome)),
+    );
+    if (hasFailed || ends.every(({ status }) => status === 'fulfilled')) return;
+    const text = `the cluster has not heard of this success, so the next job with this name gets the same snapshot; to end that, run: ${shell`ringload snapshot forget-job ${identity.name}`}`;
+    printWarnings(context.terminal, text);
+  }
+
+  async #earlier(path: string): Promise<NamedJobList> {
+    const { name, batch } = this.#options.identity;
+    const list = await this.#unlessOld((client) => client.snapshots.jobs({ path, name }));
+    return { stale: false, ...list, jobs: list?.jobs.filter((it) => isBinding(it, batch)) ?? [] };
+  }
+
+  async #start(
+    path: string,
+    asked: string,
+    choice: string,
+    attempt?: JobHold['attempt'],
+  ): Promise<string | undefined> {
+    const { context, identity, place, jobHold } = this.#options;
+    const { name, batch, resumeMs } = identity;
+    const started = await this.#unlessOld((client) =>
+      client.snapshots.startJob({
+        path,
+        name,
+        id: asked,
+        choice,
+        resumeWithin: `${resumeMs}ms`,
+        host: place.hostIndex,
+        hostCount: place.hostCount,
+        start: jobHold.start,
+        ...(batch !== undefined && { batch }),
+        ...(attempt && { attempt }),
+      }),
+    );
+    if (!started) return undefined;
+    const { id, root, resumed, rolledBack } = started;
+    if (rolledBack !== undefined) {
+      const text = `snapshot ${rolledBack} of ${root} was rolled back, so job ${name} now gets ${id}; its earlier checkpoints come from the rejected files`;
+      printWarnings(context.terminal, text);
+    }
+    const text = resumed
+      ? `job ${name} stays on snapshot ${id}, which an earlier start has taken`
+      : `job ${name} begins on snapshot ${id}, and can resume on it within ${formatExactDuration(resumeMs)} of an interruption`;
+    context.terminal.message(printable(text));
+    const taken = { path: root, id, choice };
+    this.#taken.push(taken);
+    // It ends with the job.
+    this.#renew(taken).catch(() => undefined);
+    return id;
+  }
+
+  async #renew(taken: Taken): Promise<void> {
+    const { context, client, identity } = this.#options;
+    for (;;) {
+      await pause(Math.min(RENEW_MAX_MS, identity.resumeMs / 3), context.interrupt());
+      await this.#report(client, taken, 'running').catch(() => undefined);
+    }
+  }
+
+  #report(
+    client: RingloadClient,
+    taken: Taken,
+    outcome: 'running' | 'failed' | 'succeeded',
+  ): Promise<unknown> {
+    const { identity, place, jobHold } = this.#options;
+    const own = { name: identity.name, host: place.hostIndex, start: jobHold.start };
+    return client.snapshots.reportJob({ ...taken, ...own, outcome });
+  }
+
+  /** Undefined during an upgrade: a peer of the previous release lacks the route, or the cluster format. */
+  async #unlessOld<T>(send: (client: RingloadClient) => Promise<T>): Promise<T | undefined> {
+    const { client, context, identity } = this.#options;
+    if (this.#hasOldPeers) return undefined;
+    try {
+      return await send(client);
+    } catch (thrown) {
+      if (!isOfOldPeer(thrown)) throw thrown;
+      this.#hasOldPeers = true;
+      const text = `job ${identity.name} gets the current snapshot at each start, until all peers run this version of Ringload`;
+      printWarnings(context.terminal, text);
+      return undefined;
+    }
+  }
+}
+
+function isOfOldPeer(thrown: unknown): boolean {
+  const { code, details } = toRingloadError(thrown);
+  return code === 'conflict' ? 'format' in details : isUnknownRoute(thrown);
+}

@@ -1,0 +1,69 @@
+/** What the cluster state has of training jobs with a name. `snapshots/apply-named-job.ts` has the rules. */
+import { partsOfId } from '../../../base/model/snapshots/snapshot-path.ts';
+import { filesOf, resolveSnapshot } from './snapshot-ids.ts';
+import type { HostStart, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+
+/** A job has one record for each directory that it reads, and for each way in which it asks for a snapshot there. */
+export interface NamedJobKey {
+  readonly name: string;
+  /** The principal. */
+  readonly by: string;
+  readonly root: string;
+  /** `current`, or what the job has named: an id, a tag or a lock file. */
+  readonly choice: string;
+}
+
+export interface NamedJob extends NamedJobKey {
+  /** Of its snapshot, which may be gone. */
+  readonly id: string;
+  /** `filesOf` that snapshot. */
+  readonly files: string;
+  /** Only an `open` job holds its snapshot. */
+  readonly state: 'open' | 'expired' | 'rolledBack' | 'succeeded';
+  /** Its last sign of life, by the wall clock of the peer that has proposed it. */
+  readonly seenAtMs: number;
+  /** It expires so long after that. */
+  readonly keepMs: number;
+  readonly hostCount: number;
+  /** The starts that have not succeeded, and that no other has replaced. The longest silent one is first. */
+  readonly starts: readonly HostStart[];
+  readonly succeededHosts: readonly number[];
+  /** The batch job in which it has started last. Further steps of that one get the snapshot also after a success. */
+  readonly batch?: string;
+  /** The name of the hold that the hosts of its last attempt share. */
+  readonly holder?: string;
+}
+
+export function isSameJob(one: NamedJobKey, other: NamedJobKey): boolean {
+  return (
+    one.name === other.name &&
+    one.by === other.by &&
+    one.root === other.root &&
+    one.choice === other.choice
+  );
+}
+
+/** Its snapshot, or else another one with the same files. */
+export function snapshotOfJob(
+  set: SnapshotSet | undefined,
+  { id, files }: NamedJob,
+): SnapshotRecord | undefined {
+  const same = set?.snapshots.filter((it) => filesOf(it) === files) ?? [];
+  return same.find((it) => it.id === id) ?? same.at(-1);
+}
+
+/**
+ * Whether a rollback rejects the job's snapshot: it has the files that readers leave, or was published between
+ * those and the ones that they get. A step forward to a newer publication rejects nothing.
+ */
+export function isRejected(
+  set: SnapshotSet,
+  wanted: SnapshotRecord,
+  { id, files }: NamedJob,
+): boolean {
+  const left = resolveSnapshot(set, 'current')?.snapshot;
+  if (!left || files === filesOf(wanted)) return false;
+  const [from = 0, to = 0, number = 0] = [left.id, wanted.id, id].map((it) => partsOfId(it).number);
+  const isBack = to < from || (left.imported ?? wanted.imported) !== undefined;
+  return files === filesOf(left) ? isBack : to < number && number < from;
+}
