@@ -64,14 +64,15 @@ def read():
     top = peer.list_objects_v2(Bucket=BUCKET, Prefix="read/", Delimiter="/")
     assert top["CommonPrefixes"] == [{"Prefix": "read/small/"}]
     store.put_object(Bucket=BUCKET, Key="read/small/3", Body=b"shorter")
-    assert listing(peer, "read/") == listed != listing(store, "read/")
+    assert listing(peer, "read/") == listing(store, "read/") != listed
+    assert get(other_peer, "read/small/3") == b"shorter"
     [entry] = other_peer.list_objects_v2(Bucket=BUCKET, Prefix="read/small/3")["Contents"]
     head = peer.head_object(Bucket=BUCKET, Key="read/small/3")
     assert entry["LastModified"].replace(microsecond=0) == head["LastModified"]
 
     for key, data in OBJECTS.items():
         store.delete_object(Bucket=BUCKET, Key=key)
-        assert get(peer, key) == data, key
+        assert key == "read/small/3" or get(peer, key) == data, key
     assert get(peer, "read/large", Range="bytes=5-5000004") == LARGE[5:5_000_005]
     copy = io.BytesIO()
     other_peer.download_fileobj(BUCKET, "read/large", copy, Config=IN_PARTS)

@@ -257,10 +257,11 @@ withFuse('a reload or a free shows other bytes of the same version, and mixes no
   await folder.until(`cmp "$M/file" ${file}`);
 });
 
-withFuse('a loaded file is listed as it was loaded, until it is freed', async (t) => {
+withFuse('under immutable, a file is listed as it was loaded, until it is freed', async (t) => {
   await using set = await stage('freed');
   await set.put('file', Buffer.from('as loaded'));
   await load(cluster, set.root);
+  t.is((await command('cache', 'rule', set.root, '--freshness', 'immutable')).code, 0);
   await set.put('file', Buffer.from('as the store has it'));
   await set.mount('--refresh', '1h');
   t.is(await set.folder.sh('ls "$M"; cat "$M/file"'), 'file\nas loaded');
