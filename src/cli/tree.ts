@@ -209,11 +209,11 @@ const files: readonly CommandSpec[] = [
   },
   {
     name: 'get',
-    summary: 'copy a file, or everything cached below a path, to local files',
+    summary: 'copy a file, or everything below a path, to local files',
     examples: [
       { line: 'get s3://bucket/data/part-0', does: 'to ./part-0' },
       { line: 'get s3://bucket/data/part-0 /tmp/x', does: 'to that file or directory' },
-      { line: 'get -r s3://bucket/data ./data', does: 'everything cached below the path' },
+      { line: 'get -r s3://bucket/data ./data', does: 'everything below the path' },
       { line: 'get -r --sync s3://bucket/data ./data', does: 'all files that differ' },
     ],
     arguments: [

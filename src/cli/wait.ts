@@ -29,6 +29,8 @@ export interface WaitOptions {
   readonly outageMaxMs: number;
   /** Absent: no limit. */
   readonly waitMaxMs?: number | undefined;
+  /** Ends the wait for a job that is still active. */
+  readonly until?: ((status: JobStatus) => boolean) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -61,7 +63,7 @@ export async function waitForJob(
     if (status) {
       reporter.update(status, nowMs);
       staleStopSinceMs = status.stale ? (staleStopSinceMs ?? nowMs) : undefined;
-      if (isDone(status.state)) return status;
+      if (isDone(status.state) || options.until?.(status)) return status;
       const isSettled = nowMs - (staleStopSinceMs ?? nowMs) >= STALE_STOP_MAX_MS || !status.stale;
       if (!isActive(status.state) && isSettled) return status;
     }

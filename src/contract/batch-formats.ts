@@ -23,6 +23,8 @@ export interface RefusedEntry {
 export interface EntryFormat {
   readonly type: string;
   readonly head: (entry: BatchEntry) => Uint8Array;
+  /** The format has no entry that a reader takes for an error, so the response ends with the `head` of a refused one. */
+  readonly endsAtRefusal?: true;
   /** Bytes of zeros behind the entry's own. */
   readonly padding: (length: number) => number;
   /** Ends the response. */
@@ -37,11 +39,12 @@ const PLAIN_NAME = /^[\x20-\x7e]{1,100}$/;
 /**
  * Entries of a tar archive as POSIX.1-2001 (pax) defines them. What does not fit into the plain header
  * of an entry is told in records of a header before it: long names, names beyond ASCII, sizes from
- * 8 GiB on, and why a file is missing.
+ * 8 GiB on. Why a file is missing is told in such a header that lacks its last byte, so that every reader fails.
  */
 export const TAR: EntryFormat = {
   type: 'application/x-tar',
   head: tarHead,
+  endsAtRefusal: true,
   padding: (length) => -length & (BLOCK_BYTES - 1),
   end: Buffer.alloc(2 * BLOCK_BYTES),
 };
@@ -51,12 +54,14 @@ function tarHead(entry: BatchEntry): Uint8Array {
   const records: string[] = [];
   if (!PLAIN_NAME.test(name)) records.push(record('path', name));
   if (length >= SIZE_LIMIT) records.push(record('size', String(length)));
-  const isRefused = 'error' in entry;
-  if (isRefused) {
-    records.push(record('RINGLOAD.error', entry.error.code));
-    records.push(record('RINGLOAD.message', entry.error.message));
+  if ('error' in entry) {
+    const { code, message } = entry.error;
+    const reason = record('RINGLOAD.error', code) + record('RINGLOAD.message', message);
+    const text = Buffer.from(record('path', name) + reason);
+    const pax = header({ name: 'PaxHeader', length: text.length + 1, mtimeS: 0, type: 'x' });
+    return Buffer.concat([pax, text]);
   }
-  const mtimeS = isRefused ? 0 : Math.max(0, Math.floor(entry.mtimeMs / 1000));
+  const mtimeS = Math.max(0, Math.floor(entry.mtimeMs / 1000));
   const own = { name, length: length < SIZE_LIMIT ? length : 0, mtimeS, type: '0' };
   if (records.length === 0) return header(own);
   const text = Buffer.from(records.join(''));

@@ -43,6 +43,11 @@ export class Loads {
         report({ type: 'Normal', reason: 'Loaded', message });
         return;
       }
+      if (job && (await canDoWithoutStore(call, job))) {
+        const message = `the store does not respond, so the pod starts on what the cluster has of ${call.load.path}`;
+        report({ type: 'Warning', reason: 'LoadWarning', message });
+        return;
+      }
       if (!job || job.state === 'SUCCEEDED') this.forget(target);
       else if (!isActive(job.state)) {
         const message = failureOf(job);
@@ -117,6 +122,14 @@ export class Loads {
       throw thrown;
     }
   }
+}
+
+/** An earlier load has to have brought all files. */
+async function canDoWithoutStore({ load, client }: LoadCall, job: JobStatus): Promise<boolean> {
+  const isAway = ['ufs_unavailable', 'deadline_exceeded'].includes(job.failure?.code ?? '');
+  if (!isAway && !job.storeFails) return false;
+  const loads = await client.loadsOf(load.path);
+  return loads.some(({ isWhole, pathState }) => isWhole && pathState !== 'short');
 }
 
 function progressOf(verb: string, job: JobStatus): string {

@@ -1,5 +1,6 @@
 /**
- * Asks the cluster for the load of a volume. With `load: missing` the peers decide whether there is one.
+ * Asks the cluster for the load of a volume. With `load: missing` the peers decide whether there is one. In a
+ * published directory, every volume takes the snapshot.
  *
  * A volume needs less than they do to start its pod: any snapshot, also one that is short or lacks the path, and a
  * token that may only read. So after a refusal the driver looks by itself.
@@ -44,7 +45,13 @@ export async function submit(call: LoadCall): Promise<SubmitAnswer | undefined> 
     const kind = code === 'conflict' ? 'overloaded' : code;
     throw new RingloadError(kind, `load ${load.path}: ${message}`, { cause });
   };
-  if (!call.ifMissing) return send().catch(fail);
+  if (!call.ifMissing) {
+    return send().catch(async (thrown: unknown) =>
+      toRingloadError(thrown).code === 'conflict' && (await isPublished(call))
+        ? undefined
+        : fail(thrown),
+    );
+  }
   for (;;) {
     const answer = await send(true).catch(toRingloadError);
     if (!(answer instanceof RingloadError))
@@ -55,12 +62,16 @@ export async function submit(call: LoadCall): Promise<SubmitAnswer | undefined> 
   }
 }
 
+async function isPublished({ load, client }: LoadCall): Promise<boolean> {
+  return (await client.snapshots.list(load.path)).snapshots.some(({ current }) => current);
+}
+
 /** A path that cannot be counted passes, because its readers get what is missing from the store. */
-async function isCached({ load: { path }, client, untilMs }: LoadCall): Promise<boolean> {
-  // Readers of a snapshot would get nothing of a plain load.
-  if ((await client.snapshots.list(path)).snapshots.some(({ current }) => current)) return true;
+async function isCached(call: LoadCall): Promise<boolean> {
+  const { load, client, untilMs } = call;
+  if (await isPublished(call)) return true;
   for (let count = 1; ; count++) {
-    const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
+    const loads = (await client.loadsOf(load.path)).filter(({ isWhole }) => isWhole);
     const { pathState = 'short' } = loads[0] ?? {};
     if (loads.some(({ hasAllBytes }) => hasAllBytes)) return true;
     if (pathState === 'short') return false;

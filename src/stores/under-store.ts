@@ -38,8 +38,6 @@ export interface UfsObject {
   readonly isUnversioned?: boolean;
   /** Why the object must not be loaded. Only in listings. */
   readonly refusal?: WireError;
-  /** True if the caches told it, because the store did not respond: it may be another one by now. */
-  readonly isRemembered?: boolean;
 }
 
 export interface WholeObject {
@@ -108,6 +106,8 @@ export interface UnlistedPath {
   readonly error: WireError;
   /** True if a rule of the store excludes the path, such as a link that leads outside the mount. */
   readonly isExcluded?: boolean;
+  /** Of a link that leads outside the store: what its target is. A load that wants it fails. */
+  readonly outside?: 'file' | 'directory';
   /** True if it may be excluded only for this load, so that other listings have files there. */
   readonly mayHideFiles?: boolean;
   /** True if the store names it as a file, so that a load's filters of names apply to it. */

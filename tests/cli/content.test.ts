@@ -226,7 +226,7 @@ test.serial(
 
 test.serial('get -r: empty objects that mark folders become folders', async (t) => {
   const world = new World();
-  for (const name of ['', 'empty/', 'full/']) world.addFile(`s3://b/tree/${name}`, '');
+  for (const name of ['', 'empty/', 'full', 'full/']) world.addFile(`s3://b/tree/${name}`, '');
   world.addFile('s3://b/tree/full/a', 'a');
   await using peer = await TestPeer.start(world);
   await using folder = await tempFolder('get');

@@ -53,15 +53,15 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
       return { exitCode, ...(JSON.parse(stdout || '{}') as object) };
     };
     await writeFile(at('store/d/new'), 'not cached');
-    t.like(await get('d', 'copy'), { exitCode: 0, files: 21 });
+    t.like(await get('d', 'copy'), { exitCode: 0, files: 22 });
     t.true(LARGE.equals(await readFile(at('copy/large'))));
 
-    t.is((await get('none', 'copy'))['exitCode'], 3, 'nothing of it is cached');
+    t.is((await get('none', 'copy'))['exitCode'], 3, 'it is empty');
     t.is((await get('typo', 'copy', '--sync'))['exitCode'], 3);
 
     await writeFile(at('copy/sub/3'), 'odd');
     await writeFile(at('copy/extra'), '');
-    t.like(await get('d', 'copy', '--sync'), { exitCode: 0, files: 2, unchanged: 20, deleted: 0 });
+    t.like(await get('d', 'copy', '--sync'), { exitCode: 0, files: 1, unchanged: 21, deleted: 0 });
     t.is(await readFile(at('copy/sub/3'), 'utf8'), 'xxx');
 
     const before = await namesIn(at('copy'));
@@ -108,7 +108,7 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.deepEqual(failedIn(await get('m', 'fresh', '--sync')), ['l', 'p']);
     const checked = await runInside(['cache', 'check', `${mount}/m`, '--json'], { env });
     t.like(JSON.parse(checked.stdout), {
-      report: { states: { loaded: 1, gone: 1, unchecked: 2 } },
+      report: { states: { loaded: 1, unchecked: 2 } },
     });
 
     // An index hides two files, of which the server has deleted one, and names one that is denied.
@@ -135,9 +135,8 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.true(LARGE.equals(await readFile(at('again/large'))));
     t.is((await runInside(['ls', `${mount}/d`], { env })).exitCode, 0);
 
-    const partial = await get('single', 'single');
-    t.like(partial, { exitCode: 75, unanswered: { length: 1 } });
-    t.deepEqual([...(await namesIn(at('single'))), ...failedIn(partial)].sort(), single);
+    t.like(await get('single', 'single'), { exitCode: 0 });
+    t.deepEqual(await namesIn(at('single')), single);
     for (const words of [
       ['ls', `${mount}/single`],
       ['cache', 'usage'],

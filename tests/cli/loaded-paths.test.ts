@@ -21,7 +21,7 @@ const LOAD = {
   replicaCount: 1,
 };
 
-test('loaded paths: get and explain know of a stopped load whose job has left the list', async (t) => {
+test('loaded paths: explain knows of a stopped load whose job has left the list, and get fails without a listing', async (t) => {
   const world = new World();
   world.addFile(`${PATH}/a`, 'abc');
   world.loads = [{ ...LOAD, state: 'STOPPED', isWhole: false }];
@@ -34,7 +34,9 @@ test('loaded paths: get and explain know of a stopped load whose job has left th
     response.writeHead(403).end();
     return true;
   };
-  t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
+  const { exitCode, stderr } = await run('get', '-r', PATH, folder.path);
+  t.is(exitCode, 1);
+  t.regex(stderr, /it cannot be listed[^]*saved 1 file/);
 });
 
 test('loaded paths: a volume starts after a load of all bytes, also if it has met a dangling link or its job is gone', async (t) => {
@@ -189,6 +191,17 @@ test('loaded paths: a volume that loads what is missing follows the peers, and s
   world.loads = [{ ...LOAD, state: 'SUCCEEDED', isWhole: true, hasAllBytes: true }];
   await wait();
   t.deepEqual(world.submitted, []);
+});
+
+test('loaded paths: without the store, a volume starts only on a path that was loaded', async (t) => {
+  const world = new World();
+  world.jobs = [statusOf(1, PATH, { storeFails: true })];
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  const call = { target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined };
+  await t.throwsAsync(new Loads().wait(call), { code: 'deadline_exceeded' });
+  world.loads = [{ ...LOAD, state: 'SUCCEEDED', isWhole: true, pathState: 'whole' }];
+  await t.notThrowsAsync(new Loads().wait(call));
 });
 
 test('loaded paths: load --if-missing waits, and prints nothing but the id of the snapshot', async (t) => {

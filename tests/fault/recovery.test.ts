@@ -57,7 +57,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
   await succeed('cache', 'pin', everywhere.path);
   await succeed('load', everywhere.path, '--every', '1h');
   await (await stage.load(spread)).succeeds();
-  await succeed('load', stage.addFiles({ count: 4 }).path, '--snapshot');
+  await succeed('load', stage.addFiles({ count: 4 }).path, '--snapshot', '--replicas', '1');
   const [heldCount, lostCount] = await segmentsAt(survivor, spread);
   t.true(heldCount > 0 && lostCount > 0);
   t.regex((await run('cluster', 'recover', '--yes')).stderr, /has a quorum/);

@@ -319,7 +319,7 @@ test('csi: a volume keeps its path, and loads it only if bytes are missing', asy
   t.is(await node.unpublish(volume), 'OK');
 });
 
-test('csi: a snapshot is enough for a volume that loads what is missing', async (t) => {
+test('csi: a snapshot is enough for a volume that loads', async (t) => {
   const path = rootOf('frozen');
   const { api: rest } = cluster.peers[0]!;
   await mkdir(`${folder.path}/store/frozen`);
@@ -329,9 +329,11 @@ test('csi: a snapshot is enough for a volume that loads what is missing', async 
     snapshot: true,
   });
   await cluster.waitForState(jobId, 'SUCCEEDED');
-  const volume = volumeOf('frozen', { attributes: { path, load: 'missing' } });
-  t.is(await node.publish(volume), 'OK');
-  t.is(await read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume)), 'bytes');
+  for (const load of ['missing', 'true']) {
+    const volume = volumeOf(`frozen-${load}`, { attributes: { path, load } });
+    t.is(await node.publish(volume), 'OK');
+    t.is(await read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume)), 'bytes');
+  }
   t.is((await rest.jobsOf(path)).length, 1);
 });
 

@@ -313,8 +313,9 @@ test('run --cluster: a job publishes nothing, gets the newest files, and starts 
   }
   t.deepEqual(await world.snapshots(), []);
   await world.site.store[Symbol.asyncDispose]();
-  const job = await world.run('a', ['--max-wait', '2s'], SEE, { RINGLOAD_TOKEN: 'writer' });
+  const job = await world.run('a', [], `ls "$M" && ${SEE}`, { RINGLOAD_TOKEN: 'writer' });
   t.like(job, { code: 0, saw: '[] two' });
+  t.regex(job.logs, /the job starts on what the cluster has/);
 });
 
 test('run --cluster: in a live store the job reads the store, and chooses once there is a snapshot', async (t) => {

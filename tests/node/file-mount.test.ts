@@ -12,7 +12,10 @@ import { ready, startNode, type TestNode } from './support/test-node.ts';
 
 const run = promisify(execFile);
 
-async function load({ api }: TestNode, source: string | { index: string }): Promise<JobStatus> {
+async function load(
+  { api }: TestNode,
+  source: string | { index: string } | { path: string; exclude: string[] },
+): Promise<JobStatus> {
   const { jobId } = await api.submit(typeof source === 'string' ? { path: source } : source);
   return waitFor(
     async () => {
@@ -62,7 +65,10 @@ test('file mount: odd names and links are loaded and listed, or named', async (t
   );
   t.is(await got.text(), 'latin');
 
-  const whole = await load(peer, root);
+  const failed = await load(peer, root);
+  t.like(failed, { state: 'FAILED', failedFiles: [{ path: `${root}/hub/secret` }] });
+  t.regex(failed.failedFiles[0]?.message ?? '', /leads outside the store.*--exclude/);
+  const whole = await load(peer, { path: root, exclude: ['secret'] });
   t.is(whole.state, 'SUCCEEDED');
   t.like(whole.counters, { listedFiles: 5, failedFiles: 0, filteredFiles: 1 });
   t.true(peer.logger.lines.some((line) => JSON.stringify(line).includes('hub/secret')));

@@ -52,6 +52,7 @@ function LoadForm({ path: first, earlier }: Start): JSX.Element {
   const repeated = { ...replaced?.madeWith, ...others };
   const body = {
     ...(repeats && repeated),
+    ...(replaced && !repeats && { reset: true }),
     ...requestOf({ ...wish, change, path: replaced?.root ?? wish.path }),
     ...(repeats && ('paths' in others || 'index' in others) && { path: undefined }),
   };
@@ -105,7 +106,7 @@ function LoadForm({ path: first, earlier }: Start): JSX.Element {
               Readers of <span class="path">{snapshot.root}</span> are on a snapshot.{' '}
               {replaced
                 ? 'The load publishes a new one of that whole directory.'
-                : 'They will not see this load.'}
+                : 'A plain load is refused there, unless the store is live.'}
             </p>
           )}
           {Object.keys(repeated).length > 0 && (

@@ -161,7 +161,7 @@ def load(
     a ``RuntimeWarning``.
 
     :param replicas: the number of copies, or ``all`` for one on every peer; default: as in the
-        earlier loads of the files, or 1
+        earlier loads of the files, or 1, or 2 for a first snapshot
     :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster repeats the load with this pause, until
         :meth:`Schedule.end`. The first run is returned
@@ -170,7 +170,8 @@ def load(
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2, or the higher number
         of the caller's last snapshot
-    :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``
+    :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``.
+        Later snapshots keep it and the filters, until one has ``reset=True``
     :param if_missing: loads only if the cluster does not have the path, and makes only a first
         snapshot. A status without a job has no counters. See :attr:`Job.snapshot`
     :param ignore_new: with ``snapshot``: it may lack files that appear after the start, so a

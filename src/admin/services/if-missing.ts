@@ -30,10 +30,8 @@ import {
 } from '../../cluster/state/presence.ts';
 import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import {
-  activeJobsIn,
   isActiveState,
   isSameLoad,
   rootsOf,
@@ -48,6 +46,8 @@ import {
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import { currentOf, type PublishedSet } from '../../cluster/state/snapshots/snapshot-record.ts';
+import { publisherOf } from '../../cluster/state/snapshots/published.ts';
+import { sparedWithin } from '../../cluster/state/spared-pins.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { snapshotSettingsOf } from '../../cluster/state/snapshots/snapshot-settings.ts';
 import type { Submitted } from '../../contract/values.ts';
@@ -242,12 +242,13 @@ export class IfMissing {
   }
 
   /** Undefined: the path is meant to stay as it was loaded. */
-  #updateOf({ jobs }: ClusterState, load: PathRecord, path: string): Submitted['update'] {
-    const spec = jobs.get(load.jobId)?.spec;
+  #updateOf(state: ClusterState, load: PathRecord, path: string): Submitted['update'] {
+    const spec = state.jobs.get(load.jobId)?.spec;
     const isFixed =
       this.#options.rules.explicitFreshnessOf(path) === 'immutable' ||
       kindOf(path)?.revisionOf !== undefined;
-    if (isFixed || spec?.keepDeleted) return undefined;
+    const isSpared = state.format < TEAMS_FORMAT || sparedWithin(state, path).length > 0;
+    if (isFixed || isSpared || spec?.keepDeleted) return undefined;
     const { segmentSizeBytes, segmented } = spec ?? {};
     return {
       ...load.filters,
@@ -336,14 +337,6 @@ function partAt(state: ClusterState, asked: JobSpec, path: string): Submitted | 
     outcome: 'present',
     warnings: asked.snapshot ? [plainWarning(reason)] : [],
   };
-}
-
-/** The active load that is to make the first snapshot of the path. */
-function publisherOf({ jobs }: ClusterState, path: string): JobRecord | undefined {
-  return activeJobsIn(jobs).find(
-    ({ spec }) =>
-      spec.snapshot && (!spec.from || spec.from.mayPublish) && isAtOrBelow(spec.path, path),
-  );
 }
 
 /** @throws pending while a publisher waits for its marker */
@@ -483,6 +476,7 @@ function loadOf(request: JobSpec, lacking: readonly Lack[]): JobSpec {
     snapshot: _snapshot,
     keepSnapshots: _count,
     omitsKeptCount: _omits,
+    reset: _reset,
     when: _when,
     ignoreNew: _new,
     ...plain

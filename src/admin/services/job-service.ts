@@ -32,6 +32,9 @@ import {
   type PathLoad,
 } from '../../load/job/report/path-load.ts';
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { inLiveOf, whyUnseenAt } from '../../cluster/state/snapshots/published.ts';
+import { withRemembered } from '../../cluster/state/snapshots/snapshot-settings.ts';
+import { untilCaughtUp } from './catch-up.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { unproved, type LoadCondition } from '../../base/model/path-state.ts';
@@ -101,14 +104,21 @@ export class JobService {
    * before `ifMissing` starts a load.
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded; as {@link IfMissing}
    */
-  submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt = NO_CLIENT): Promise<Submitted> {
+  async submit(
+    spec: JobSpec,
+    mayLoad?: (path: string) => void,
+    attempt = NO_CLIENT,
+  ): Promise<Submitted> {
     if (spec.from) {
       const start = (pinned: JobSpec) => this.#start(pinned, { mayLoad: undefined, attempt });
       const { ifMissing: onlyFinds, ...asked } = { ...spec, from: spec.from };
       const submit = { isDecided: attempt.isDecided, ...(!onlyFinds && { start }) };
       return submitImport(this.#options, asked, submit);
     }
-    if (!spec.ifMissing) return this.#start(spec, { mayLoad, attempt });
+    if (!spec.ifMissing) {
+      if (spec.snapshot) await untilCaughtUp(this.#options);
+      return this.#start(withRemembered(this.#options.state(), spec), { mayLoad, attempt });
+    }
     return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
       for (const path of missing.paths ?? [missing.path]) mayLoad?.(path);
       return this.#start(missing, { mayLoad, attempt, ifMissing });
@@ -151,7 +161,7 @@ export class JobService {
           this.#options.expectFetches(spec.path);
       },
     });
-    if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
+    await this.#checkLines(checked, mayLoad);
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
     const submitted = recordedOf(checked);
@@ -161,6 +171,17 @@ export class JobService {
     const result = (await attempt.commit(proposer, command)) as SubmitResult;
     failpoint('job.submit.committed');
     return result;
+  }
+
+  /** `apply` cannot refuse a line of an index file. @throws as `mayLoad`; conflict */
+  async #checkLines(spec: JobSpec, mayLoad: Start['mayLoad']): Promise<void> {
+    const { state, rules } = this.#options;
+    if (!mayLoad && state().snapshots.size === 0) return;
+    await this.#preflight.checkIndex(spec, (path) => {
+      mayLoad?.(path);
+      const unseen = rules.live.has(path) ? undefined : whyUnseenAt(state(), path);
+      if (unseen) throw new RingloadError('conflict', unseen);
+    });
   }
 
   #commandOf(
@@ -179,6 +200,7 @@ export class JobService {
       ...(asOwner && { asOwner }),
       ...(ifMissing && { ifMissing }),
       ...(omitsKeptCount && { omitsKeptCount }),
+      ...inLiveOf(spec, this.#options.rules.live),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
     };
@@ -255,6 +277,7 @@ export class JobService {
       kind: 'job.retry',
       jobId,
       ...(asOwner && { asOwner }),
+      ...(spec && inLiveOf(spec, this.#options.rules.live)),
       atMs: clock.wallMs(),
     } as const;
     return (await attempt.commit(proposer, command)) as { jobId: JobId };
@@ -427,6 +450,7 @@ function recordedOf(spec: JobSpec): JobSpec {
     joinsOnly: _joins,
     asOwner: _owner,
     omitsKeptCount: _omits,
+    reset: _reset,
     ifMissing: _,
     ...rest
   } = spec;

@@ -20,6 +20,9 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { fewerCopies, inheriting } from '../../cluster/state/inherited-copies.ts';
 import { checkSnapshotLimits } from '../../cluster/state/snapshots/snapshot-limits.ts';
+import { inLiveOf, whyUnseen } from '../../cluster/state/snapshots/published.ts';
+import { withRemembered } from '../../cluster/state/snapshots/snapshot-settings.ts';
+import { RingloadError } from '../../base/errors.ts';
 import { jobId } from '../../base/ids.ts';
 import { apply } from '../../cluster/state/apply/apply.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
@@ -78,9 +81,13 @@ export class PlanService {
     signal: AbortSignal,
     { files, mayLoad }: PlanCaller = {},
   ): Promise<LoadPlan> {
-    const { keepMs, asOwner, ...spec } = await this.#preflight.check(asked);
+    const { clock, state, rules } = this.#options;
+    const unseen = whyUnseen(state(), asked, inLiveOf(asked, rules.live));
+    if (unseen) throw new RingloadError('conflict', unseen);
+    const { keepMs, asOwner, ...spec } = await this.#preflight.check(
+      withRemembered(state(), asked),
+    );
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
-    const { clock, state } = this.#options;
     const foreign = asOwner && whyNotOwner(state(), spec);
     checkSnapshotLimits(state(), spec, this.#options.limitsOf);
     const untilMs = clock.nowMs() + withinMs;
@@ -154,6 +161,7 @@ export class PlanService {
       jobId: jobId(newId()),
       spec,
       activeMaxCount: Infinity,
+      ...inLiveOf(spec, this.#options.rules.live),
       ...(keepMs !== undefined && { keepUntilMs: atMs + keepMs }),
       atMs,
       limits,

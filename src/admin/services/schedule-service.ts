@@ -12,7 +12,9 @@ import { hiddenWarnings } from '../../load/job/report/warnings.ts';
 import { answerOf, type Answer } from './load-answer.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { catchUp, type CatchUpOptions } from './catch-up.ts';
+import { inLiveOf } from '../../cluster/state/snapshots/published.ts';
+import { withRemembered } from '../../cluster/state/snapshots/snapshot-settings.ts';
+import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
 import {
   rootsOf,
   type JobRecord,
@@ -68,21 +70,26 @@ export class ScheduleService {
     attempt = NO_CLIENT,
   ): Promise<Answer & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
-    const { asOwner, ...stored } = request.spec;
+    if (request.spec.snapshot) await untilCaughtUp(this.#options);
+    const { asOwner, ...stored } = withRemembered(this.#options.state(), request.spec);
     const settings = { ...request, spec: stored };
     let spec: JobSpec = stored;
     let lowered: readonly string[] = [];
     const { schedule, job } = (await attempt.once(async () => {
       spec = await this.#prepare(settings);
       await this.#options.untilNumbered(spec);
-      if (spec.snapshot) await catchUp(this.#options);
       lowered = loweredCountWarnings(this.#options.state(), spec);
       return attempt.commit(proposer, {
         kind: 'schedule.set',
         id: newJobId(),
         settings,
         ...(asOwner && { asOwner }),
-        start: { spec, jobId: newJobId(), activeMaxCount },
+        start: {
+          spec,
+          jobId: newJobId(),
+          activeMaxCount,
+          ...inLiveOf(spec, this.#options.rules.live),
+        },
         atMs: clock.wallMs(),
       });
     })) as Required<ScheduleResult>;

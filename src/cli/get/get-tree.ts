@@ -9,7 +9,7 @@ import { authoritiesIn, type CliContext } from '../context.ts';
 import { requireAllMembers } from '../partial.ts';
 import { formatCount, formatSize, plural, printable } from '../text/format.ts';
 import { FileDownloader, type FileDownload } from './file-downloader.ts';
-import { allFiles, isDeleted, knownFiles, placed, ringOf, type ListingNotes } from './listing.ts';
+import { allFiles, isDeleted, listedFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
 import { Target } from './target.ts';
 
@@ -47,20 +47,29 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
       missing.add(path);
     },
   };
-  const [files, folders]: [FileDownload[], FileDownload[]] = [[], []];
-  for await (const listed of (syncs ? allFiles : knownFiles)(client, root, notes)) {
+  const [all, folders]: [FileDownload[], FileDownload[]] = [[], []];
+  for await (const listed of (syncs ? allFiles : listedFiles)(client, root, notes)) {
     // S3 consoles make such objects for empty folders.
     const isFolder = listed.sizeBytes === 0 && listed.path.endsWith('/');
     const path = isFolder ? listed.path.slice(0, -1) : listed.path;
     try {
       const file = isFolder && path === root ? target.path : localPathOf(target.path, root, path);
-      (isFolder ? folders : files).push({ node: placed(listed), file });
-      progress.wanted.files = files.length;
+      (isFolder ? folders : all).push({ node: placed(listed), file });
+      progress.wanted.files = all.length;
       progress.wanted.bytes += listed.sizeBytes;
     } catch (thrown) {
       fail(listed.path, thrown);
     }
   }
+  // Some tools leave an empty object with the name of each directory.
+  const directories = directoriesOf([...all, ...folders]);
+  const files = all.filter(({ node: { path, sizeBytes } }) => {
+    if (!directories.has(path)) return true;
+    if (sizeBytes > 0) fail(path, new RingloadError('conflict', 'a directory has the same name'));
+    progress.wanted.files--;
+    progress.wanted.bytes -= sizeBytes;
+    return false;
+  });
   progress.isListed = true;
   if (deletes && files.length === 0) {
     throw new RingloadError('conflict', `${root} lists no file: --delete has removed nothing`);
@@ -142,12 +151,22 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   }
   await requireAllMembers(client, unanswered, `files of ${root} may be missing`);
   if (files.length + folders.length + failedCount === 0) {
-    const message = syncs
-      ? `${root} lists no file`
-      : `no file of ${root} is loaded: load it, or use --sync`;
-    throw new RingloadError('not_found', message);
+    throw new RingloadError('not_found', `${root} lists no file`);
   }
   return failedCount === 0 ? 0 : 1;
+}
+
+/** The paths that have one of these below them. */
+function directoriesOf(copies: readonly FileDownload[]): Set<string> {
+  const directories = new Set<string>();
+  for (const { node } of copies) {
+    for (let end = node.path.lastIndexOf('/'); end > 0; end = node.path.lastIndexOf('/', end - 1)) {
+      const above = node.path.slice(0, end);
+      if (directories.has(above)) break;
+      directories.add(above);
+    }
+  }
+  return directories;
 }
 
 async function openPeers(

@@ -1,5 +1,5 @@
 /** The files below a path, each in the version that the cluster serves, and the peers that own them. */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { type RingloadError, toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { ChildrenPage, FileChanges } from '../../contract/values.ts';
 import type { RingloadClient } from '../../client/client.ts';
@@ -11,11 +11,6 @@ import type { ListingGap } from '../../stores/under-store.ts';
 import type { CheckedFile, FileState } from '../../retention/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
 import { type ListedFile, shownFiles } from './shown-files.ts';
-import type { UnfinishedLoad } from '../../load/job/report/path-load.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
-
-/** Of the files that silent members may have. A store may have many more that nobody has loaded. */
-const MISSING_MAX_COUNT = 1_000;
 
 /** What a listing tells besides its files. */
 export interface ListingNotes {
@@ -44,7 +39,7 @@ export async function* allFiles(
       record = (await records.next()).value;
     }
   };
-  for await (const file of storeFiles(client, root, gaps, onMissing, true)) {
+  for await (const file of storeFiles(client, root, gaps, onMissing)) {
     await passUnlisted(file.path);
     if (record?.path !== file.path) {
       yield file;
@@ -57,79 +52,62 @@ export async function* allFiles(
 }
 
 /**
- * As {@link shownFiles}. If members are silent, or a load around the directory has not succeeded, the store's
- * listing tells which files are missing.
+ * What a listing shows, also one from the caches, and the cached files that it cannot show. If there is no listing,
+ * the cached files are given, and the directory itself counts as missing.
  */
-export async function* knownFiles(
+export async function* listedFiles(
   client: RingloadClient,
   root: string,
   { gaps, silent, onMissing }: ListingNotes,
 ): AsyncGenerator<ListedFile> {
-  const listed = new Set<string>();
-  for await (const record of shownFiles(client, root, silent)) {
-    listed.add(record.path);
-    yield record;
-  }
-  const load = await unfinishedLoadOf(client, root);
-  if (silent.size === 0 && !load) return;
-  const why = load ? `its load is ${load.state}` : 'no reachable peer knows it';
-  const onUnlisted = (path: string, reason: string): void => {
-    if (!load) throw new RingloadError('ufs_unavailable', reason);
-    onMissing(path, `${why}, and ${reason}`);
-  };
-  let count = 0;
-  let isListed = false;
-  try {
-    for await (const { path } of storeFiles(client, root, gaps, onUnlisted)) {
-      isListed = true;
-      if (listed.has(path)) continue;
-      if (load && silent.size === 0 && !isAtOrBelow(load.path, path)) continue;
-      onMissing(path, `the store has it, and ${why}`);
-      if (++count === MISSING_MAX_COUNT) return;
+  const records = cachedFiles(client, root);
+  let record = (await records.next()).value;
+  async function* unlisted(until?: string): AsyncGenerator<ListedFile> {
+    while (record && (until === undefined || compareUtf8(record.path, until) < 0)) {
+      if (record.path === root || gaps.around(record.path)) yield record;
+      record = (await records.next()).value;
     }
-    // An empty listing proves nothing, and the silent members may have files in a gap.
-    if (isListed && count === 0 && gaps.isEmpty) silent.clear();
+  }
+  const read = (after?: string) =>
+    client.children({ path: root, after, limit: PAGE_SIZE, recursive: true });
+  let last = '';
+  try {
+    for await (const page of pagesOf(read)) {
+      gaps.add(page.gaps);
+      for (const file of page.files) {
+        yield* unlisted(file.path);
+        const isKnown = record?.path === file.path;
+        yield isKnown && record?.version === file.version ? record : file;
+        if (isKnown) record = (await records.next()).value;
+        last = file.path;
+      }
+    }
+    yield* unlisted();
   } catch (thrown) {
     const { code, message } = toRingloadError(thrown);
     if (code === 'cancelled') throw thrown;
-    if (load) onMissing(root, `${why}, and the store cannot be listed: ${message}`);
+    // A web server may have no index.
+    if (code !== 'ufs_not_found') onMissing(root, `it cannot be listed: ${message}`);
+    for await (const file of shownFiles(client, root, silent))
+      if (compareUtf8(file.path, last) > 0) yield file;
   }
 }
 
-/** Undefined also if it cannot be seen. */
-async function unfinishedLoadOf(
-  client: RingloadClient,
-  path: string,
-): Promise<UnfinishedLoad | undefined> {
-  try {
-    return await client.unfinishedLoadAt(path);
-  } catch (thrown) {
-    if (toRingloadError(thrown).code === 'cancelled') throw thrown;
-    return undefined;
-  }
-}
-
-/**
- * @param onUnlisted is called if only the caches give a page; all of the directory is a gap then
- * @param isAsRead false: only the store's own names are wanted
- */
+/** @param onUnlisted is called if only the caches give a page; all of the directory is a gap then */
 async function* storeFiles(
   client: RingloadClient,
   path: string,
   gaps: Gaps,
   onUnlisted: ListingNotes['onMissing'],
-  isAsRead = false,
 ): AsyncGenerator<ListedFile> {
   let failure: RingloadError | undefined;
   const read = async (after?: string): Promise<ChildrenPage> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
     try {
-      const shown =
-        isAsRead && !failure ? await client.children(request).catch(() => undefined) : undefined;
+      const shown = failure ? undefined : await client.children(request).catch(() => undefined);
       if (shown && !shown.isCached) return shown;
       // This waits for a slow store, and its response ends the outage at the peer.
-      const stored = failure ? undefined : await client.children({ ...request, check: true });
-      if (stored && !isAsRead) return stored;
+      if (!failure) await client.children({ ...request, check: true });
     } catch (thrown) {
       failure = toRingloadError(thrown);
       if (failure.code === 'cancelled') throw thrown;

@@ -1,4 +1,4 @@
-/** The files that `ls` and `get -r` take: the cached ones, and in a live store those of the store. */
+/** The files that `ls` takes: the cached ones, and in a live store those of the store. */
 import { toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';

@@ -88,7 +88,8 @@ export class OwnPeer implements Peers {
       const { members } = await client.cluster();
       return members.filter(({ share }) => share > 0).length >= plan.place.hostCount;
     });
-    const { path: only = '', paths: all = [only], ...options } = plan.load;
+    // The snapshots of this cluster end with the job, so they get no second copy by default.
+    const { path: only = '', paths: all = [only], ...options } = { replicas: 1, ...plan.load };
     for (const lock of plan.locks)
       await this.#load(client, await withSentLock(client, { ...options, ...lock, snapshot: true }));
     const paths = all.filter((path) => !plan.locks.some((lock) => lock.path === path));

@@ -4,8 +4,9 @@
  *
  * The job can do without that load if the path was loaded before, or if its token may only read.
  */
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { follow, OUTCOME_WORDS, type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
 import { type Start, submitIfMissing } from '../commands/loads/load-missing.ts';
 import { printable } from '../text/format.ts';
@@ -59,7 +60,9 @@ export async function startPlainly(
         said,
         isJoined: answer.outcome === 'already-running',
       };
-      const status = await follow(context, client, jobId, waiting);
+      const until = ({ storeFails }: JobStatus): boolean => isOptional && storeFails === true;
+      const status = await follow(context, client, jobId, { ...waiting, until });
+      if (until(status)) throw new RingloadError('ufs_unavailable', 'the store does not respond');
       if (status.state !== 'SUCCEEDED') throw loadFailure(status);
       if (status.warning && !said?.includes(status.warning))
         printWarnings(terminal, status.warning);

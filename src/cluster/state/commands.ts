@@ -93,6 +93,8 @@ type Change =
       readonly ifMissing?: { readonly lackingUpTo: number; readonly followsRemoval?: true };
       /** The spec has the default number of snapshots, which an inherited one may replace. */
       readonly omitsKeptCount?: true;
+      /** See `snapshots/published.ts`. */
+      readonly livePaths?: readonly string[];
       readonly atMs: number;
     }
   /** The job will keep so many bytes from eviction: see `pin-record.ts`. */
@@ -116,8 +118,9 @@ type Change =
   | {
       readonly kind: 'job.retry';
       readonly jobId: JobId;
-      /** As in `job.submit`. */
+      /** As in `job.submit`, as is the next field. */
       readonly asOwner?: true;
+      readonly livePaths?: readonly string[];
       readonly atMs: number;
     }
   /** The run ends with its leases. The next one waits for the job `to`, which needs their room. */
@@ -377,6 +380,8 @@ export type SubmitResult = {
 
 /** The job of a run. Its id is made from this random one: see `runIdOf`. */
 export interface RunStart {
+  /** As in `job.submit`. */
+  readonly livePaths?: readonly string[];
   readonly jobId: JobId;
   readonly spec: RecordedSpec;
   readonly activeMaxCount: number;

@@ -6,6 +6,8 @@
  * directory on every peer, must not multiply the others. So its copies stay with each file (`keepsCopies`), and
  * repair makes them.
  *
+ * A directory that is published for the first time inherits two copies, because the store may not have them again.
+ *
  * What is inherited gives way: to the members that there are, and then to whatever would fail the job.
  */
 import type { ErrorCode } from '../../base/errors.ts';
@@ -19,11 +21,12 @@ import {
   withCopiesOf,
   type Copies,
 } from '../../base/model/copies.ts';
-import { relatesJobs } from './cluster-format.ts';
+import { relatesJobs, TEAMS_FORMAT } from './cluster-format.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { filtersOf, isWithin, reachOf } from './records/guests.ts';
 import {
   lineOf,
+  mayPublish,
   withCopies,
   type Inheritance,
   type JobRecord,
@@ -33,11 +36,13 @@ import {
 import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
 import { isOnRing, isSuspected } from './records/member.ts';
 import { hasAllFiles } from '../../base/model/load-filters.ts';
-import { currentOf } from './snapshots/snapshot-record.ts';
+import { currentOf, snapshotSetAt } from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 /** More copies can cause these failures. */
 const CODES_OF_COPIES: readonly ErrorCode[] = ['cache_full', 'limit_exceeded', 'conflict'];
+
+const PUBLISHED_COPY_COUNT = 2;
 
 export function inheriting<Spec extends RecordedSpec>(
   state: ClusterState,
@@ -55,7 +60,13 @@ export function inheriting<Spec extends RecordedSpec>(
   const on = asked.on
     ? []
     : sortedSet(earlier.on?.filter(isUsable) ?? []).slice(0, LABEL_MAX_COUNT);
-  const wantedCount = omitsCount ? earlier.replicaCount : asked.replicaCount;
+  const isNew =
+    state.format >= TEAMS_FORMAT &&
+    mayPublish(asked) &&
+    !(asked.on ?? on).includes(EVERY_PEER) &&
+    !snapshotSetAt(state, asked.path);
+  const leastCount = isNew ? Math.min(PUBLISHED_COPY_COUNT, live.length) : 1;
+  const wantedCount = omitsCount ? Math.max(leastCount, earlier.replicaCount) : asked.replicaCount;
   const replicaCount = Math.min(wantedCount, respondingCount(state));
   const inherits = on.length > 0 || wantedCount > asked.replicaCount;
   const isPlain = !asked.on && !asked.snapshot && !asked.metadataOnly && asked.fit === undefined;

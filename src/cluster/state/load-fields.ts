@@ -41,7 +41,7 @@ interface Row {
    * - `default`: nothing of this load.
    * - `copies`: see `inherited-copies.ts`.
    * - `inherited`: the snapshot stores the value, and its principal's next load takes it if it is higher.
-   * - `compared`: the snapshot stores the value, and a load that departs from it warns.
+   * - `compared`: the snapshot stores the value, and the next request takes it. One that departs from it warns.
    */
   readonly later: 'default' | 'copies' | 'inherited' | 'compared';
   /** From cluster format 10 on, what an active job takes from a request that it serves. */
@@ -224,6 +224,7 @@ const ROWS = {
   linksWithin: equal('linksWithin', 'other', () => 'it follows symbolic links with other rights'),
   indexWithin: NO_OPTION,
   owner: NO_OPTION,
+  reset: NO_OPTION,
   joinsOnly: NO_OPTION,
   asOwner: NO_OPTION,
   // Such a request changes no job, and gets no follow-up: see `presence.ts`.

@@ -97,8 +97,8 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   const coordinator = new Coordinator({
     lockFiles,
     stores: local.stores,
-    cached: reads.names,
     caches,
+    isCached: (path) => local.cached.has(path),
     isPublished: (path) => reads.files.isPublished(path),
     numberWrites: (spec) => order.writes.untilNumbered(spec).then(() => state.current.changes.last),
     owners: link,

@@ -450,7 +450,7 @@ export class FileUnderStore implements UnderStore {
       for (const one of await scope.race(Promise.all(each))) {
         if (!one) continue;
         const isForeign = !('error' in one) && !isWithinLimit(one, { linksWithin });
-        described.push(isForeign ? leftOut(one.path, LEADS_TO_OTHERS) : one);
+        described.push(isForeign ? leftOut(one.path, { reason: LEADS_TO_OTHERS }) : one);
         if ('isExcluded' in one) this.#leftOut.add(one.path, one.error.message);
       }
       scope.progress();

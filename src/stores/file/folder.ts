@@ -14,6 +14,7 @@ import { HUNG, RingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
 import type { NearestEntry, UnderStoreDependencies } from '../dependencies.ts';
 import { isAtOrBelow, parsePath } from '../path.ts';
+import type { UnlistedPath } from '../under-store.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
 import type { FileSystem } from './file-system.ts';
@@ -33,7 +34,11 @@ export interface ResolvedPath {
 export type LinkDestination =
   | { readonly kind: 'file' | 'directory'; readonly location: string; readonly stats: BigIntStats }
   | { readonly kind: 'other' }
-  | { readonly kind: 'left-out'; readonly reason: string };
+  | ({ readonly kind: 'left-out' } & LeftOutLink);
+
+export interface LeftOutLink extends Pick<UnlistedPath, 'outside'> {
+  readonly reason: string;
+}
 
 export const LEADS_OUTSIDE = 'a symbolic link that leads outside the store is not followed';
 export const LEADS_TO_OTHERS =
@@ -270,8 +275,11 @@ export async function targetOf(
 ): Promise<LinkDestination> {
   try {
     const target = await fs.realpath(location);
-    if (!isWithin(mount, target)) return { kind: 'left-out', reason: LEADS_OUTSIDE };
     const stats = await fs.lstat(target);
+    if (!isWithin(mount, target)) {
+      const outside = stats.isFile() ? 'file' : stats.isDirectory() && 'directory';
+      return { kind: 'left-out', reason: LEADS_OUTSIDE, ...(outside && { outside }) };
+    }
     if (stats.isFile()) return { kind: 'file', location: target, stats };
     if (!stats.isDirectory()) return { kind: 'other' };
     if (way.includes(target)) return { kind: 'left-out', reason: LEADS_BACK };

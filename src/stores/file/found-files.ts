@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ListingGap, UfsObject, UnlistedPath } from '../under-store.ts';
-import { targetOf, unlessMissing } from './folder.ts';
+import { targetOf, unlessMissing, type LeftOutLink } from './folder.ts';
 import { textOf } from './names.ts';
 import { describe } from './versions.ts';
 import { UNREADABLE, type Found } from './walk.ts';
@@ -33,10 +33,10 @@ export async function describeOne(
     case 'link': {
       const target = await targetOf(fs, found.location, mount, []);
       if (target.kind === 'file') return describe(path, target.stats, pathAt(target.location));
-      return target.kind === 'left-out' ? leftOut(path, target.reason) : undefined;
+      return target.kind === 'left-out' ? leftOut(path, target) : undefined;
     }
     case 'left-out':
-      return leftOut(path, found.reason);
+      return leftOut(path, found);
     case 'unreadable':
       return unreadable(path, found.errno);
     case 'directory':
@@ -45,8 +45,9 @@ export async function describeOne(
   }
 }
 
-export function leftOut(path: string, reason: string): UnlistedPath {
-  return { path, error: { code: 'ufs_forbidden', message: reason }, isExcluded: true };
+export function leftOut(path: string, { reason, outside }: LeftOutLink): UnlistedPath {
+  const error = { code: 'ufs_forbidden', message: reason } as const;
+  return { path, error, isExcluded: true, ...(outside && { outside }) };
 }
 
 function unreadable(path: string, errno: string): UnlistedPath {

@@ -12,7 +12,13 @@
  */
 import { PackedSort, SORT_MAX_BYTES, type SortEntry } from '../../base/collections/packed-sort.ts';
 import type { Scope } from '../cancel.ts';
-import { LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
+import {
+  LEADS_TO_OTHERS,
+  targetOf,
+  UNFINISHED_PREFIX,
+  unlessMissing,
+  type LeftOutLink,
+} from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 import type { FileSystem } from './file-system.ts';
 
@@ -34,7 +40,7 @@ export type Found =
       readonly location: string;
     }
   /** A symbolic link that is not followed. */
-  | { readonly kind: 'left-out'; readonly key: string; readonly reason: string }
+  | ({ readonly kind: 'left-out'; readonly key: string } & LeftOutLink)
   /** A directory without any entry. */
   | { readonly kind: 'empty'; readonly key: string }
   /** A directory that cannot be read. */
@@ -82,7 +88,7 @@ interface Chunk {
   readonly mtimeNs?: bigint | undefined;
 }
 
-type Link = { readonly location: string } | { readonly reason: string } | 'file';
+type Link = { readonly location: string } | LeftOutLink | 'file';
 
 /** Behind the key of a directory: sorts after all keys below it, because no UTF-8 has this byte. */
 export const PAST_ALL = '\xff';
@@ -147,7 +153,7 @@ export class FileWalk {
     frame.next = frame.chunk.names.next().value;
     const key = frame.prefix + name;
     if (typeof link === 'object' && 'reason' in link) {
-      return { kind: 'left-out', key, reason: link.reason };
+      return { ...link, kind: 'left-out', key };
     }
     const kind = isDirectory ? 'directory' : link ? 'link' : 'file';
     return { kind, key, location: locationOf(frame.location, name) };

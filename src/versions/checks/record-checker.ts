@@ -11,7 +11,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
-import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
+import { isSpared } from '../../cluster/state/spared-pins.ts';
 import { Absences } from '../../stores/absence.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
@@ -108,12 +108,11 @@ export class RecordChecker {
         return undefined;
       });
     };
-    const pins = adminPinsOf(this.#options.state.current.rules.values());
     await forEachAtOnce(page, PARALLEL_COUNT, async (record) => {
       const { path } = record;
       const other = atPeers.get(path);
       const facts = {
-        ...this.#factsOf(check, record, pins),
+        ...this.#factsOf(check, record),
         other,
         hasSilentPeer: unheard.has(path),
       };
@@ -150,7 +149,6 @@ export class RecordChecker {
   #factsOf(
     { cause, marksOver }: Check,
     record: FileRecord,
-    pins: RuleBook,
   ): Omit<Facts, 'other' | 'hasSilentPeer'> {
     const { self, changes, state } = this.#options;
     const { path, afterFree = 0 } = record;
@@ -160,7 +158,7 @@ export class RecordChecker {
       isGuest: isGuestId(self),
       isOvertaken: changes.isOvertaken(record),
       isCovered: snapshotSetAt(state.current, path) !== undefined,
-      isPinned: () => pins.effective(path).pinned === true,
+      isPinned: () => isSpared(state.current, path),
       isStillLoaded: () =>
         (provedLoadOf(state.current, path)?.proof.lastFree ?? Infinity) <= afterFree,
       passesOver: (file) => marksOver(record).filter((mark) => changes.loadMarks.takes(mark, file)),

@@ -9,8 +9,6 @@ import {
 } from '../../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { hasCatalogue } from '../../cluster/state/records/member.ts';
-import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { comparePaths } from '../../stores/path.ts';
@@ -41,12 +39,8 @@ export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
 
-/** Of the segments in one request. */
-const KEY_MAX_COUNT = 4096;
-
 export class RemovalLink implements Caches {
   readonly #options: RemovalLinkOptions;
-  #pins: { readonly rules: unknown; readonly book: RuleBook } | undefined;
 
   constructor(options: RemovalLinkOptions) {
     this.#options = options;
@@ -105,37 +99,9 @@ export class RemovalLink implements Caches {
     return [...this.unreachable(), ...(await calls.reloadEnded.askAll(asked, reload)).failed];
   }
 
-  async withoutBytes(files: readonly CachedFile[]): Promise<readonly CachedFile[]> {
-    const { calls, ring, state } = this.#options;
-    const asked = [...state.current.members.values()].filter(hasCatalogue).map(({ id }) => id);
-    if (!asked.every(ring.readPlacement().isReachable)) return [];
-    const versions = files.flatMap((file) =>
-      [...new Map([...file.records.values()].map((it) => [it.version, it])).values()].map(
-        (record) => ({ file, keys: [...segmentKeysOf(record)] }),
-      ),
-    );
-    const missing = new Set(versions.flatMap(({ keys }) => keys));
-    const all = [...missing];
-    for (let at = 0; at < all.length; at += KEY_MAX_COUNT) {
-      const keys = all.slice(at, at + KEY_MAX_COUNT);
-      const { responses, failed } = await calls.holds.askAll(asked, keys);
-      if (failed.length > 0) return [];
-      for (const [index, key] of keys.entries())
-        if ([...responses.values()].some((held) => held[index])) missing.delete(key);
-    }
-    const whole = versions.filter(({ keys }) => !keys.some((key) => missing.has(key)));
-    return files.filter((it) => !whole.some(({ file }) => file === it));
-  }
-
   unreachable(): readonly PeerId[] {
     const { members, isReachable } = this.#options.ring.readPlacement();
     return members.filter((peer) => !isReachable(peer));
-  }
-
-  adminPins(): RuleBook {
-    const { rules } = this.#options.state.current;
-    if (this.#pins?.rules !== rules) this.#pins = { rules, book: adminPinsOf(rules.values()) };
-    return this.#pins.book;
   }
 
   /** Records, and the files that were read through this peer without a load. */

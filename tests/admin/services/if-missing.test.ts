@@ -60,9 +60,9 @@ test('if missing: twenty starts make one job, and later ones get its snapshot, a
     await refusal({ path: `${ROOT}/new` }),
     /^not_found: .*new is not in snapshot \S+; a rollback is in force, which a load would undo$/,
   );
-  t.like(await start({ replicaCount: 2, keepMs: 1000 }), {
+  t.like(await start({ replicaCount: 3, keepMs: 1000 }), {
     warnings: [
-      `snapshot ${good} is used, although it makes 1 of 2 copies`,
+      `snapshot ${good} is used, although it makes 2 of 3 copies`,
       'it starts no load, so it pins nothing',
     ],
   });

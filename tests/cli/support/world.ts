@@ -159,7 +159,13 @@ export class World {
           return { record: this.#record(path), segments, unanswered };
         }),
       list: async (request) => respond(() => this.#list(request)),
-      browse: async () => respond(() => ({ objects: [], groups: [], done: true })),
+      browse: async ({ prefix, delimiter, after, limit }) =>
+        respond(() => {
+          if (delimiter !== '') return { objects: [], groups: [], done: true };
+          const { files, next } = this.#list({ root: prefix.slice(0, -1), after, limit });
+          const objects = files.filter(({ path }) => path.startsWith(prefix));
+          return { objects, groups: [], done: next === undefined, ...(next && { cursor: next }) };
+        }),
       open: async (found, range) => respond(() => this.#open(found, range)),
     };
     return {

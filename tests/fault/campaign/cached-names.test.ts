@@ -98,7 +98,7 @@ test.serial(
 );
 
 test.serial(
-  'names: what is fully cached is loaded again without the store, and says so',
+  'names: a load fails without the store, and what is fully cached is still listed',
   async (t) => {
     const { origin, cluster } = stage;
     origin.script();
@@ -108,12 +108,7 @@ test.serial(
     await cluster.waitForState(await cluster.submit({ path, replicas: 2 }), 'SUCCEEDED');
     origin.script({ action: { kind: 'status', status: 500 } });
     const id = await cluster.submit({ path, replicas: 2 });
-    const status = await cluster.waitForState(id, 'SUCCEEDED');
-    t.like(status.counters, { listedFiles: 2, skippedFiles: 2, uncomparedFiles: 2 });
-    t.regex(status.warning ?? '', /2 cached files could not be compared.*cache free/);
-    // The store may have got files that the caches do not know.
-    const unknown = await cluster.submit({ path: `${path}/new` });
-    const { failure } = await cluster.waitForState(unknown, 'FAILED');
+    const { failure } = await cluster.waitForState(id, 'FAILED');
     t.is(failure?.code, 'ufs_unavailable');
     await cluster.waitForState(await cluster.submit({ path: 's3://origin' }), 'FAILED');
     await expectKnown(t, cluster.peers[0]!, 'prefix=again/', keys);

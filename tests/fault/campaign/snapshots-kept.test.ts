@@ -47,7 +47,7 @@ test.serial(
 
     await world.put(changing, 'five', 128 * KIB);
     await rm(world.fileOf(same[0] ?? ''));
-    t.is((await world.run(['load', root])).exitCode, 0);
+    t.is((await world.run(['load', root.replace(/\/ds$/, '')])).exitCode, 0);
     await peer.restart();
     await peer.waitReady();
     await world.run(['cache', 'rule', root, '--ttl', '1s']);
@@ -75,7 +75,7 @@ test.serial('snapshots: repair and drain move them, and a lost one fails loudly'
   const root = world.pathOf('ds');
   const keys = numbered('ds/', 16);
   await world.put(keys, 'one', 130 * KIB);
-  const own = world.keyOf(await world.publish(root));
+  const own = world.keyOf(await world.publish(root, { replicas: 1 }));
   const older = keys.map((key) => key.replace('ds', own));
   await world.put(keys.slice(8), 'two', 130 * KIB);
   await world.publish(root);
@@ -131,7 +131,7 @@ test.serial('snapshots: a peer that stops hands over its last copies, or says so
   const [staying, leaving] = world.peers;
   const keys = numbered('ds/', 16);
   await world.put(keys, 'one', 130 * KIB);
-  await world.publish(world.pathOf('ds'));
+  await world.publish(world.pathOf('ds'), { replicas: 1 });
   await world.put(keys, 'newer');
   t.deepEqual(await leaving.stop(60_000), { code: 0, signal: null });
   t.regex(leaving.logs(), /last copies of a snapshot handed over/);
@@ -147,7 +147,7 @@ test.serial('snapshots: a drain loses nothing in a cache that readers turn over'
   const [staying, leaving] = world.peers;
   const keys = numbered('ds/', 10);
   await world.put(keys, 'one', MIB);
-  await world.publish(world.pathOf('ds'));
+  await world.publish(world.pathOf('ds'), { replicas: 1 });
   await world.put(keys, 'unpublished');
   const others = world.stage.addFiles({ count: 30, sizeBytes: MIB });
   const readOthers = () => inTurns(others.keys, 4, (key) => world.read(staying, key, 'origin'));

@@ -41,6 +41,12 @@ test('a web server that errs costs the files that it errs about, and no cached b
   const { counters, warning = '' } = await load('SUCCEEDED', { exclude: ['*.bin'] });
   t.like(counters, { loadedFiles: 1, filteredFiles: 3 });
   t.regex(warning, /neither an ETag nor a time.*plain\.txt.*--reload/);
+
+  await server.put('plain.txt', Buffer.from('other'));
+  const { failedFiles } = await load('FAILED', { exclude: ['*.bin'] });
+  t.like(failedFiles, [{ path: `${server.root}/plain.txt`, code: 'conflict' }]);
+  await load('SUCCEEDED', { path: `${server.root}/plain.txt` });
+  t.is((await cluster.readFile(`${server.root}/plain.txt`)).toString(), 'other');
 });
 
 test('a response without a validator replaces no cached file that had one, until that is freed', async (t) => {

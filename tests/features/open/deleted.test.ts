@@ -2,7 +2,6 @@
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
 import { cli, somePeer } from '../../fault/commands.ts';
 import { ORIGIN, put, remove, load, cached, statusesOf } from '../../fault/deleted-files.ts';
 import { stage, writable } from './cluster.ts';
@@ -97,22 +96,13 @@ inCampaign(
   },
 );
 
-test.serial("deleted: an admin's pin keeps it, the pin of a load does not", async (t) => {
+test.serial('deleted: no pin keeps it', async (t) => {
   const path = `${ORIGIN}pins`;
   put(stage, 'pins/admin/a', 'pins/b', 'pins/c');
   await cli(stage, 'cache', 'pin', `${path}/admin`);
   await load(stage, path, { keep: '1h' });
   remove(stage, 'pins/admin/a', 'pins/b');
-  const plan = await somePeer(stage).api.json<LoadPlan>('POST', '/v1/plan', { path });
-  const { counters, warning = '' } = await load(stage, path);
-  t.is(counters.removedFiles, 1);
-  t.regex(
-    warning,
-    /^1 deleted file \(\S+admin\/a\) stays cached under an admin's pin.*--even-pinned/,
-  );
-  t.deepEqual(plan.warnings, [warning]);
-  t.deepEqual(await cached(stage, path), ['admin/a', 'c']);
-  t.is((await cli(stage, 'load', path, '--even-pinned')).exitCode, 0);
+  t.like(await load(stage, path), { counters: { removedFiles: 2 }, warning: undefined });
   t.deepEqual(await cached(stage, path), ['c']);
 });
 

@@ -65,7 +65,7 @@ inCampaign('snapshots: their end brings back no file that they have hidden', asy
   t.is((await world.run(['cache', 'check', world.pathOf(kept)])).exitCode, 0);
 });
 
-inCampaign('snapshots: a plain schedule does not silently take their place', async (t) => {
+test.serial('snapshots: a plain load or schedule of their directory is refused', async (t) => {
   const root = world.pathOf('hourly');
   await world.put(['hourly/a'], 'one');
   t.is((await world.run(['load', root, '--snapshot', '--every', '1h'])).exitCode, 0);
@@ -77,9 +77,19 @@ inCampaign('snapshots: a plain schedule does not silently take their place', asy
   t.notRegex(before.stdout, /stay on snapshot/);
 
   await world.run(['job', 'unschedule', root]);
-  t.is((await world.run(['load', root, '--every', '2h'])).exitCode, 0);
-  t.regex((await world.run(['job', 'list'])).stdout, /FROZEN +2h.*\n.*stay on snapshot/);
-  await world.run(['job', 'unschedule', root]);
+  for (const words of [
+    ['load', root, '--every', '2h'],
+    ['load', `${root}/a`],
+    ['load', root, '--plan'],
+    ['job', 'load', '--path', root, '--submit'],
+  ]) {
+    const { exitCode, stdout, stderr } = await world.run(words);
+    t.not(exitCode, 0);
+    t.regex(stdout + stderr, /is published.*--snapshot.*--if-missing/);
+  }
+  const query = new URLSearchParams({ opType: 'submit', path: root });
+  const alluxio = await fetch(`${world.peers[0].restUrl}/v1/load?${query.toString()}`);
+  t.regex(await alluxio.text(), /is published.*--snapshot.*--if-missing/);
 });
 
 test.serial('snapshots: cache free tells what keeps the segments', async (t) => {
@@ -88,7 +98,7 @@ test.serial('snapshots: cache free tells what keeps the segments', async (t) => 
   const { path: own } = await world.publish(root);
   const { stdout, exitCode } = await world.run(['cache', 'free', root]);
   t.is(exitCode, 1);
-  t.regex(stdout, /kept +3 B: snapshots need them/);
+  t.regex(stdout, /kept +6 B: snapshots need them/);
   t.notRegex(stdout, /running load/);
   t.regex(stdout, /snapshot remove \S+ --all/);
   const part = await world.run(['cache', 'free', `${root}/a`]);

@@ -27,7 +27,7 @@ test.serial('tags: a team keeps a version by name, within its rights and its lim
   t.teardown(() => as('ops', 'snapshot', 'remove', path, '--all', '--force'));
   const publish = (name: string): Promise<string> => {
     stage.origin.objects.put(prefix + name, KIB);
-    return done('ops', 'load', path, '--snapshot');
+    return done('ops', 'load', path, '--snapshot', '--replicas', '1');
   };
   const refusal = async (name: string, ...words: string[]): Promise<string> =>
     (await as(name, 'snapshot', ...words)).stderr;
@@ -83,7 +83,7 @@ test.serial(
     const plan = ['load', path, '--snapshot', '--plan'];
 
     put(10, 'open/same', 'open/replaced', 'secret/removed');
-    await done('modest', 'load', path, '--snapshot');
+    await done('modest', 'load', path, '--snapshot', '--replicas', '1');
     t.regex((await as('modest', 'snapshot', 'diff', path)).stderr, /has no snapshot before/);
     t.regex(await done('modest', ...plan), /^for readers +no file differs/m);
     await done('modest', 'snapshot', 'tag', path, 'paper');

@@ -94,7 +94,7 @@ test('freezes: after a start each snapshot protects exactly its segments, also w
   await publish();
   await publish();
   await publish({ exclude: ['a'] });
-  await publish();
+  await publish({ reset: true });
   put('b', 1);
   await publish();
   await fleet.pass(5000);

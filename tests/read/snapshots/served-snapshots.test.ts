@@ -48,7 +48,7 @@ test.serial('served snapshots: threads follow switches, writes and rollbacks', a
   t.deepEqual(await inThreads(scene, ROOT), [first]);
   t.deepEqual(await inThreads(scene, own(first)), [first]);
   scene.put(2);
-  await scene.load();
+  await scene.load({ path: 's3://b' });
   t.deepEqual(await inThreads(scene, ROOT), [first], 'a plain load takes no record away');
   const second = await publish(scene);
   t.deepEqual(await inThreads(scene, ROOT), [second]);

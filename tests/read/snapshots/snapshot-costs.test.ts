@@ -33,7 +33,7 @@ class Story {
     }
     const { jobs, cluster } = fleet.leader!.services!;
     const spec = { ...JOB_DEFAULTS, path: ROOT, replicaCount, snapshot: true as const };
-    await fleet.settle('a submit', jobs.submit(spec));
+    await fleet.settle('a submit', jobs.submit({ ...spec, hasOneCopy: true }));
     await fleet.until('the snapshot', () => cluster.state.current.snapshots.has(ROOT));
     await fleet.pass(REST_MS);
     return story;

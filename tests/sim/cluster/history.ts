@@ -275,12 +275,6 @@ export class History {
     const runFromMs = this.runs.get(job.id)?.at(-1)?.listsFromMs ?? 0;
     const accepts = compileFilters(spec);
     const there = this.stableFilesOf(spec, runFromMs);
-    // A load that cannot list takes the files of the last one, and says so.
-    if ((job.checkpoint?.counters['uncomparedFiles'] ?? 0) > 0) {
-      const hasFailed = (world.ufs.failedListingMs.get(spec.path) ?? -1) >= runFromMs;
-      world.check('S3', hasFailed, () => `job ${job.id} has not listed a store that responds`);
-      return;
-    }
     const listed = there.filter(({ path }) => !world.ufs.wasLiedAboutSince(path, runFromMs));
     this.#checkCounts(job, there, accepts);
     const owners = this.#peers().filter((peer) => {

@@ -180,7 +180,7 @@ test.serial(
     await t.throwsAsync(scene.read(guest, `${ROOT}/3`), { code: 'ufs_not_found' });
     t.deepEqual([await scene.read(guest), await scene.read(guest, `${first}/0`)], [2, 1]);
     scene.world.ufs.current(FILE)!.bytes.fill(3);
-    await scene.load({ ...fields, reload: true, skipIfExists: false });
+    await scene.load({ ...fields, reset: true, reload: true, skipIfExists: false });
     t.is(await scene.readAll(guest), '322222');
   },
 );

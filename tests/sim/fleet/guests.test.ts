@@ -181,7 +181,7 @@ test.serial('guests: one that lacks the store does not count as having the files
   t.regex(warning, /cannot serve .*model\/0, because it does not know that store/);
 });
 
-for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
+for (const kind of [{}, { snapshot: true, keepSnapshots: 1, hasOneCopy: true }] as const) {
   const what = 'snapshot' in kind ? 'a snapshot' : 'a load';
   test.serial(`guests: a lost member leaves them ${what}, also for a new one`, async (t) => {
     const scene = await open(t);

@@ -51,7 +51,14 @@ export class HostsScene extends SimCluster {
     this.#plain = this.#put(PLAIN);
     await this.loaded({ path: PLAIN, replicaCount: 2 });
     this.#kept = this.#put(ROOT);
-    await this.loaded({ path: ROOT, replicaCount, snapshot: true, keepSnapshots: 2, owner: '' });
+    await this.loaded({
+      path: ROOT,
+      replicaCount,
+      hasOneCopy: true,
+      snapshot: true,
+      keepSnapshots: 2,
+      owner: '',
+    });
     this.#ownPath = snapshotPathOf(ROOT, this.world.history.state.snapshots.at(ROOT)!.current);
     this.#put(ROOT);
     await this.advance(this.chance.between(0, 3000));

@@ -62,7 +62,13 @@ export class LoadScene extends HostsScene {
       return ufs.put(`${ROOT}/f${1000 + number}`, bytes);
     });
     ufs.weather.latencyMaxMs = latencyMs;
-    const spec = { ...JOB_DEFAULTS, path: ROOT, segmentSizeBytes: SEGMENT_BYTES, ...fields };
+    const spec = {
+      ...JOB_DEFAULTS,
+      path: ROOT,
+      segmentSizeBytes: SEGMENT_BYTES,
+      hasOneCopy: true as const,
+      ...fields,
+    };
     this.#jobId = (await this.finish(this.leader()!.services!.jobs.submit(spec), 'a submit')).jobId;
   }
 

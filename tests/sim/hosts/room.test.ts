@@ -73,7 +73,7 @@ test.serial('room: a peer that stops hands an only copy over at any price', asyn
   const scene = await sceneOf(t, 2);
   scene.put('kept', 44);
   scene.put('plain', 60);
-  await scene.loadAt('kept', { snapshot: true });
+  await scene.loadAt('kept', { snapshot: true, hasOneCopy: true });
   await scene.loadAt('plain');
   const [stop] = await scene.terminate([scene.peers[1]!]);
   t.false(stop!.hasLeftCopies);
@@ -90,7 +90,7 @@ test.serial(
       'pinned/two': { replicaCount: 2 },
       'pinned/whole': { segmented: false },
       'pinned/all': { on: [EVERY_PEER] },
-      'pinned/kept': { snapshot: true },
+      'pinned/kept': { snapshot: true, hasOneCopy: true },
       kept: { replicaCount: 2, snapshot: true },
     } as const;
     await scene.rule('pinned', { pinned: true });

@@ -241,6 +241,7 @@ export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   keepSnapshots: { values: [1, 3, 3], warning: 'snapshots' },
   when: { values: [MARKER], warning: 'wait' },
   ifMissing: { values: [true], warning: null },
+  reset: { values: [true], warning: null },
   ignoreNew: { values: [true], warning: 'new files' },
   bandwidth: { values: [800], warning: 'bandwidth', inSpec: 'bandwidthBps' },
   batchSize: { values: [1], warning: 'batch size' },

@@ -77,7 +77,7 @@ export class StepDrawer {
       this.#shares.set(field, this.#pick([0.02, 0.3, 0.7]));
     this.#shares.set('keep', this.#pick([0.1, 0.5, 0.8]));
     this.#shares.set('keepSnapshots', this.#pick([0.3, 0.6]));
-    for (const field of ['when', 'ignoreNew', 'priority'] as const)
+    for (const field of ['when', 'ignoreNew', 'reset', 'priority'] as const)
       this.#shares.set(field, this.#pick([0.02, 0.02, 0.6]));
     this.kinds = Object.entries(this.#draws([])).flatMap(([kind, [weight]]) => {
       const isFavoured = weight >= 10 || chance.hit(FAVOURED_SHARE);
@@ -340,7 +340,7 @@ export class StepDrawer {
           : this.#pick(LOAD_OPTIONS[field].values);
     }
     if (Number(load['replicas']) > this.#hostCount) load['replicas'] = this.#hostCount;
-    const { when: _when, keepSnapshots: _count, ignoreNew: _new, ...plain } = load;
+    const { when: _when, keepSnapshots: _count, ignoreNew: _new, reset: _reset, ...plain } = load;
     const { paths, index, ...options } = load['snapshot'] ? load : plain;
     return { ...(index ? { index } : paths ? { paths } : { path }), ...options } as Load;
   }

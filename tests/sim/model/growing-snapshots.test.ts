@@ -16,7 +16,7 @@ async function loadDuring(
   const changing = (async () => {
     for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(8)]);
   })();
-  const job = await scene.publish(options);
+  const job = await scene.publish({ replicas: 1, ...options });
   load.hasEnded = true;
   await changing;
   return job;
@@ -32,7 +32,7 @@ test.serial(
     t.regex(failure?.message ?? '', /--ignore-new/);
 
     const before = await scene.listed();
-    t.is((await loadDuring(scene, flag, add('n'))).state, 'SUCCEEDED');
+    t.like(await loadDuring(scene, flag, add('n')), { state: 'SUCCEEDED', failure: undefined });
     const published = await scene.listed();
     t.like(published, before);
 

@@ -46,7 +46,7 @@ test.serial(
 );
 
 test.serial(
-  'snapshot requests: a load inherits the number, and is told of other filters and a missing marker',
+  'snapshot requests: a load inherits the number, the marker and the filters, and is told what a reset changes',
   inScene(async (t, scene) => {
     const usual = { when: '_SUCCESS', exclude: ['*.tmp', '*.log'] };
     scene.store({ a: 1, _SUCCESS: 1 });
@@ -56,7 +56,12 @@ test.serial(
       warning: undefined,
     });
 
-    const other = { path: ROOT, snapshot: true, include: ['a'] };
+    t.like(await scene.publish(), {
+      spec: { when: '_SUCCESS', exclude: usual.exclude.toReversed(), replicaCount: 2 },
+      warning: undefined,
+    });
+
+    const other = { path: ROOT, snapshot: true, reset: true, include: ['a'] };
     const setup = { schedules: [{ ...other, every: '1h' }] };
     const plan = await scene.ask(ADMIN, 'POST /v1/plan', {}, other);
     const { changes } = await scene.ask(ADMIN, 'POST /v1/cluster/setup', { dryRun: 'true' }, setup);
@@ -76,7 +81,7 @@ test.serial(
     const schedule = { path: ROOT, snapshot: true, every: '1h' };
     const scheduled = await scene.ask(ADMIN, 'POST /v1/schedules', {}, schedule);
     t.is(scheduled.schedule.spec.keepSnapshots, 2);
-    t.regex(scheduled.warnings?.join() ?? '', /has no filter.* also get/);
+    t.like(scheduled.schedule.spec, { include: ['a'], exclude: undefined, when: undefined });
   }),
 );
 

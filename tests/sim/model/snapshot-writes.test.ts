@@ -1,6 +1,6 @@
 /** Which writes through a peer belong to a snapshot, and what becomes of the others. */
 import test from 'ava';
-import { ABSENT } from './manual/steps.ts';
+import { ABSENT, BUCKET } from './manual/steps.ts';
 import { inScene, ROOT } from './snapshot-scene.ts';
 import { ADMIN } from './stage.ts';
 
@@ -14,7 +14,7 @@ test.serial(
     t.is((await ended()).state, 'SUCCEEDED');
     await scene.write({ later: 4 });
     scene.store({ a: 5, old: 5, later: 5 });
-    await scene.ask(ADMIN, 'POST /v1/jobs', {}, { path: ROOT });
+    await scene.ask(ADMIN, 'POST /v1/jobs', {}, { path: BUCKET });
     await scene.sleep(5000);
     t.deepEqual(await scene.listed(), { _SUCCESS: 3, a: 2, later: 5 });
     t.deepEqual([await scene.got('a'), await scene.got('old')], [2, ABSENT]);

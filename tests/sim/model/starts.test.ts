@@ -1,5 +1,6 @@
 /** What the starts of jobs and their publisher are told, and that neither publishes by following it. */
 import test from 'ava';
+import { BUCKET } from './manual/steps.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN, READER } from './stage.ts';
 
@@ -25,7 +26,7 @@ test.serial(
   inScene(async (t, scene) => {
     const usual = { when: '_SUCCESS', exclude: ['*.tmp'], keepSnapshots: 5 };
     const adviceOf = async () => {
-      const { warning = '' } = await scene.publish({ snapshot: false });
+      const { warning = '' } = await scene.publish({ path: BUCKET, snapshot: false });
       const texts = [await refusalOf(start(scene, { path: `${ROOT}/new` })), warning];
       return [...new Set(texts.map((it) => it.replace(/.*; /, '')))].join();
     };

@@ -3,7 +3,6 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import { SnapshotRecords } from '../../../src/cache/snapshots/snapshot-records.ts';
 import { LASTING_SNAPSHOTS } from './cache.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
-import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
 import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
 import type { SegmentLoaderOptions } from '../../../src/load/fill/segment-loader.ts';
@@ -79,8 +78,6 @@ export const EMPTY_CACHES: Caches = {
   update: unexpected,
   dropOutdated: async () => [],
   unreachable: () => [],
-  withoutBytes: () => Promise.resolve([]),
-  adminPins: () => new RuleBook([]),
 };
 
 /** No peer tells its room, so only the sum of all caches limits a load. */
@@ -114,9 +111,9 @@ export const COORDINATOR_STAND_INS = {
   sharesOf: () => Promise.resolve([]),
   compare: undefined,
   lockFiles: NO_LOCK_FILES,
-  cached: { areKnown: async () => false, list: unexpected },
   caches: EMPTY_CACHES,
   rooms: SILENT_ROOMS,
+  isCached: async () => false,
   isPublished: async () => false,
   numberWrites: async () => 0,
   guests: ignore,
@@ -134,6 +131,7 @@ export const DRIVER_STAND_INS = {
 
 /** No rule skips a path, and nothing is cached. */
 export const PREFLIGHT_STAND_INS = {
+  state: () => EMPTY_STATE,
   limits: { throttlePatienceMs: Infinity },
   isSkipped: () => false,
   rules: { live: NO_LIVE_STORES },

@@ -129,7 +129,11 @@ export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): Sched
   const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
   refuseUnknown(entry, isKnown, ['every', ...SCHEDULE_FIELDS]);
   const { linksWithin, indexWithin, owner, ...request } = entry;
-  const { spec: given, everyMs } = parseSchedule(request, bounds);
+  // A setup states all that it wants, so it has nothing to forget.
+  const {
+    spec: { reset: _, ...given },
+    everyMs,
+  } = parseSchedule(request, bounds);
   if (owner !== undefined && !(typeof owner === 'string' && owner !== '')) {
     throw refused('owner', owner, 'must be the name of a principal');
   }

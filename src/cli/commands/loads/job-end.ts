@@ -14,7 +14,7 @@ import { ProgressReporter } from '../../progress/reporter.ts';
 import { formatCount, plural, printable } from '../../text/format.ts';
 import { jobReportLines } from '../../text/job-report.ts';
 import { failureSummaryLines, loadSummaryLines } from '../../text/load-summary.ts';
-import { waitForJob } from '../../wait.ts';
+import { waitForJob, type WaitOptions } from '../../wait.ts';
 
 export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
   created: 'loading',
@@ -26,7 +26,7 @@ export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = 
 /** What a wait needs of the running command. */
 export type WaitContext = Pick<CliContext, 'terminal' | 'interrupt' | 'outageMaxMs' | 'peerFlag'>;
 
-interface FollowOptions {
+interface FollowOptions extends Pick<WaitOptions, 'until'> {
   readonly waitMaxMs?: number | undefined;
   /** The command has met the job, which may be another's, so it does not advise to stop it. */
   readonly isJoined?: boolean;
@@ -76,7 +76,7 @@ export async function follow(
   context: WaitContext,
   client: RingloadClient,
   jobId: string,
-  { waitMaxMs, said, isJoined = false }: FollowOptions,
+  { waitMaxMs, said, until, isJoined = false }: FollowOptions,
 ): Promise<JobStatus> {
   const reporter = new ProgressReporter(context.terminal, said);
   try {
@@ -84,6 +84,7 @@ export async function follow(
       reporter,
       outageMaxMs: context.outageMaxMs(),
       waitMaxMs,
+      until,
       signal: context.interrupt(),
     });
   } catch (thrown) {

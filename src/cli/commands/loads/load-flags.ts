@@ -13,7 +13,7 @@ interface LoadFlag<Value = unknown> extends OptionSpec {
   readonly read?: (input: CommandInput, name: string) => Value;
 }
 type Flags<Field extends keyof SubmitRequest> = { [Name in Field]: LoadFlag<SubmitRequest[Name]> };
-type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew' | 'from';
+type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew' | 'reset' | 'from';
 
 const bytesOf = (input: CommandInput, name: string) => input.bytes(name);
 const upTo = (max: number) => (input: CommandInput, name: string) =>
@@ -25,7 +25,7 @@ export const LOAD_FLAGS: Flags<
   replicas: {
     flags: '--replicas <count>',
     description:
-      "number of copies, each on a different peer; all: one on every peer (default: that of the path's last load, or 1)",
+      "number of copies, each on a different peer; all: one on every peer (default: that of the path's last load, or 1; 2 for a first snapshot)",
     read: replicasOf,
   },
   on: {
@@ -79,8 +79,7 @@ export const LOAD_FLAGS: Flags<
   },
   evenPinned: {
     flags: '--even-pinned',
-    description:
-      'drop files that the store has deleted from the caches, even if an admin has pinned them (needs the role admin)',
+    description: 'has no effect: every load drops deleted files, also pinned ones',
   },
   fileFilterRegex: {
     flags: '--file-filter-regx <regex>',
@@ -165,6 +164,11 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
     flags: '--ignore-new',
     description: 'make the snapshot even while files are being added; it may miss the new ones',
   },
+  reset: {
+    flags: '--reset',
+    description:
+      'forget the marker and the filters of the last snapshot, which a load otherwise keeps',
+  },
   from: {
     flags: '--from <file>',
     description:
@@ -177,7 +181,7 @@ const FLAG_GROUPS: Readonly<Record<string, string>> = {
   'Main options': '--snapshot --replicas --when --every --plan',
   'Which files':
     '--include --exclude --min-size --max-size --modified-after --modified-before --file-filter-regx --index-file',
-  Snapshots: '--if-missing --keep-snapshots --ignore-new --from',
+  Snapshots: '--if-missing --keep-snapshots --ignore-new --reset --from',
   'Room and copies': '--fit --keep --on',
   'The job': '--no-wait --max-wait --details --priority --bandwidth --alias',
 };

@@ -19,6 +19,7 @@ import {
   type ScheduleRecord,
   type ScheduleSettings,
 } from '../records/schedule-record.ts';
+import { whyUnseen } from '../snapshots/published.ts';
 import { isUsedUp } from '../shares.ts';
 
 /** Each has its spec in the state three times: by itself, and in its last two jobs. */
@@ -99,6 +100,8 @@ function startJob(
   }: RunStart & Pick<CommandOf<'job.submit'>, 'joinsOnly' | 'limits'>,
   atMs: number,
 ): Applied {
+  const unseen = whyUnseen(state, spec, joining);
+  if (unseen) return refuse(state, 'conflict', unseen);
   const active = newestJobOf(state, spec);
   if (active && isActiveState(active.state) && (active.spec.snapshot ?? !spec.snapshot)) {
     const request = { kind: 'job.submit', jobId: random, spec, activeMaxCount, atMs } as const;
@@ -112,7 +115,8 @@ function startJob(
   const own = [...state.jobs.values()].filter(({ scheduleId }) => scheduleId === schedule.id);
   const jobs = new Map(state.jobs);
   for (const { id } of own.slice(0, -1)) jobs.delete(id);
-  const command = { kind: 'job.submit', jobId, spec, activeMaxCount, atMs } as const;
+  const { livePaths = [] } = joining;
+  const command = { kind: 'job.submit', jobId, spec, activeMaxCount, livePaths, atMs } as const;
   const submitted = submit({ ...state, jobs, lastRun }, command, schedule.id);
   if (!submitted.result.ok) return { ...submitted, state };
   const running: ScheduleRecord = {

@@ -23,6 +23,7 @@ import {
 } from '../records/job-record.ts';
 import { isOnRing } from '../records/member.ts';
 import { isMissing } from '../presence.ts';
+import { whyUnseen } from '../snapshots/published.ts';
 import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotObstacle, withNewRun } from '../snapshots/apply-snapshot.ts';
@@ -50,6 +51,8 @@ export function submit(
   if (command.ifMissing && !isMissing(state, command.spec, command.ifMissing))
     return refuse(state, 'pending', `another load of ${command.spec.path} has come first`);
   const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
+  const unseen = known?.id === command.jobId ? undefined : whyUnseen(state, command.spec, command);
+  if (unseen) return refuse(state, command.ifMissing ? 'pending' : 'conflict', unseen);
   if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);
   if (known && isActiveState(known.state)) {
     const conflict =
@@ -258,7 +261,9 @@ export function retry(state: ClusterState, command: CommandOf<'job.retry'>): App
     return refuse(state, 'conflict', `retry job ${job.id}: job ${other.id} is loading the same`);
   }
   const rival = rivalOf(state, job.spec);
-  const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, job.spec);
+  const obstacle = rival
+    ? rivalText(rival)
+    : (snapshotObstacle(state, job.spec) ?? whyUnseen(state, job.spec, command));
   if (obstacle !== undefined) return refuse(state, 'conflict', `retry job ${job.id}: ${obstacle}`);
   const run = startRun(asRetried(state, job, !command.asOwner), command.atMs);
   return done(withNewRun(state, run), { jobId: job.id });

@@ -76,7 +76,7 @@ export const FILE_ROUTES = [
   route('POST /v1/files/batch', {
     right: { role: 'read', paths: 'own' },
     summary:
-      'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that says why',
+      'Return many files in one answer, in the order asked. A file that cannot be given breaks off a tar archive, and is a frame that says why',
     body: { schema: () => batchRequest, parse: parseBatchRequest },
     output: {
       200: raw(

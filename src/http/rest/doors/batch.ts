@@ -32,7 +32,7 @@ const ZEROS = new Uint8Array(512);
 
 /**
  * @param names the files as the client named them, in the order of `results`
- * @throws the error of a file that broke after its head was written
+ * @throws the error of a file that broke after its head was written, or that the format cannot refuse
  */
 async function* packEntries(
   names: readonly string[],
@@ -50,6 +50,7 @@ async function* packEntries(
       if (result instanceof RingloadError) {
         const error = toWireError(errorFor(principal, result));
         yield* packer.add(format.head({ name, length: 0, error }));
+        if (format.endsAtRefusal) throw result;
         continue;
       }
       const { length, record, chunks } = result;

@@ -34,13 +34,12 @@ export class Attempts {
   /**
    * Calls `ask` again while it fails with errors that a retry may solve. Announced waits use up no
    * attempt.
-   * @param onFailure true: the next attempt follows at once, whatever the error
    * @throws the last error
    */
   async insist<T>(
     ask: () => Promise<T>,
     signal: AbortSignal,
-    onFailure?: (error: RingloadError, attempt: number) => Promise<boolean>,
+    onFailure?: (error: RingloadError, attempt: number) => void,
   ): Promise<T> {
     const { clock, limits } = this.#options;
     let refusedSinceMs: number | undefined;
@@ -53,7 +52,7 @@ export class Attempts {
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (signal.aborted) throw error;
-        if (await onFailure?.(error, attempt)) continue;
+        onFailure?.(error, attempt);
         const isWorthwhile =
           classify(error) === 'renew'
             ? clock.nowMs() - (refusedSinceMs ??= clock.nowMs()) < renewalPatienceMs(limits)

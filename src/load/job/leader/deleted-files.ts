@@ -7,8 +7,8 @@
  * is asked by name, just before the removal. So a file stays that was written after the listing had
  * passed its name, and so does one that a faulty or partial listing lacks.
  *
- * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
- * pinned it and the caches have its bytes, or if its absence is not proved (`stores/absence.ts`).
+ * A missing file also stays, and is counted, if a filter of the load leaves it out, or if its absence is
+ * not proved (`stores/absence.ts`).
  *
  * A candidate that still exists may be an older version, so it gets the record of the pass. That is all that
  * happens in a load which keeps deleted files. If the pass has no record, because the file was deleted when it
@@ -25,7 +25,6 @@ import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { KeptFiles } from '../../../cluster/state/records/job-record.ts';
-import type { RuleBook } from '../../../cluster/state/rule-book.ts';
 import { Absences } from '../../../stores/absence.ts';
 import { isOwnFile } from '../../../stores/table.ts';
 import { comparePaths } from '../../../stores/path.ts';
@@ -66,10 +65,7 @@ export interface Caches {
   update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders>;
   /** Drops the copies that have other bytes than the reload's. @returns the members that have failed to */
   dropOutdated(reload: Reload): Promise<readonly PeerId[]>;
-  /** Those of the files of which a segment is in no cache. None if a member may have it and does not respond. */
-  withoutBytes(files: readonly CachedFile[]): Promise<readonly CachedFile[]>;
   unreachable(): readonly PeerId[];
-  adminPins(): RuleBook;
 }
 
 export interface DeletedFilesOptions {
@@ -153,9 +149,7 @@ export class DeletedFiles {
   async passOver({ objects }: ListPage): Promise<void> {
     const last = objects.at(-1)?.path;
     if (last === undefined || !(await this.#has(1))) return;
-    const listed = new Map(
-      objects.flatMap((it) => (it.isRemembered ? [] : [[it.path, it] as const])),
-    );
+    const listed = new Map(objects.map((it) => [it.path, it] as const));
     await this.#settleWhile((path) => comparePaths(path, last) <= 0, listed);
   }
 
@@ -218,7 +212,6 @@ export class DeletedFiles {
     this.#batch = [];
     this.#found.clear();
     const deleted: CachedFile[] = [];
-    const pinned: CachedFile[] = [];
     const unproved: string[] = [];
     const work = async (): Promise<void> => {
       for (const file of waiting) {
@@ -228,17 +221,12 @@ export class DeletedFiles {
         );
         if (evidence === 'present' && !this.#isReplaced(file, this.#found.get(file.path))) continue;
         if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
-        const reason = evidence === 'unproved' ? 'unsure' : this.#reasonToKeep(file);
-        if (!reason) deleted.push(file);
-        else if (reason === 'pinned') pinned.push(file);
-        else this.#keep(file, reason);
+        if (evidence === 'unproved') this.#keep(file, 'unsure');
+        else if (this.#isWanted(file)) deleted.push(file);
+        else this.#keep(file, 'filtered');
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
-    // Nobody can read such a file, and nothing can restore it.
-    const lost = pinned.length > 0 ? await caches.withoutBytes(pinned) : [];
-    for (const file of pinned) if (!lost.includes(file)) this.#keep(file, 'pinned');
-    deleted.push(...lost);
     signals.throwIfAborted();
     for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
@@ -248,20 +236,12 @@ export class DeletedFiles {
     onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
   }
 
-  #keep({ path }: CachedFile, reason: 'pinned' | 'filtered' | 'unsure'): void {
+  #keep({ path }: CachedFile, reason: 'filtered' | 'unsure'): void {
     if (this.#kept[reason]++ === 0) this.#examples[reason] = path;
   }
 
   #isWanted({ records }: CachedFile): boolean {
     return [...records.values()].every(this.#accepts);
-  }
-
-  #reasonToKeep(file: CachedFile): 'filtered' | 'pinned' | undefined {
-    const { spec, caches } = this.#options;
-    if (!this.#isWanted(file)) return 'filtered';
-    const isPinned =
-      spec.evenPinned !== true && caches.adminPins().effective(file.path).pinned === true;
-    return isPinned ? 'pinned' : undefined;
   }
 
   /** Undefined if the store refuses the request, or fails. */

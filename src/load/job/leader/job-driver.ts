@@ -57,7 +57,7 @@ export class JobDriver {
     this.#placement = options.start.placement;
     this.#run = new JobRun({ ...options.start, removesDeleted: !options.start.spec.from });
     this.#lastFree = options.start.lastFree ?? 0;
-    const { clock, random, logger, stores, cached, start } = options;
+    const { clock, random, logger, stores, start } = options;
     this.#attempts = new Attempts({ clock, random, limits: start.limits });
     this.#lister = new JobLister({
       spec: start.spec,
@@ -66,7 +66,10 @@ export class JobDriver {
       signals: this.#signals,
       clock,
       logger,
-      cached,
+      isCached:
+        options.isFirstLoad || start.spec.reload || start.spec.metadataOnly
+          ? undefined
+          : options.isCached,
       lockFiles: options.lockFiles,
     });
     this.#context = {

@@ -1,11 +1,11 @@
 /**
  * Lists what a job loads: the pages of its path, of all the paths that it names, or of its lock file. It asks the store
- * again while that may help. If the store is away and the caches know all names, they respond.
+ * again while that may help.
  *
  * A timeout applies to one page, never to the whole listing.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
-import { fromWireError, type RingloadError } from '../../../base/errors.ts';
+import { fromWireError } from '../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../base/failpoint.ts';
 import { invariant } from '../../../base/invariant.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -25,8 +25,6 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { KeptPages } from './checked-listing.ts';
 import { LockPages, type LockPagesOptions } from '../snapshots/lock-pages.ts';
 
-/** After so many attempts a load goes on with what the caches know, if they know everything. */
-const ATTEMPTS_BEFORE_CACHES = 3;
 /** Repositories of one load whose commits go into the cluster state. */
 const COMMIT_MAX_COUNT = 256;
 
@@ -38,16 +36,10 @@ export interface JobListerOptions {
   readonly signals: TaskSignals;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What former loads have left in the caches. Absent: the store has to respond. */
-  readonly cached?: CachedObjects | undefined;
+  /** Whether the job would take the bytes of an earlier load for those of the store. Absent: it would not. */
+  readonly isCached?: ((path: string) => Promise<boolean>) | undefined;
   /** Absent: the job is no import. */
   readonly lockFiles?: LockPagesOptions['files'];
-}
-
-export interface CachedObjects {
-  /** Whether the caches have every name at and below a path. */
-  areKnown(path: string): Promise<boolean>;
-  list(request: ListRequest): Promise<ListPage>;
 }
 
 /** The first request of a listing, which was sent before its pass began. */
@@ -78,8 +70,6 @@ export class JobLister {
   #pages: PageSource | undefined;
   /** Undefined until they are known. */
   #roots: PathList | undefined;
-  /** Why the store cannot be asked: the names come from the caches from here on. */
-  #storeFailure: RingloadError | undefined;
   #warning: string | undefined;
   /** The first listed file of which the store tells no version. */
   #unversioned: string | undefined;
@@ -165,9 +155,10 @@ export class JobLister {
     this.#pages ??= this.#pagesOfRoots(await this.roots());
     if (this.#kept[0]?.after !== after) this.#kept = [];
     const kept = this.#kept.shift();
-    const page = kept
+    const listed = kept
       ? (JSON.parse(kept.unpack()) as ListPage)
       : await this.#pages.next(after, limit);
+    const page = await refusingUnversioned(listed, this.#options.isCached);
     this.onPage?.(after, page);
     if (after === undefined) this.#checkExists(page);
     this.#unversioned ??= page.objects.find(({ isUnversioned }) => isUnversioned)?.path;
@@ -177,16 +168,14 @@ export class JobLister {
   /**
    * The submit checks this, too, but not while the store is away. A whole mount may be empty, and
    * several roots are reported one by one.
-   * @throws ufs_not_found when nothing exists at or below the only root; the store's own failure when it
-   *   could not be asked.
+   * @throws ufs_not_found when nothing exists at or below the only root
    */
   #checkExists({ objects, unlisted, done }: ListPage): void {
     const { stores, spec } = this.#options;
     const { path } = spec;
     if (objects.length > 0 || unlisted || !done || !hasOneRoot(spec)) return;
     if (stores.mounts.includes(path)) return;
-    // The store may have got files below the path that the caches do not know.
-    throw this.#storeFailure ?? fromWireError(nothingAt(path));
+    throw fromWireError(nothingAt(path));
   }
 
   #pagesOfLock(source: LockPagesOptions['source']): PageSource {
@@ -247,7 +236,6 @@ export class JobLister {
           ...page,
           listing: this.#listing,
         });
-        if (this.#storeFailure) return this.#listCached(request);
         const listed = await this.#listStore(request, signal);
         failpoint('job.list.received');
         if (listed.repository) this.commits.set(listed.repository.root, listed.repository.commit);
@@ -267,39 +255,33 @@ export class JobLister {
     return this.#options.stores.storeOf(request.root).list(request, signal);
   }
 
-  async #listCached(request: ListRequest): Promise<ListPage> {
-    const page = await this.#options.cached?.list(request);
-    invariant(page !== undefined, 'the caches know all names');
-    const objects = page.objects.map(({ path, sizeBytes, version, mtimeMs }) => {
-      return { path, sizeBytes, version, mtimeMs, isRemembered: true };
-    });
-    return { ...page, objects };
-  }
-
-  /**
-   * Whether the load can go on without the store: it has one path, whose names are all known, and does
-   * not have to fetch files anew.
-   */
-  async #canDoWithout(error: RingloadError): Promise<boolean> {
-    const { cached, spec } = this.#options;
-    const isAway = error.code === 'ufs_unavailable' || error.code === 'deadline_exceeded';
-    if (!isAway || !cached || spec.reload || spec.snapshot || !hasOneRoot(spec)) return false;
-    return cached.areKnown(spec.path);
-  }
-
   /**
    * Calls `ask` again while it fails with errors that a retry may solve.
    * @throws RingloadError when a retry cannot help, or after too many attempts.
    */
   #insist<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { attempts, logger } = this.#options;
-    return attempts.insist(ask, signal, async (error, attempt) => {
+    return attempts.insist(ask, signal, (error, attempt) => {
       logger.warn('listing failed', { code: error.code, reason: error.message, attempt });
-      const mayUseCaches = attempt >= ATTEMPTS_BEFORE_CACHES && !this.#storeFailure;
-      const usesCaches = mayUseCaches && (await this.#canDoWithout(error));
-      if (usesCaches) this.#storeFailure = error;
-      else this.#pages?.slowDown();
-      return usesCaches;
+      this.#pages?.slowDown();
     });
   }
+}
+
+async function refusingUnversioned(
+  page: ListPage,
+  isCached: JobListerOptions['isCached'],
+): Promise<ListPage> {
+  if (!isCached || !page.objects.some(({ isUnversioned }) => isUnversioned)) return page;
+  const refusal = {
+    code: 'conflict',
+    message:
+      'the server tells neither an ETag nor a time, so the cached bytes may be outdated: load with --reload, which also changes the file in snapshots',
+  } as const;
+  const objects = [];
+  for (const object of page.objects) {
+    const isDoubted = object.isUnversioned && (await isCached(object.path).catch(() => true));
+    objects.push(isDoubted ? { ...object, refusal } : object);
+  }
+  return { ...page, objects };
 }

@@ -14,12 +14,14 @@ import type { JobSpec } from '../spec/spec.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { formatExactSize } from '../../../base/units.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 const PREFLIGHT_TIMEOUT_MS = 5000;
 const INDEX_TIMEOUT_MS = 15_000;
 
 export interface PreflightOptions {
+  readonly state: () => ClusterState;
   readonly stores: UnderStores;
   readonly clock: Clock;
   /** Whether a rule forbids caching the path. */
@@ -54,7 +56,7 @@ export class JobPreflight {
 
   /**
    * Refuses requests that can never succeed while the user still waits for the response.
-   * @returns the spec with the version of its index file.
+   * @returns the spec with the version of its index file, or with `reload` if only that can bring the store's files.
    */
   async check(spec: JobSpec, events?: PreflightEvents): Promise<JobSpec> {
     const { stores, segmentMaxBytes, clock, limits } = this.#options;
@@ -106,6 +108,8 @@ export class JobPreflight {
       );
       const [first] = page.objects;
       if (first) events?.onFound(first.path === spec.path ? 'file' : 'directory');
+      if (first?.isUnversioned && (await this.#mayFetchAgain(spec)))
+        return { ...spec, reload: true };
       const isMount = stores.mounts.includes(spec.path);
       if (page.objects.length > 0 || page.unlisted || !page.done || isMount) return spec;
     } catch (thrown) {
@@ -120,6 +124,13 @@ export class JobPreflight {
     const isCached = await this.#options.isCached(spec.path).catch(() => false);
     const advice = `; its files stay cached, because an empty listing proves no deletion: ${FREE_ADVICE}, and needs --even-pinned below a pin`;
     throw new RingloadError(code, isCached ? message + advice : message);
+  }
+
+  /** A reload changes the bytes of a version also in snapshots, so there it needs the user's word. */
+  async #mayFetchAgain({ path, metadataOnly }: JobSpec): Promise<boolean> {
+    const { state, isCached } = this.#options;
+    if (metadataOnly || state().snapshots.around(path).length > 0) return false;
+    return isCached(path).catch(() => true);
   }
 
   /**

@@ -1,4 +1,7 @@
-/** A path that cannot be listed fails a load only if the load's filters of names let it pass. */
+/**
+ * A path that cannot be listed fails a load only if the load's filters of names let it pass. The same holds for a
+ * link that leads outside the store, although listings for readers leave it out.
+ */
 import type { ListPage, UnlistedPath } from '../../../stores/under-store.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -25,8 +28,16 @@ export function unlistedFilter({
     isFile
       ? accepts({ path, ...facts })
       : !path.endsWith('/') || mayEnter({ path: path + ANY_FILE, ...facts });
+  const isWantedLink = ({ path, outside }: UnlistedPath): boolean =>
+    outside === 'file'
+      ? accepts({ path, ...facts })
+      : outside === 'directory' && mayEnter({ path: `${path}/${ANY_FILE}`, ...facts });
   return (page) => {
     const unlisted = page.unlisted?.map((each) => {
+      if (isWantedLink(each)) {
+        const message = `${each.error.message}: add a store that also contains its target, or leave the link out with --exclude`;
+        return { path: each.path, error: { ...each.error, message } };
+      }
       const mayHideFiles = each.isExcluded ? linksWithin !== undefined : !isWanted(each);
       return mayHideFiles ? { ...each, isExcluded: true, mayHideFiles } : each;
     });

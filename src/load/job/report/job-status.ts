@@ -250,6 +250,7 @@ export const jobStatus = named('JobStatus', {
     text,
     'what to look at, such as paths that do not exist or filters that match no file',
   ),
+  storeFails: optional(flag, 'true while the load repeats a request that the store has failed'),
   storeWaitMs: optional(count, 'what is left of a wait that a store has announced'),
   caveats: optional(
     listOf(text),

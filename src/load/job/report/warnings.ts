@@ -160,8 +160,7 @@ export function singleCopyWarnings(spec: JobSpec): string[] {
 export const FREE_ADVICE = "'ringload cache free PATH' removes what must not be served";
 
 const WHY = {
-  pinned:
-    "under an admin's pin: an admin removes pinned files with 'ringload load --even-pinned' or 'ringload cache free --even-pinned'",
+  pinned: "under an admin's pin: the next load removes them",
   filtered: `outside the filters of this load: ${FREE_ADVICE}`,
   unsure: `because an empty or unreadable directory, or a store that fails, proves no deletion: ${FREE_ADVICE}`,
 } as const;

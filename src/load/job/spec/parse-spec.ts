@@ -115,6 +115,7 @@ const NOT_WITH_FROM = [
   'modifiedBefore',
   'when',
   'ignoreNew',
+  'reset',
   'fit',
   'metadataOnly',
   'reload',
@@ -186,7 +187,8 @@ function checkTogether(request: Request, given: Given): void {
   if (request.snapshot) refuseIfGiven(given, 'index', ONE_PATH_RULE);
   else
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
-  if (request.ignoreNew && !request.snapshot) refuseIfGiven(given, 'ignoreNew', 'needs snapshot');
+  for (const it of ['ignoreNew', 'reset'] as const)
+    if (request[it] && !request.snapshot) refuseIfGiven(given, it, 'needs snapshot');
   if (request.from === undefined) refuseIfGiven(given, 'hold', 'needs from');
   // No rule can name the paths of an index file.
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');

@@ -93,7 +93,7 @@ const LOAD_FIELDS = {
     )
     .prefault(JOB_DEFAULTS.replicaCount)
     .describe(
-      '`all`: a copy on every peer, also on those that join later. If it is left out, the count of earlier loads of the files comes before the default',
+      '`all`: a copy on every peer, also on those that join later. If it is left out, the count of earlier loads of the files comes before the default, and a newly published directory gets two',
     ),
   on: z
     .union([text, z.array(text)], LIST_RULE)
@@ -150,9 +150,7 @@ const LOAD_FIELDS = {
       'a job preempts one with a lower priority if all slots are in use, and gets a larger share of the bandwidth',
     ),
   keepDeleted: mode.describe('files that the store has deleted stay in the caches'),
-  evenPinned: mode.describe(
-    'removes deleted files that an admin has pinned, too; needs the role admin',
-  ),
+  evenPinned: mode.describe('has no effect: every load removes deleted files, also pinned ones'),
   fit: z
     .union([flag, size], 'must be true, or a size above 0')
     .refine((fit) => fit !== 0, 'must be true, or a size above 0')
@@ -170,6 +168,9 @@ const LOAD_FIELDS = {
       'number of snapshots that are kept. A load that omits it inherits a higher number from the last snapshot of its principal, but a schedule does not',
     ),
   when: text.optional().describe('the snapshot waits until the store has this file below the path'),
+  reset: mode.describe(
+    'with `snapshot`: forgets the marker and the filters of the directory. Without it, a request takes those that it omits from the current snapshot',
+  ),
   ignoreNew: mode.describe(
     'the snapshot may lack files that appear after the start of the load, so a directory that keeps gaining files gets one; not with `when`',
   ),

@@ -88,6 +88,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly sparesCached?: boolean;
   /** See `cluster/state/snapshots/directory-owners.ts`. A job or a schedule does not have it. */
   readonly asOwner?: true;
+  /** See `withRemembered`. A job or a schedule does not have it. */
+  readonly reset?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
   /** See `cluster/state/presence.ts`. A job that was submitted does not have it. */

@@ -74,7 +74,7 @@ export class StoreEvidence {
     let isAlive = hasFiles;
     await forEachAtOnce(records, PARALLEL_COUNT, async (record) => {
       const object = await this.#objectAt(record.path);
-      if (object === 'unproved' || object?.isRemembered) return;
+      if (object === 'unproved') return;
       if (object) checkValidatorKept(record.path, record.version, object.version);
       isAlive ||= object !== undefined;
       if (!object || !hasSameBytes(record, object)) differences.push({ record, object });

@@ -163,11 +163,6 @@ export class KnownNames {
     });
   }
 
-  /** Whether {@link list} has every name at and below a path. */
-  async areKnown(path: string): Promise<boolean> {
-    return (await this.ifKnown(path, () => Promise.resolve(true))) === true;
-  }
-
   /** Of the names that this peer would list. @throws when a member fails */
   async wholenessOf(load: ProvedRecord): Promise<Wholeness> {
     const { state, ranges, list, absentAt } = this.#options;

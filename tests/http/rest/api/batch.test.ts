@@ -52,7 +52,7 @@ test('batch: frames in the order asked, parts of files, and why a file is missin
   t.regex(frames[1]?.error?.message ?? '', /s3:\/\/b\/d\/none/);
 });
 
-test('batch: tar reads the archive, with long names and the reason of a missing file', async (t) => {
+test('batch: tar reads the archive, with long names, and fails at a missing file', async (t) => {
   await using server = await TestServer.start();
   const { files } = server.services.files;
   const names = ['a.txt', `long/${'n'.repeat(120)}/ü`, 'empty', 'é'.repeat(60), 'block'];
@@ -60,7 +60,7 @@ test('batch: tar reads the archive, with long names and the reason of a missing 
     const bytes = Buffer.alloc(name === 'empty' ? 0 : name === 'block' ? 512 : 1000, name);
     files.set(`s3://b/${name}`, { bytes });
   }
-  const response = await ask(server, { base: 's3://b/', files: [...names, 'none'] });
+  const response = await ask(server, { base: 's3://b/', files: names });
   t.is(response.headers.get('content-type'), 'application/x-tar');
   const archive = Buffer.from(await response.arrayBuffer());
   const folder = await mkdtemp(join(tmpdir(), 'batch-'));
@@ -74,9 +74,19 @@ test('batch: tar reads the archive, with long names and the reason of a missing 
   for (const name of names) {
     t.deepEqual(await readFile(join(folder, name)), files.get(`s3://b/${name}`)?.bytes, name);
   }
-  t.is((await readFile(join(folder, 'none'))).length, 0);
-  const record = /(\d+) (RINGLOAD\.error=ufs_not_found\n)/.exec(archive.toString('latin1'));
-  t.is(record?.[0].length, Number(record?.[1]));
+
+  const broken = await ask(server, { base: 's3://b/', files: ['a.txt', 'none', 'block'] });
+  const chunks: Uint8Array[] = [];
+  await t.throwsAsync(async () => {
+    for await (const chunk of broken.body!) chunks.push(chunk as Uint8Array);
+  });
+  await writeFile(join(folder, 'b.tar'), Buffer.concat(chunks));
+  t.regex(
+    Buffer.concat(chunks).toString('latin1'),
+    / path=none\n\d+ RINGLOAD\.error=ufs_not_found\n/,
+  );
+  await t.throwsAsync(promisify(execFile)('tar', ['-xf', 'b.tar'], { cwd: folder }));
+  await t.throwsAsync(readFile(join(folder, 'none')), { code: 'ENOENT' });
 });
 
 test('batch: a long file that breaks in the middle cuts the connection', async (t) => {

@@ -4,7 +4,6 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, peerId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import { adminPinsOf } from '../../../../src/cluster/state/rule-book.ts';
 import { Attempts } from '../../../../src/load/job/leader/attempts.ts';
 import { DeletedFiles } from '../../../../src/load/job/leader/deleted-files.ts';
 import { PathList } from '../../../../src/load/job/spec/path-list.ts';
@@ -36,8 +35,6 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
       unreachable: () => [],
       retire: async () => undefined,
       dropOutdated: async () => [],
-      withoutBytes: () => Promise.resolve([]),
-      adminPins: () => adminPinsOf([]),
     },
     holder: jobId('job'),
     onRemoved: () => undefined,

@@ -40,7 +40,7 @@ test('known names: they are those of the load, of its filters and of later write
   t.like(await stage.page('ov'), { isCached: true, objects: [FILE] });
   await t.throwsAsync(stage.lookUp('gone/f'), MISSING);
   for (const name of ['z', 'over', 'new/f']) await t.throwsAsync(stage.lookUp(name), AWAY);
-  t.false(await stage.known.areKnown(`${ROOT}/left`), 'a load cannot do without the store');
+  t.falsy(await stage.known.ifKnown(`${ROOT}/left`, async () => true));
 });
 
 test('known names: a new file does not make up for a lost record', async (t) => {
@@ -108,10 +108,10 @@ test('known names: nothing behind a foreign link is named', async (t) => {
 test('known names: a count that takes minutes holds for 30 s from its end', async (t) => {
   const stage = new ListingStage(['a', 'b']);
   stage.onScan = () => stage.clock.advance(120_000);
-  t.true(await stage.known.areKnown(ROOT));
+  t.truthy(await stage.known.ifKnown(ROOT, async () => true));
   stage.lose('a');
   stage.clock.advance(29_000);
-  t.true(await stage.known.areKnown(ROOT), 'it is not repeated');
+  t.truthy(await stage.known.ifKnown(ROOT, async () => true), 'it is not repeated');
   stage.clock.advance(1000);
-  t.false(await stage.known.areKnown(ROOT));
+  t.falsy(await stage.known.ifKnown(ROOT, async () => true));
 });

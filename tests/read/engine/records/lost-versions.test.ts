@@ -112,7 +112,10 @@ test('lost versions: a reader at a guest changes the version for the ring', asyn
 });
 
 test('lost versions: a snapshot keeps its version', async (t) => {
-  const { fleet, home, holder, far, read, seen, removalCount } = await open(t, { snapshot: true });
+  const { fleet, home, holder, far, read, seen, removalCount } = await open(t, {
+    snapshot: true,
+    hasOneCopy: true,
+  });
   holder.powerOff();
   await fleet.pass(40_000);
   t.deepEqual([await read(home, far), await seen(), removalCount()], ['snapshot_lost', 'oo', 0]);

@@ -98,6 +98,10 @@ export class Asked {
     );
   }
 
+  hasHadMarker(roots: readonly string[]): boolean {
+    return this.#all.some(({ load }) => load['when'] && isSamePaths(rootsOf(load), roots));
+  }
+
   /** Who has set a schedule that publishes the directory. It may have ended. */
   publishersOf(root: string): Person[] {
     return this.#publishing(root).map(({ by }) => by);
@@ -130,7 +134,9 @@ export class Asked {
     const wanted = { ...load, ...(load['ifMissing'] ? this.#changesOfStart(load, spec) : {}) };
     const [roots, asked] = [rootsOfSpec(spec), rootsOf(load)];
     const earlier = this.#all.map((it) => it.load);
-    const inheritsCount = (it: Load): boolean => Number(it['replicas']) >= spec.replicaCount;
+    const inheritsCount = (it: Load): boolean =>
+      Number(it['replicas'] ?? (it['snapshot'] ? 2 : 1)) >= spec.replicaCount ||
+      (it['replicas'] === 'all' && !!it['snapshot'] && spec.replicaCount === 2);
     const isMet: Record<string, boolean> = {
       paths: load['ifMissing']
         ? roots.every((it) => asked.some((root) => isWithin(root, it)))
@@ -156,7 +162,8 @@ export class Asked {
   /** The options that the job may have from an earlier request. */
   #inheritable(load: Load, { snapshot }: Spec): string[] {
     const hasFilter = FILTERS.some((it) => load[it] !== undefined);
-    return load['ifMissing'] && !snapshot && !hasFilter ? FILTERS : [];
+    if (load['ifMissing']) return !snapshot && !hasFilter ? FILTERS : [];
+    return snapshot && !load['reset'] ? [...FILTERS, 'when'].filter((it) => !(it in load)) : [];
   }
 
   /** A start may load plainly, or take the marker of an unfinished load. `starts.ts` judges whether it should. */

@@ -60,6 +60,7 @@ export function checkOptions(
     index: _index,
     keep: _keep,
     every: _every,
+    reset: _reset,
     ...options
   } = load;
   for (const [option, value] of Object.entries(options)) {

@@ -435,11 +435,7 @@ export class Model {
       if (version.content !== ABSENT && all.slice(0, at).some((it) => passes(spec, path, it)))
         return [version.content, ...versions];
       if (version.content !== ABSENT || spec.keepDeleted) return [...versions];
-      const pins = this.rules.pins.filter(
-        (it) => isWithin(it.path, path) && it.untilMs === Infinity,
-      );
       const mayStay =
-        (pins.length > 0 && !spec.evenPinned) ||
         [...versions].some((it) =>
           this.bucket
             .since(path, NEVER)

@@ -207,6 +207,7 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
     ...active.flatMap(({ spec }) => (spec.snapshot ? spec.path : [])),
   ];
   const nests = snapshotRoots.some((it) => it !== roots[0] && overlaps(it, roots[0]!));
+  const isInPublished = snapshotRoots.some((it) => roots.some((root) => isWithin(it, root)));
   const isKept = isSnapshot || !!load.keep;
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
@@ -217,9 +218,12 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
       meetsOtherKind ||
       meetsOtherLayout ||
       (isSnapshot && nests) ||
+      (!isSnapshot && !rules.isLive && isInPublished) ||
       (load.every && !isSnapshot && model.asked.hasScheduledSnapshots(roots)) ||
       roots.some((it) => rules.of(it, 'freshness') === 'skip'),
-    invalid_argument: hosts.mayLack(Number(load['replicas']) || 1, load['on'] === LABEL, sinceMs),
+    invalid_argument:
+      hosts.mayLack(Number(load['replicas']) || 1, load['on'] === LABEL, sinceMs) ||
+      (load['ignoreNew'] && !load['reset'] && model.asked.hasHadMarker(roots)),
     ufs_not_found: roots.every(isEmpty),
     ufs_unavailable: model.isStoreAway(sinceMs),
     cache_full:

@@ -41,7 +41,8 @@ export function checkLimits(model: Model, job: Job, pass: Pass): void {
   }
   const isKept = spec.snapshot ?? model.rules.pins.some((it) => it.jobId === id);
   if (state === 'SUCCEEDED' && isKept && PARTS.includes(spec.path)) {
-    model.keptParts.set(spec.path, pass);
+    // The job may have ended with fewer copies than it began with.
+    model.keptParts.set(spec.path, { ...pass, spec });
     const bytes = [...model.keptParts.values()]
       .filter((it) => it.spec.owner === spec.owner)
       .reduce((sum, it) => sum + PART_BYTES * it.spec.replicaCount, 0);

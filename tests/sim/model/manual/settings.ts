@@ -27,7 +27,17 @@ export function checkSettings(
   const text = warnings.length > 0 ? `the warnings ${JSON.stringify(warnings)}` : 'no warning';
   if (load.keep && (spec.snapshot ?? before.length > 0))
     model.require(says('ends no snapshot'), '3 a pin says that it ends no snapshot', path, text);
+  const isUnseen = !spec.snapshot && before.length > 0 && !model.rules.isLive;
+  model.require(!isUnseen, '3 a published directory takes no plain load', path, text);
   if (!spec.snapshot) return;
+  const isCopied = before.length > 0 || 'replicas' in load || model.hosts.count < 2;
+  const copies = `it has ${spec.replicaCount}`;
+  model.require(
+    isCopied || spec.replicaCount > 1 || !!spec.on,
+    '3 a new snapshot has two copies',
+    path,
+    copies,
+  );
   const own = before.findLast((it) => it.spec.owner === spec.owner)?.spec.keepSnapshots ?? 0;
   const count = load['keepSnapshots'] ?? Math.max(DEFAULT_KEPT_COUNT, own);
   const promise = '3 a load inherits its number of snapshots';
@@ -38,6 +48,13 @@ export function checkSettings(
     `it is ${spec.keepSnapshots}, not ${count as number}`,
   );
   const current = before.find((it) => it.current)?.spec ?? spec;
+  for (const field of load['reset'] ? [] : [...FILTERS, 'when' as const])
+    model.require(
+      current[field] === undefined || spec[field] !== undefined,
+      '3 a load remembers the marker and the filters',
+      path,
+      `it lacks ${field}`,
+    );
   const differs = FILTERS.some((it) => JSON.stringify(current[it]) !== JSON.stringify(spec[it]));
   model.require(
     says('was made with') === differs,

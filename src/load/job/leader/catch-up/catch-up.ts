@@ -65,7 +65,5 @@ export class CatchUp {
     const { window } = this.#options;
     const { settled } = this.#window;
     Object.assign(window.settled, withWorkOf(window.settled, settled));
-    // Names that came from the caches lack the files that were lost.
-    if (settled.uncomparedFiles > 0) window.forgetWhole();
   }
 }

@@ -23,7 +23,7 @@ import type { Rooms } from '../../room/rooms.ts';
 import type { TaskSignals } from '../../task-signals.ts';
 import type { Attempts } from '../attempts.ts';
 import type { Caches } from '../deleted-files.ts';
-import type { CachedObjects, EarlyPage, JobLister } from '../job-lister.ts';
+import type { EarlyPage, JobLister } from '../job-lister.ts';
 import type { JobRun } from '../run/job-run.ts';
 import type { RunStart } from '../run/run-contract.ts';
 import type { RunEffect, RunEvent } from '../run/run-events.ts';
@@ -59,8 +59,6 @@ export interface DriverOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** What former loads have left in the caches. */
-  readonly cached: CachedObjects;
   readonly lockFiles: Pick<LockFiles, 'entries'>;
   /** Undefined: every file gets tasks. */
   readonly compare: DifferencesOptions['compare'] | undefined;
@@ -73,6 +71,8 @@ export interface DriverOptions {
   readonly earlyPage?: () => EarlyPage | undefined;
   /** Where files that the store has deleted are removed. */
   readonly caches: Caches;
+  /** Whether the caches have a file at or below the path. */
+  readonly isCached: (path: string) => Promise<boolean>;
   /** Whether a current snapshot has the file. */
   readonly isPublished: (path: string) => Promise<boolean>;
   /** Resolves with the newest change number, once the acknowledged writes of these files have theirs. Never rejects. */

@@ -167,7 +167,6 @@ export function countedOf(file: PassFile): MutableCounters {
 function addListed(counters: MutableCounters, object: UfsObject): MutableCounters {
   counters.listedFiles += 1;
   counters.listedBytes += object.sizeBytes;
-  if (object.isRemembered === true) counters.uncomparedFiles += 1;
   return counters;
 }
 

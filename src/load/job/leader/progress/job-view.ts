@@ -121,6 +121,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
     ...(awaitedMarker !== undefined && { awaitedMarker }),
+    ...(isLive && context.setback && { storeFails: true }),
     ...(storeWaitMs > 0 && { storeWaitMs }),
     ...(bottleneck && { bottleneck }),
     ...(bottleneck === 'setting' && bottlenecks && { limitingSettings: bottlenecks.settings }),
@@ -221,7 +222,7 @@ function copyWarnings({ spec, wantedCount = 1, droppedOn }: JobRecord): string[]
   const why = 'for lack of peers or room';
   return [
     spec.replicaCount < wantedCount
-      ? `the load makes ${spec.replicaCount} of the ${wantedCount} copies of earlier loads, ${why}`
+      ? `the load makes ${spec.replicaCount} of the ${wantedCount} copies ${spec.snapshot ? 'of a published directory' : 'of earlier loads'}, ${why}`
       : [],
     droppedOn
       ? `unlike earlier loads it makes no copies on ${selectionText(droppedOn)}, ${why}`

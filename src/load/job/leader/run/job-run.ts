@@ -333,8 +333,7 @@ export class JobRun implements RunView {
   }
 
   #beginRemoval(): void {
-    // Names that came from the caches say nothing about what the store has deleted.
-    if (this.#start.removesDeleted !== true || this.#passes.window.settled.uncomparedFiles > 0) {
+    if (this.#start.removesDeleted !== true) {
       this.#beginComparison();
       return;
     }

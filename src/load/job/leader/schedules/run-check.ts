@@ -79,7 +79,7 @@ export async function isStillCurrent(
   // Rights depend on the target of a link, which no digest has.
   const listed = await sumListing(
     { spec, lister, accepts: compileFilters(spec) },
-    ({ refusal, linkTarget }) => !!refusal || !!linkTarget,
+    ({ refusal, linkTarget, isUnversioned }) => !!refusal || !!linkTarget || !!isUnversioned,
   );
   lister.onPage = undefined;
   if (!listed || !isCertified(listed, spec, checkpoint)) return false;

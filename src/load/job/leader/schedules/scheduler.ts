@@ -23,6 +23,8 @@ import { TaskSignals } from '../../task-signals.ts';
 import { isStillCurrent, type RunCheckOptions, type CheckedRun } from './run-check.ts';
 import type { LimitsOf } from '../../../../base/model/principal-limits.ts';
 import { activeJobsOf } from '../../../../cluster/state/apply/owner-limits.ts';
+import type { KnowsLive } from '../../../../cluster/state/live-stores.ts';
+import { inLiveOf } from '../../../../cluster/state/snapshots/published.ts';
 import { CheckedListing, type Pack } from '../checked-listing.ts';
 
 export interface SchedulerOptions extends RunCheckOptions {
@@ -32,6 +34,7 @@ export interface SchedulerOptions extends RunCheckOptions {
   readonly commit: (command: Command) => Promise<void>;
   /** The spec of a job that may be submitted now. @throws what a submit would be refused with */
   readonly prepare: (schedule: Schedule) => Promise<JobSpec>;
+  readonly rules: KnowsLive;
   readonly pack: Pack;
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
@@ -186,6 +189,13 @@ export class Scheduler {
     if (last && (await isStillCurrent({ job: last, spec, onPage }, this.#options, signals))) {
       return { elapsedMs: Math.round(clock.nowMs() - beganMs) };
     }
-    return { start: { spec, jobId: newJobId(), activeMaxCount } };
+    return {
+      start: {
+        spec,
+        jobId: newJobId(),
+        activeMaxCount,
+        ...inLiveOf(spec, this.#options.rules.live),
+      },
+    };
   }
 }

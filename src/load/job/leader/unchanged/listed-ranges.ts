@@ -97,7 +97,7 @@ function placed(object: UfsObject, rules: RangeRules): ListedFile | undefined {
   const { segmentSizeBytes, segmented } = spec;
   const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
   const count = spec.metadataOnly ? 0 : Math.ceil(sizeBytes / segmentSizeBytes);
-  if (count > UNIT_MAX_COUNT || object.refusal || object.isRemembered) return undefined;
+  if (count > UNIT_MAX_COUNT || object.refusal) return undefined;
   const partial = partOf(object, segmentSizeBytes, rules.part);
   const part = partial?.part;
   const record = {
