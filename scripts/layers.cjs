@@ -5,11 +5,7 @@
 'use strict';
 
 /** How loads are asked for and reported. */
-const JOB_FORMS = [
-  'load/job/spec',
-  'load/job/report',
-  ...['lock-file', 'lock-reader', 'snapshot-warnings'].map((it) => `load/job/snapshots/${it}.ts`),
-];
+const JOB_FORMS = ['load/job/spec', 'load/job/report'];
 /** What verifications, frees and checks of the caches report. */
 const REPORTS = ['repair/verify/verify-report.ts', 'retention/cache-report.ts'];
 /** The state itself, and the classes that keep it, the ring and the members, as collaborators. */
@@ -72,6 +68,7 @@ const IMPORTS = {
   http: [
     ...['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
     ...['auth', 'contract', 'types:admin'],
+    ...['load/job/snapshots/lock-file.ts', 'load/job/snapshots/snapshot-warnings.ts'],
   ],
   node: [
     'auth',
@@ -100,6 +97,7 @@ const IMPORTS = {
     ...['cache', 'stores', ...JOB_FORMS, 'read/rights', ...REPORT_TYPES, 'findings'],
     ...['auth', 'contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],
     'cluster/state/release-age.ts',
+    ...['load/job/snapshots/lock-file.ts', 'load/job/snapshots/lock-reader.ts'],
   ],
 };
 
