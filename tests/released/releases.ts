@@ -71,6 +71,11 @@ export const RELEASES: readonly Release[] = [
 /** The only release whose peers run in one cluster with those of this build. */
 export const PREVIOUS = RELEASES.at(-1)!;
 
+/** On Node 26, the mounts of earlier releases respond only when a timer fires. */
+export const OLD_MOUNT_ENV = {
+  NODE_OPTIONS: '--import=data:text/javascript,setInterval(Object,20).unref()',
+};
+
 /** The modules below the `src` of {@link PREVIOUS} that export the {@link PeerParts}. */
 const PARTS = [
   'cluster/membership/announcer',

@@ -6,7 +6,7 @@ import { Folder, NO_FUSE, run } from '../../fuse/folder.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
-import { missingFor, releasedProgram, releasesFrom } from '../releases.ts';
+import { missingFor, OLD_MOUNT_ENV, releasedProgram, releasesFrom } from '../releases.ts';
 
 /** The local socket refuses its mounts. */
 const OLD = releasesFrom('b5c644e')[0]!;
@@ -20,8 +20,7 @@ requires(NO_FUSE ?? missingFor(OLD))(
     await using cluster = await Cluster.start({ peers: 1, mounts: [path] });
     await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
     const program = releasedProgram(OLD);
-    // On Node 26, the mounts of earlier releases respond only when a timer fires.
-    const env = { NODE_OPTIONS: '--import=data:text/javascript,setInterval(Object,20).unref()' };
+    const env = OLD_MOUNT_ENV;
     await using folder = await Folder.mount(cluster.peers[0]!.restUrl, path, [], { program, env });
     const script =
       'for n in 1 2 3; do dd if="$M/file" iflag=direct status=none | cmp - "$S/file"; done';
