@@ -11,7 +11,8 @@ import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 const NO_SLURM = existsSync('/usr/sbin/slurmd') ? undefined : 'run tests/extended/install-slurm.sh';
-const NAMESPACES = ['--net', '--uts', '--pid', '--mount-proc', '--kill-child'];
+/** All daemons end with the namespace, and that ends with this process. */
+const ISOLATED = '--pdeathsig KILL unshare --net --uts --pid --mount-proc --kill-child'.split(' ');
 
 requires(NO_FUSE ?? NO_SLURM)('slurm: arrays, a requeue, a successor and a kill', async (t) => {
   t.timeout(540_000);
@@ -23,8 +24,8 @@ requires(NO_FUSE ?? NO_SLURM)('slurm: arrays, a requeue, a successor and a kill'
   const [, example = ''] = /^```sh\n([^`]*^srun ringload[^`]*)^```/m.exec(guide) ?? [];
   const story = ['bash', resolve('tests/extended/support/slurm-story.sh'), example];
   const { stdout } = await promisify(execFile)(
-    'unshare',
-    [...NAMESPACES, ...story, resolve('deploy/examples/epilog.sh')],
+    'setpriv',
+    [...ISOLATED, ...story, resolve('deploy/examples/epilog.sh')],
     { cwd: folder.path, env: cleanEnvironment({ TMPDIR: folder.path }) },
   );
   t.deepEqual(stdout.match(/(?<=^= ).*/gm), [
@@ -34,5 +35,6 @@ requires(NO_FUSE ?? NO_SLURM)('slurm: arrays, a requeue, a successor and a kill'
     'mounts of a running job: 1',
     'mounts after the epilog: 0',
     'jobs that hold a snapshot: slurm-gpu-killed',
+    'a mount point: in use: another user has mounted s3://other',
   ]);
 });

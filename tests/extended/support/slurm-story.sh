@@ -52,7 +52,7 @@ echo "$(cat "$2/version")" >>"seen-$SLURM_JOB_NAME"
 while [ -e "wait-$SLURM_JOB_NAME" ]; do sleep 0.2; done
 PROGRAM
 chmod +x bin/python3
-printf '#!/bin/sh\n%s\n' "${1//s3:\/\/data/file://$here/store}" | sed "s|/tmp/|$here/mnt-|" >train.sh
+printf '#!/bin/sh\n%s\n' "$1" | sed "s|/tmp/|$here/mnt-|; s|s3://data|file://$here/store|" >train.sh
 seen() { until_true "[ \$(cat seen-$1 2>/dev/null | wc -l) -ge $2 ]"; }
 ended() { until_true '[ -z "$(squeue -h)" ]'; }
 result() { echo "= $1: $(xargs <"seen-$1")"; }
@@ -92,3 +92,9 @@ scancel --signal KILL "$job.0"
 ended
 echo "= mounts after the epilog: $(findmnt -n -t fuse.ringload | wc -l)"
 echo "= jobs that hold a snapshot: $(ringload snapshot list | awk '/^slurm-/ { print $1 }' | sed "s/-$job$/-killed/" | xargs)"
+
+# The mount of another user, whose processes have ended.
+mkdir taken
+mount -i -t fuse.ringload -o fd=5,rootmode=40000,user_id=65534,group_id=65534 s3://other taken 5<>/dev/fuse
+ringload run --cluster --load "file://$here/store/train" --mount taken -- true 2>taken.log || true
+echo "= a mount point: $(grep -o 'in use: another user has mounted s3://other' taken.log || cat taken.log)"
