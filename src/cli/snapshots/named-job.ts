@@ -1,5 +1,5 @@
 /** The share of this host in a job that has a name, and so keeps its snapshots. `apply-named-job.ts` has the rule. */
-import { toRingloadError } from '../../base/errors.ts';
+import { isTooOld, toRingloadError } from '../../base/errors.ts';
 import { isBinding } from '../../base/model/job-names.ts';
 import { shell } from '../../base/text/shell.ts';
 import { formatExactDuration } from '../../base/units.ts';
@@ -166,16 +166,11 @@ export class NamedJob {
     try {
       return await send(client);
     } catch (thrown) {
-      if (!isOfOldPeer(thrown)) throw thrown;
+      if (!isUnknownRoute(thrown) && !isTooOld(thrown)) throw thrown;
       this.#hasOldPeers = true;
       const text = `job ${identity.name} gets the current snapshot at each start, until all peers run this version of Ringload`;
       printWarnings(context.terminal, text);
       return undefined;
     }
   }
-}
-
-function isOfOldPeer(thrown: unknown): boolean {
-  const { code, details } = toRingloadError(thrown);
-  return code === 'conflict' ? 'format' in details : isUnknownRoute(thrown);
 }
