@@ -42,7 +42,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'raft: a change of term or vote waits for the next entry',
     breaks: 'S5',
     file: 'raft/driver.ts',
-    find: '} else if (ready.hardState || entries.length > 0) {',
+    find: '} else if (ready.hardState || entries.length > 0 || mustSync) {',
     replace: '} else if (entries.length > 0) {',
     tests: ['sim/raft/raft-sim.test.js'],
   },
