@@ -5,6 +5,7 @@ import { ReplicatedState } from '../../src/cluster/membership/consensus/replicat
 import { apply, parseCommand } from '../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../../src/cluster/state/commands.ts';
+import { CheckRounds } from '../../src/read/engine/checks/check-rounds.ts';
 import { Bandwidth } from '../../src/load/fill/limits/bandwidth.ts';
 import { Restorer } from '../../src/retention/snapshots/restorer.ts';
 import { SnapshotWrites } from '../../src/write/snapshots/snapshot-writes.ts';
@@ -89,6 +90,11 @@ function plantNewestStart(): () => void {
 }
 
 const DEFECTS: Readonly<Record<string, Defect>> = {
+  'checks never run': {
+    breaks: /^1 a reader gets the promised version/,
+    needs: [(step) => step.kind === 'wait' && step.seconds > 60],
+    plant: replaced(CheckRounds.prototype, 'lead', () => () => undefined),
+  },
   'a start names the newest snapshot after a rollback': {
     breaks: /^3 a start names the current snapshot/,
     needs: [near('rollback'), loadHas('ifMissing')],

@@ -1,8 +1,8 @@
 /** Promise 1: readers get the names and versions of `semantics/versions.md`, `snapshots.md` and `listings.md`. */
 import { noteShown } from './checks.ts';
-import type { Held, Model, Snapshot } from './model.ts';
+import type { File, Held, Model, Snapshot } from './model.ts';
 import type { Causes } from './refusals.ts';
-import { ABSENT, filesIn, type Content } from './steps.ts';
+import { ABSENT, filesIn, isWithin, type Content } from './steps.ts';
 
 export interface Marks {
   readonly isCutOff?: boolean | undefined;
@@ -39,6 +39,17 @@ function mayAskStore(model: Model, path: string, sinceMs: number): boolean {
   );
 }
 
+/**
+ * Repair and the care for snapshots may fetch a file beside its reader. For bytes that a later load with `--fit` has
+ * not chosen, a peer asks the store and the former owners at once.
+ */
+function mayFetch(model: Model, { path, pass }: File, sinceMs: number): boolean {
+  const isLeftOut = model.touches.some(
+    (it) => it.pass?.spec.fit && isWithin(it.path, path) && it.atMs >= (pass?.sinceMs ?? 0),
+  );
+  return isLeftOut || !model.isCalm(sinceMs) || model.snapshotsOf(path).length > 0;
+}
+
 /** Why a read of an ordinary path may fail. */
 export function causesOfRead(
   model: Model,
@@ -72,8 +83,9 @@ export function beginRead(
   const sinceMs = model.nowMs();
   const before = model.mayGet(path, sinceMs);
   const shown = model.shownOf(path);
+  const mayAskBefore = mayAskStore(model, path, sinceMs);
   model.readMs = Infinity;
-  return (got) => {
+  return (got, isAsked) => {
     model.readMs = model.nowMs();
     const file = model.files.get(path)!;
     if (typeof got === 'string') {
@@ -87,6 +99,13 @@ export function beginRead(
     const allowed = [...before, ...model.mayGet(path, sinceMs)];
     const text = `a reader gets ${named([got.value])}, not ${named(allowed)}`;
     model.require(allowed.includes(got.value), '1 a reader gets the promised version', path, text);
+    const mayAsk = mayAskBefore || mayAskStore(model, path, sinceMs) || mayFetch(model, file, sinceMs);
+    model.require(
+      mayAsk || !isAsked,
+      '1 a loaded file costs the store nothing',
+      path,
+      'it is asked',
+    );
     // The file may have changed to the store's version, and then counts as never loaded.
     if (shown.mayBePlain && file.risk && !file.versions.has(got.value)) file.mayBeLost = true;
     // Versions do not go back.
