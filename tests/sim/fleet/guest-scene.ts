@@ -75,6 +75,11 @@ export class Scene extends Fleet {
     return this.ended(await this.submit(fields));
   }
 
+  /** Loaded files then keep their versions, whatever the store has. */
+  async turnChecksOff(): Promise<void> {
+    await this.settle('a rule', this.ring.cache.setRule(ROOT, { freshness: 'immutable' }));
+  }
+
   /** With one copy and another selector, so that it inherits nothing. */
   async loadForOthers(fields: Partial<JobSpec> = {}) {
     const on = ['pool=other'];

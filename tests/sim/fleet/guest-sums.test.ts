@@ -5,7 +5,7 @@ import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { costsOf } from '../../versions/support/costs.ts';
 import { sampled } from '../../support/depth.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
-import type { FleetPeer } from './fleet-peer.ts';
+import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { FILE, FILE_COUNT, open, POOL, ROOT, type Scene } from './guest-scene.ts';
 
 const path = `${MOUNT}/many`;
@@ -13,7 +13,8 @@ const SNAPSHOT = { snapshot: true, keepSnapshots: 2 } as const;
 const fileAt = (at: number): string => `${path}/${at % 2 ? 'odd' : 'even'}/${10_000 + at}`;
 
 async function openMany(t: ExecutionContext, count: number) {
-  const scene = await open(t);
+  // The counts are those of loads, so no round of checks may add to them.
+  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, checksPerSecond: 0 } });
   const put = (at: number, fill: number) => scene.world.ufs.put(fileAt(at), Buffer.alloc(1, fill));
   for (let at = 0; at < count; at++) put(at, 1);
   return { scene, put, guest: await scene.guest() };
