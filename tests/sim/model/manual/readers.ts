@@ -99,7 +99,8 @@ export function beginRead(
     const allowed = [...before, ...model.mayGet(path, sinceMs)];
     const text = `a reader gets ${named([got.value])}, not ${named(allowed)}`;
     model.require(allowed.includes(got.value), '1 a reader gets the promised version', path, text);
-    const mayAsk = mayAskBefore || mayAskStore(model, path, sinceMs) || mayFetch(model, file, sinceMs);
+    const mayAsk =
+      mayAskBefore || mayAskStore(model, path, sinceMs) || mayFetch(model, file, sinceMs);
     model.require(
       mayAsk || !isAsked,
       '1 a loaded file costs the store nothing',
