@@ -12,8 +12,7 @@
 import { nameOf, Timeline, type Verdict } from './checker.ts';
 import { ABSENT, type Value } from './contents.ts';
 
-/** `succeeded blind`: the store was away for a while, so the load may have kept deleted files. */
-export type LoadEnd = 'succeeded' | 'succeeded blind' | 'unfinished';
+export type LoadEnd = 'succeeded' | 'unfinished';
 
 interface File {
   /** Its promise is what loads have proved. */
@@ -71,7 +70,7 @@ export class LoadChecker {
         const wasAbsent = file.states.find(position, (state) => state === ABSENT) >= 0;
         file.isLoaded = end !== 'unfinished' && !wasAbsent;
         file.loaded = [position, file.states.position];
-        if (file.isLoaded || end === 'succeeded') file.states.promise(position);
+        if (end === 'succeeded') file.states.promise(position);
       }
     };
   }

@@ -207,10 +207,6 @@ export class ProcessScene implements Scene, AsyncDisposable {
     return new Map(jobs.map(({ id, state }) => [id, state]));
   }
 
-  async uncomparedCount(peer: number, job: string): Promise<number> {
-    return (await this.#hosts[peer]!.api.job(job)).counters.uncomparedFiles ?? 0;
-  }
-
   async unreachedCount(peer: number): Promise<number> {
     const target = `/v1/files/list?root=${this.#store.root}&limit=1`;
     const page = await this.#hosts[peer]!.api.json<{ unanswered?: unknown[] }>('GET', target);

@@ -68,7 +68,6 @@ export class Reloads {
   /** During an outage: the files that had changed before it, so that the cluster may know them to be replaced. */
   #outdated: ReadonlySet<string> | undefined;
   #faultCount = 0;
-  #outageCount = 0;
   #changedAtMs = 0;
   /** When the last whole load began. */
   #loadedAtMs = 0;
@@ -257,7 +256,6 @@ export class Reloads {
 
   async withoutStore(step: () => Promise<void>): Promise<void> {
     this.#note('faults.store');
-    this.#outageCount++;
     const undo = await this.scene.takeStoreAway();
     const isOutdated = (key: string) => !this.#isImmutable && !this.#checker.isUnchanged(key);
     this.#outdated = new Set(KEYS.filter(isOutdated));
@@ -355,23 +353,19 @@ export class Reloads {
     meanwhile?: (job: string) => Promise<void>,
   ): Promise<string> {
     const { scene } = this;
-    const [faultCount, outageCount] = [this.#faultCount, this.#outageCount];
+    const faultCount = this.#faultCount;
     const beganMs = scene.nowMs();
     const wasWhole = this.#away.size === 0;
     const end = this.#checker.load(keysBelow(directory));
     const job = await this.#ask('a load to be accepted', begin);
     let isOver = false;
-    let hasListed = true;
     const ending = this.#ask(`the end of ${job}`, async (peer) => {
       const state = (await scene.jobs(peer)).get(job);
-      if (state === 'SUCCEEDED' && outageCount !== this.#outageCount)
-        hasListed = (await scene.uncomparedCount(peer, job)) === 0;
       return state !== undefined && !isActiveState(state) && state;
     }).finally(() => (isOver = true));
     const judging = ending.then((state) => {
       this.#note(`loads.${state}`, job);
-      const success = outageCount === this.#outageCount ? 'succeeded' : 'succeeded blind';
-      end(state === 'SUCCEEDED' && hasListed ? success : 'unfinished');
+      end(state === 'SUCCEEDED' ? 'succeeded' : 'unfinished');
       // Repair may still be moving the copies of a load that a member has missed.
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;

@@ -67,8 +67,6 @@ export interface Scene {
   steer(peer: number, job: string, order: 'stop' | 'retry'): Promise<unknown>;
   /** The list of jobs. @throws if it may be stale */
   jobs(peer: number): Promise<ReadonlyMap<string, JobState>>;
-  /** The files that a job has taken from the last load, because it could not list the store. */
-  uncomparedCount(peer: number, job: string): Promise<number>;
   /** Also to the guests. Resolves when the load has SUCCEEDED. */
   load(directory: string, replicas: number): Promise<void>;
   schedule(directory: string, options: { readonly snapshot?: true }): Promise<void>;

@@ -353,7 +353,7 @@ export const METRIC_TABLE = {
   },
   mixed_listings_total: {
     type: 'counter',
-    help: 'Pages of listings that may mix loaded files with a later state of their directory. `doctor` names the paths.',
+    help: 'Pages of listings for clients in which the store had replaced or deleted a loaded file.',
   },
   main_thread_lookups_total: {
     type: 'counter',

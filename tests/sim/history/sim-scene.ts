@@ -3,7 +3,6 @@
  * of the simulated store; a killed peer may also lose power, or die
  * between two of its next operations, or right after its next change of the store.
  */
-import type { JobId } from '../../../src/base/ids.ts';
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
@@ -180,11 +179,6 @@ export class SimScene extends SimCluster implements Scene {
   /** The newest state that any peer has applied, so no client can know of a job's end earlier. */
   async jobs(): Promise<ReadonlyMap<string, JobState>> {
     return new Map([...this.world.history.state.jobs].map(([id, { state }]) => [id, state]));
-  }
-
-  async uncomparedCount(_: number, job: string): Promise<number> {
-    const { checkpoint } = this.world.history.state.jobs.get(job as JobId) ?? {};
-    return checkpoint?.counters['uncomparedFiles'] ?? 0;
   }
 
   async unreachedCount(peer: number): Promise<number> {
