@@ -88,10 +88,11 @@ for (const maxVersion of ['TLSv1.3', 'TLSv1.2'] as const) {
   for (const callers of ['peers', 'clients and peers'] as const) {
     test(`session tickets: ${maxVersion}: at a port of ${callers}, they end with the caller's certificate`, async (t) => {
       const files = await newFiles(t);
-      const port = await listen(t, files, callers);
       const lasting = clientOf(files, { maxVersion, ...files.authority.issue(NAMES) });
       // A busy host may be too late for the first visits, and then gets more time.
       for (let lifeMs = 2000; ; lifeMs *= 2) {
+        // The certificate of an earlier attempt would end this one's tickets.
+        const port = await listen(t, files, callers);
         const notAfter = new Date(Date.now() + lifeMs);
         const identity = files.authority.issue({ ...NAMES, notAfter });
         const visit = clientOf(files, { maxVersion, ...identity });
