@@ -29,7 +29,7 @@ import { ringNamesOf, type CountParts } from '../repair/verify/ring-names.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import { laterNamesOf } from '../versions/loads/later-names.ts';
 import type { MarkTable } from '../versions/loads/mark-table.ts';
-import { wholenessOf } from '../versions/loads/whole-names.ts';
+import { countNames, wholenessOf } from '../versions/loads/whole-names.ts';
 import { mendAtAll, type Lacks, type MendReply, type MendRequest } from './path-mender.ts';
 
 export interface LoadCountOptions extends Omit<CountParts, 'placement'> {
@@ -50,7 +50,7 @@ export async function countLoad(
     hasAllBytes,
     path: load.paths.find((it) => isAtOrBelow(it, file)) ?? load.paths[0] ?? '',
   });
-  const replaced = replacedFileOf(options, load);
+  const replaced = await replacedFileOf(options, load);
   if (replaced) return short(replaced, `${REPLACED} ${replaced}`);
   const names = await namesOf(options, load);
   if (names.pathState === 'short' || load.metadataOnly) return names;
@@ -60,23 +60,31 @@ export async function countLoad(
 }
 
 /** A loaded file whose readers have switched to another version of the store, which no load has brought since. */
-function replacedFileOf(
-  { state: { current }, changes }: LoadCountOptions,
+async function replacedFileOf(
+  options: LoadCountOptions,
   { paths, filters = {}, number }: PathRecord,
-): string | undefined {
+): Promise<string | undefined> {
+  const [{ current }, { changes }] = [options.state, options];
   const takes = (load: Pick<PathRecord, 'paths' | 'filters'>, path: string): boolean =>
     changes.loadMarks.names({ paths: load.paths, filters: load.filters ?? filters }, { path });
   const later = changesWithin(current.changes, paths, number).filter(isOfFiles);
-  return new Map(later.map((change) => [change.path, change]))
+  const suspects = new Map(later.map((change) => [change.path, change]))
     .values()
-    .find(
+    .filter(
       ({ path, number: at, knownTo = at, kind, isLoss, isSeen }) =>
         (isLoss ?? (isSeen && kind === 'write')) &&
         takes({ paths }, path) &&
         !recordsThatMayCover(current, path).some(
           (it) => it.number >= knownTo && it.state === 'SUCCEEDED' && takes(it, path),
         ),
-    )?.path;
+    );
+  // A change may get its number after the pass that has loaded the new version, so ask the catalogues.
+  const holders = ringNamesOf({ ...options, placement: options.placement() });
+  for (const { path } of suspects) {
+    const counts = countNames([path], holders, [path], ({ loadedBy }) => loadedBy !== undefined);
+    if (!(await Array.fromAsync(counts)).at(-1)?.fileCount) return path;
+  }
+  return undefined;
 }
 
 async function namesOf(options: LoadCountOptions, load: PathRecord): Promise<LoadCondition> {

@@ -731,9 +731,9 @@ test.serial(
     const member = scene.leader!;
     await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' });
     await scene.restart(home);
-    await scene.pass(5000);
-    await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' }, 'the file stays deleted');
-    t.regex((await scene.lackAt(guest)) ?? '', /may be lost with a member/);
+    await scene.pass(70_000);
+    await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' }, 'a check finds it deleted');
+    t.is(await scene.lackAt(guest), undefined);
   },
 );
 
