@@ -30,7 +30,9 @@ type Store = Pick<StoreServer, 'root' | 'put' | 'delete'>;
 
 function readAt({ api }: Peer, { root }: Store): Promise<string[]> {
   const read = (name: string) =>
-    api.readFile(`${root}/d/${name}`).then(String, ({ status }) => String(status));
+    api
+      .readFile(`${root}/d/${name}`)
+      .then(String, (thrown: unknown) => String((thrown as { status: number }).status));
   return Promise.all(NAMES.map(read));
 }
 
