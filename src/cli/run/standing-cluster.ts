@@ -136,8 +136,8 @@ export class StandingCluster implements Peers {
     if (from !== undefined) {
       const own = await this.#import(path, from);
       if (own === undefined) return own;
-      const kept = await this.#named?.takeNamed(path, own, from);
-      return kept ?? (isAlone ? own : this.#jobHold.joinWithImport(path, own));
+      if (!isAlone) await this.#jobHold.joinWithImport(path, own);
+      return (await this.#named?.takeNamed(path, own, from)) ?? own;
     }
     if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
     if (snapshot !== undefined && snapshot !== 'current')
