@@ -53,7 +53,7 @@ const OTHER_PROGRAMS = {
   'libraries of tables and arrays, on a live store': {
     seconds: 180,
     programs: ['table-libraries', 'minio', 'fuse'],
-    files: ['live-tables'],
+    files: ['live-tables', 'growing-tables'],
   },
   'Azurite and web servers as stores': {
     seconds: 150,

@@ -171,8 +171,12 @@ class Run {
     }
     const values = withUnits(givenValues(command), [...options, ...PEER_OPTIONS], this.#terminal);
     const input = new CommandInput(command.args, values);
-    this.#context = new CliContext(this.#terminal, this.#env, input);
-    this.exitCode = (await spec.run?.(this.#context, input)) ?? 0;
+    const context = (this.#context = new CliContext(this.#terminal, this.#env, input));
+    try {
+      this.exitCode = (await spec.run?.(context, input)) ?? 0;
+    } catch (thrown) {
+      throw await (await import('./snapshot-names.ts')).explainSpelling(context, input, thrown);
+    }
   }
 
   /**

@@ -3,8 +3,10 @@ import { RingloadError, type ErrorCode } from '../base/errors.ts';
 import { discard, linesOf } from './exchange.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
-import { call, send } from './route-calls.ts';
+import { call, readReport, send, type Routes } from './route-calls.ts';
 import { lockReceived } from '../contract/schemas/snapshots.ts';
+import type { FailedFile } from '../load/job/report/job-status.ts';
+import { lockPlanEvent, type LockPlan } from '../load/job/report/load-plan.ts';
 
 /** The last line of a lock file. */
 export interface ExportedLock {
@@ -47,7 +49,7 @@ export const lockCalls = (caller: PeerCaller) => ({
     let [piece, last] = ['', ''];
     for await (const line of lines()) {
       piece += last;
-      last = `${line}\n`;
+      last = `${line.trimStart()}\n`;
       if (piece.length < PIECE_MIN_LENGTH) continue;
       await write(piece);
       piece = '';
@@ -58,6 +60,19 @@ export const lockCalls = (caller: PeerCaller) => ({
       throw new RingloadError('peer_unreachable', `${addressOf(origin)} has cut the lock file`);
     await write(piece + last);
     return totals as ExportedLock;
+  },
+
+  /** Passes the files whose versions the store cannot supply to `onMissing`, page by page. */
+  plan: (
+    load: Routes['POST /v1/plan/import']['body'],
+    onMissing?: (files: readonly FailedFile[]) => void,
+  ): Promise<LockPlan> => {
+    let count = 0;
+    return readReport(caller, call('POST /v1/plan/import', lockPlanEvent, {}, load), (line) => {
+      if (!('missing' in line) || line.offset !== count) return;
+      count += line.missing.length;
+      onMissing?.(line.missing);
+    });
   },
 
   /**

@@ -250,6 +250,8 @@ export interface UnderStore {
    * object has no version id. Absent if old versions need no rights of their own. @throws as `stat`
    */
   lackingVersionRight?(path: string, signal: AbortSignal): Promise<string | undefined>;
+  /** The store's clock, rounded down to a second. Undefined or absent: it tells none. @throws as `list` */
+  timeMs?(root: string, signal: AbortSignal): Promise<number | undefined>;
   /** Asks the store's own API about a path, for the door that speaks its protocol. @throws ufs_* */
   askApi?(path: string, question: string, signal: AbortSignal): Promise<ApiResponse>;
   /** The hub's xet ids of the files of a commit, by their names. @throws ufs_* */
@@ -287,7 +289,7 @@ export interface UnderStore {
    * none of a kind that can be compared. @throws as `stat`, and ufs_changed
    */
   checksum(
-    object: Pick<UfsObject, 'path' | 'version'>,
+    object: Pick<RangeRequest, 'path' | 'version' | 'importer'>,
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined>;
   close(): Promise<void>;

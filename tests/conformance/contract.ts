@@ -8,7 +8,7 @@ import { comparePaths } from '../../src/stores/path.ts';
 import type { BrowseRequest, UnderStore } from '../../src/stores/under-store.ts';
 import { LaneReader } from '../support/lane-reader.ts';
 import { testCopies } from './copies.ts';
-import { codeOf, testUnderStore, type UnderStoreSuite } from './under-store.ts';
+import { codeOf, isRefused, testUnderStore, type UnderStoreSuite } from './under-store.ts';
 import { testWriter } from './writer.ts';
 
 const never = new AbortController().signal;
@@ -62,12 +62,15 @@ export function testContract(suite: ContractSuite): void {
       }
     }
     t.is(lanes.fallbackCount === 0, hasLanes);
+    const first = await fixture.put('large', 300_001);
     const range = { ...(await store.stat(`${root}/large`, never)), offset: 70_000, length: 70_000 };
-    await fixture.put('large', 300_001);
-    t.is(await codeOf(lanes.read(store, range, never)), 'ufs_changed');
+    const second = await fixture.put('large', 300_001);
+    const replaced = lanes.read(store, range, never);
+    t.true(await isRefused(range, replaced, 'ufs_changed', first.subarray(range.offset)));
     const newer = { ...range, ...(await store.stat(range.path, never)) };
     await fixture.delete('large');
-    t.is(await codeOf(lanes.read(store, newer, never)), 'ufs_not_found');
+    const deleted = lanes.read(store, newer, never);
+    t.true(await isRefused(newer, deleted, 'ufs_not_found', second.subarray(range.offset)));
   });
 }
 

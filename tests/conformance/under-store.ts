@@ -167,24 +167,24 @@ export function testUnderStore(suite: UnderStoreSuite): void {
 
   test(`${name}: a changed file is refused by its old version and read by its new one`, async (t) => {
     await using fixture = await open();
-    await fixture.put('file', 1_000);
+    const first = await fixture.put('file', 1_000);
     const old = await fixture.store.stat(`${fixture.root}/file`, never);
     const content = await fixture.put('file', 1_000);
-    t.is(await codeOf(read(fixture.store, old, 0, 10)), 'ufs_changed');
+    t.true(await isRefused(old, read(fixture.store, old, 0, 10), 'ufs_changed', first));
     const now = await fixture.store.stat(`${fixture.root}/file`, never);
     t.not(now.version, old.version);
     t.true(sameBytes(await readAll(fixture.store, now), content));
     await fixture.put('file', 999);
-    t.is(await codeOf(read(fixture.store, now, 0, 10)), 'ufs_changed');
+    t.true(await isRefused(now, read(fixture.store, now, 0, 10), 'ufs_changed', content));
   });
 
   test(`${name}: what does not exist is ufs_not_found for stat and read, empty for list`, async (t) => {
     await using fixture = await open();
-    await fixture.put('file', 5);
+    const content = await fixture.put('file', 5);
     const object = await fixture.store.stat(`${fixture.root}/file`, never);
     await fixture.delete('file');
     t.is(await codeOf(fixture.store.stat(object.path, never)), 'ufs_not_found');
-    t.is(await codeOf(read(fixture.store, object, 0, 5)), 'ufs_not_found');
+    t.true(await isRefused(object, read(fixture.store, object, 0, 5), 'ufs_not_found', content));
     t.like(await fixture.store.list({ root: object.path, limit: 10 }, never), {
       objects: [],
       done: true,
@@ -267,6 +267,22 @@ function readAll(store: UnderStore, object: UfsObject): Promise<Uint8Array> {
 }
 
 /** Code of the RingloadError that a call rejects with; undefined when it succeeds. */
+/**
+ * Whether the read of a version that is gone fails with the code. A Google bucket with versioning serves it instead.
+ * @param bytes of that version, from the offset of the read on
+ */
+export async function isRefused(
+  { path }: { readonly path: string },
+  reading: Promise<Uint8Array>,
+  code: string,
+  bytes: Uint8Array,
+): Promise<boolean> {
+  const refusal = await codeOf(reading);
+  if (refusal !== undefined || !path.startsWith('gs://')) return refusal === code;
+  const got = await reading;
+  return got.length > 0 && Buffer.compare(got, bytes.subarray(0, got.length)) === 0;
+}
+
 export async function codeOf(call: Promise<unknown>): Promise<string | undefined> {
   try {
     await call;

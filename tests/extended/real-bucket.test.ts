@@ -247,6 +247,14 @@ test.serial('real bucket: the fake of Google is left clean after a failed upload
   t.deepEqual([google.objects.size, google.uploads.size], [1, 0]);
 });
 
+test.serial('real bucket: a Google bucket with versioning may serve what is gone', async (t) => {
+  await using google = await startGcs();
+  google.generations = new Map();
+  const tests = ['*old version*', '*does not exist*', '*of one version'].flatMap((it) => ['--match', it]);
+  const { report, code } = await start(google.env, prefixOf(google), ...tests).ended;
+  t.is(code, 0, report);
+});
+
 test.serial('real bucket: the fake of a hierarchical namespace keeps no directory', async (t) => {
   await using azure = await startAzure({ isHierarchical: true, prefix: 'some/root/' });
   await azure.put(NEIGHBOUR, Buffer.from('x'));

@@ -107,12 +107,13 @@ async function afterTheExperiment(t: ExecutionContext, isVersioned: boolean) {
 }
 
 const namedIn = (output: string): string[] =>
-  [...output.matchAll(/^ {2}s3:\/\/data\/train\/(.*?) {2}\w+: /gm)].map(([, name]) => name!).sort();
+  [...output.matchAll(/^ {2}s3:\/\/data\/train\/(.*?) {2}(?:\w+: |the same)/gm)].map(([, name]) => name!).sort();
 
 test('minio with versioning: a new cluster and a lone job train on the bytes of the first version', async (t) => {
   t.timeout(600_000);
   const { lockFile, trained, newCluster, trainAt, trainAlone } = await afterTheExperiment(t, true);
   const { cluster, accessOf, as, admin } = await newCluster(3);
+  t.regex(await admin('load', ROOT, '--from', lockFile, '--plan'), /can supply all versions/);
   const forbidden = await as('team', 'load', ROOT, '--from', lockFile);
   t.deepEqual(namedIn(forbidden.stderr), GONE);
   t.regex(forbidden.stderr, /needs the role admin, or the store's setting oldVersions=load/);
@@ -140,7 +141,9 @@ test('minio without versioning: the same story fails and names the files, and a 
   const { as, admin } = await newCluster(1);
   const failed = await as('admin', 'load', ROOT, '--from', lockFile, '--snapshot');
   t.deepEqual([failed.exitCode === 0, failed.stdout, namedIn(failed.stderr)], [false, '', GONE]);
-  t.regex(failed.stderr, /the store does not have version \w+/);
+  t.regex(failed.stderr, /does not have the exported version \(version \w+/);
+  const plan = await as('admin', 'load', ROOT, '--from', lockFile, '--plan');
+  t.deepEqual([plan.exitCode, namedIn(plan.stdout)], [1, GONE]);
   t.is(await admin('cat', `${ROOT}/large`), 'version 4');
 
   const { code, logs } = await trainAlone(ROOT, 'train.lock');

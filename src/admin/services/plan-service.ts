@@ -11,7 +11,7 @@ import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
 import type { PlannedTasks } from '../../load/job/owner/planned-tasks.ts';
 import { planLoad } from '../../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../../load/job/plan/planned-owners.ts';
-import type { LoadPlan } from '../../load/job/report/load-plan.ts';
+import type { LoadPlan, LockPlanEvent } from '../../load/job/report/load-plan.ts';
 import { expectedFilesOf } from '../../load/job/room/expected-files.ts';
 import { type JobSpec, JOB_LIMITS } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -32,11 +32,15 @@ import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
 import type { PermittedNames } from '../../read/engine/permitted-files.ts';
 import { shownFiles } from '../../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
+import type { LockFiles } from '../../load/job/locks/lock-files.ts';
+import { planImport } from '../../load/job/locks/lock-plan.ts';
+import { requireLockable } from '../../load/job/spec/lock-file.ts';
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {
   readonly state: () => ClusterState;
   readonly ring: Pick<RingView, 'placement'>;
+  readonly lockFiles: Pick<LockFiles, 'pin' | 'entries'>;
   readonly tasks: PlannedTasks;
   readonly readLink: Pick<ReadLink, 'holds'>;
   readonly caches: Caches;
@@ -108,6 +112,18 @@ export class PlanService {
       if (!fewer) return plan;
       plan = await planOf(fewer, Math.max(JOB_LIMITS.planMinMs, untilMs - clock.nowMs()));
     }
+  }
+
+  /** Tells which versions of a lock file the store cannot supply. @throws as the submit of an import */
+  async planImport(
+    spec: JobSpec,
+    from: NonNullable<JobSpec['from']>,
+  ): Promise<(signal: AbortSignal) => AsyncIterable<LockPlanEvent>> {
+    const { lockFiles: files, stores } = this.#options;
+    requireLockable(spec.path);
+    stores.storeOf(spec.path);
+    const { header: _, ...pinned } = await files.pin(from.file);
+    return (signal) => planImport({ spec, source: { ...from, ...pinned }, files, stores }, signal);
   }
 
   async #planOf(

@@ -111,10 +111,9 @@ export function wantedPathOf(text: string): WantedPath {
     throw invalidArgument(`--load ${quoted(text)}: from= and snapshot= exclude each other`);
   const path = pathWithoutSettings('--load', rest);
   const place = snapshotPlaceOf(path);
-  if (place) {
-    const meant = `${place.livePath},snapshot=${place.id}`;
-    throw invalidArgument(`--load ${quoted(path)} is in a snapshot: write ${quoted(meant)}`);
-  }
+  if (place && (from ?? snapshot) !== undefined)
+    throw invalidArgument(`--load ${quoted(text)}: its path names a snapshot already`);
+  if (place) return { path: place.livePath, snapshot: place.id };
   if (snapshot === '') {
     throw invalidArgument(`--load ${quoted(text)}: name a snapshot, or leave out snapshot=`);
   }

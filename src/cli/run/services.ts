@@ -2,7 +2,7 @@
 import { RingloadError, toRingloadError, type WireError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
-import { commonCause, failureLine } from '../commands/loads/job-end.ts';
+import { commonCause, failureLine, importFailureLine } from '../commands/loads/job-end.ts';
 import { Processes, type Started, textOf } from '../processes.ts';
 import type { Terminal } from '../terminal.ts';
 import { errorOfRun } from './line.ts';
@@ -83,7 +83,7 @@ export function loadFailure(status: JobStatus, advice?: string): RingloadError {
   const { spec, failedFiles, counters } = status;
   const files = spec.from ? failureLines(failedFiles, counters.failedFiles, Infinity) : [];
   const lines = [
-    `the load has failed: ${failureLine(status)}`,
+    `the load has failed: ${spec.from ? importFailureLine(status) : failureLine(status)}`,
     ...files,
     ...(advice ? [advice] : []),
   ];

@@ -14,6 +14,7 @@ import { parsePath } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import { isOfHub, WHOLE_HUB } from '../text/reader-addresses.ts';
 import { splitLock } from './locks.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 
 export interface NamedPath {
   readonly path: string;
@@ -56,6 +57,10 @@ export function isWritten({ settings }: NamedPath): boolean {
 /** A `--load`. The job has its user's credentials, so it may fetch all old versions that these may. */
 export function loadedPathOf(text: string): NamedPath {
   const { rest, from } = splitLock(text);
+  if (rest.includes(',snapshot=') || snapshotPlaceOf(splitMount(rest)[0]))
+    throw invalidArgument(
+      `--load ${quoted(splitMount(rest)[0])} names a snapshot, which needs --cluster; without one, use its lock file with from=FILE`,
+    );
   const named = namedPathOf('--load', rest);
   if (from === undefined) return named;
   const lacksSetting =

@@ -1,12 +1,15 @@
 /** `snapshot diff`. It prints each page of changes as it arrives, so its memory does not grow with their number. */
-import type { FileChange } from '../../base/model/file-changes.ts';
-import type { CliContext } from '../context.ts';
-import type { CommandInput } from '../input.ts';
-import { changeLine, totalsText } from '../text/file-changes.ts';
+import type { FileChange } from '../../../base/model/file-changes.ts';
+import type { CliContext } from '../../context.ts';
+import type { CommandInput } from '../../input.ts';
+import { changeLine, totalsText } from '../../text/file-changes.ts';
+import { snapshotArguments } from '../../snapshot-names.ts';
+import { invalidArgument } from '../../../base/errors.ts';
 
 export async function runSnapshotDiff(context: CliContext, input: CommandInput): Promise<number> {
   const { terminal, json } = context;
-  const [, from, to] = input.args;
+  const [path, from, to, excess] = snapshotArguments(input, 1);
+  if (excess !== undefined) throw invalidArgument(`${input.argument(0)} names a snapshot already: leave out ${excess}`);
   const client = await context.connect();
   let pageCount = 0;
   const print = async (changes: readonly FileChange[]): Promise<void> => {
@@ -17,7 +20,7 @@ export async function runSnapshotDiff(context: CliContext, input: CommandInput):
     terminal.stdoutClosed.throwIfAborted();
   };
   const request = {
-    path: input.argument(0),
+    path,
     from,
     to,
     limit: input.flag('totals') ? 0 : undefined,

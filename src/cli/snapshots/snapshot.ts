@@ -20,9 +20,10 @@ import { type CommandInput, withoutSlash } from '../input.ts';
 import { requireCurrent } from '../partial.ts';
 import type { SnapshotStatus } from '../../contract/values.ts';
 import { namedJobLines, namedJobsAt } from './named-jobs.ts';
+import { oneSnapshotArguments, snapshotArguments } from '../../snapshot-names.ts';
 
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
-  const [path] = input.args;
+  const [path] = input.args.length > 0 ? snapshotArguments(input) : [];
   const client = await context.connect();
   const listed = (frees: boolean) => client.snapshots.list(path, input.flag('check'), frees);
   // A peer of the previous release refuses the parameter.
@@ -106,7 +107,8 @@ function tagsText({ tags = [], pinned }: SnapshotStatus): string {
 }
 
 export async function runSnapshotTag(context: CliContext, input: CommandInput): Promise<number> {
-  const [path, tag, id] = [input.argument(0), input.argument(1), input.args[2]];
+  const tag = input.argument(1);
+  const [path, , id] = oneSnapshotArguments(input, 2);
   const client = await context.connect();
   const snapshot = await client.snapshots.tag({ path, tag, ...(id !== undefined && { id }) });
   await context.print(snapshot, () => [
@@ -116,7 +118,7 @@ export async function runSnapshotTag(context: CliContext, input: CommandInput): 
 }
 
 export async function runSnapshotUntag(context: CliContext, input: CommandInput): Promise<number> {
-  const [path, tag] = [input.argument(0), input.argument(1)];
+  const [[path], tag] = [snapshotArguments(input), input.argument(1)];
   const client = await context.connect();
   const untagged = await client.snapshots.untag({ path, tag });
   await context.print(untagged, () => [
@@ -137,9 +139,8 @@ export async function runSnapshotRollback(
   context: CliContext,
   input: CommandInput,
 ): Promise<number> {
-  const path = input.argument(0);
+  const [path, id] = oneSnapshotArguments(input, 1);
   const client = await context.connect();
-  const id = input.args[1];
   const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });
   const schedules = await client.schedules.list();
   const paused = schedules.filter((it) => it.paused && it.spec.path === snapshot.root);
@@ -183,8 +184,7 @@ export async function runSnapshotHandOver(
 }
 
 export async function runSnapshotRemove(context: CliContext, input: CommandInput): Promise<number> {
-  const path = input.argument(0);
-  const id = input.args[1];
+  const [path, id] = oneSnapshotArguments(input, 1);
   const all = input.flag('all');
   if (all === (id !== undefined)) throw invalidArgument('name the id of a snapshot, or give --all');
   const client = await context.connect();

@@ -25,6 +25,7 @@ import {
 } from './format.ts';
 import { averageRates, guestWaitText, inflightCountOf, stallText } from '../progress/view.ts';
 import { failureOf, warningsOf, wasRefused, withoutRemedy } from './job-outcome.ts';
+import { splitCause } from '../../load/job/locks/missing-version.ts';
 
 const FAILED_FILES_SHOWN_MAX = 20;
 const ALIKE_SHOWN_MAX = 3;
@@ -360,12 +361,12 @@ export function failureLines(
   maxCount = FAILED_FILES_SHOWN_MAX,
 ): string[] {
   const reasonOf = ({ path, code, message }: (typeof files)[number]): string =>
-    `${code}: ${message.replace(` ${path}: `, ' it: ')}`;
+    `${code}: ${splitCause(message)[0].replace(` ${path}: `, ' it: ')}`;
   const alike = Map.groupBy(files, (file) => withoutRequestId(reasonOf(file)));
   const lines = [...alike.values()].flatMap((group) =>
     group
       .slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX)
-      .map((file, at) => printable(`  ${file.path}  ${at === 0 ? reasonOf(file) : 'the same'}`)),
+      .map((file, at) => printable(`  ${file.path}  ${at === 0 ? reasonOf(file) : 'the same'}${splitCause(file.message)[1]}`)),
   );
   const shown = lines.slice(0, maxCount);
   const rest = Math.max(totalCount, files.length) - shown.length;

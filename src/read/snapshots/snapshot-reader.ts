@@ -146,11 +146,13 @@ export class SnapshotReader extends FileReader {
     if ((await this.find(path)).snapshot !== snapshot) {
       return { code: 'ufs_changed', message: `${path} has another version` };
     }
-    const right = loss.error.details?.['lackingRight'];
+    const { lackingRight: right, storeReason } = loss.error.details ?? {};
     const cause =
       typeof right === 'string'
         ? `${lackingRightText(right)}, with which a bucket with versioning gives that version`
-        : 'the store does not have that version any more';
+        : typeof storeReason === 'string'
+          ? `the store refuses that version: ${storeReason}`
+          : 'the store does not have that version any more';
     const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and ${cause}`;
     return { code: 'snapshot_lost', message };
   }
@@ -290,7 +292,7 @@ export class SnapshotReader extends FileReader {
     const kept = record && shown(record, snapshot);
     if (!kept) {
       this.lacked.note(snapshot.id, path);
-      const message = `snapshot ${snapshot.id} has no file ${path}`;
+      const message = this.#spellingOf(path) ?? `snapshot ${snapshot.id} has no file ${path}`;
       return this.#failCaughtUp(new RingloadError('ufs_not_found', message));
     }
     const found: MarkedFile = {
@@ -301,6 +303,14 @@ export class SnapshotReader extends FileReader {
     };
     onFound(found);
     return found;
+  }
+
+  /** Undefined unless the path has a tag, a number or `current` in place of an id. */
+  #spellingOf(path: string): string | undefined {
+    const [, root = '', name = '', rest = ''] = /^(.*)\/\.snapshot\/([^/]+)(.*)$/s.exec(path) ?? [];
+    const id = resolveSnapshot(this.#parts.state().snapshots.get(root), name)?.id ?? name;
+    if (id === name) return undefined;
+    return `${path} does not name the snapshot ${name}: write ${snapshotPathOf(root, id)}${rest}`;
   }
 
   /** The files of a snapshot at and below one of its own paths, under such paths. */

@@ -4,6 +4,9 @@
  * A flat account lists in the order of names, and `startFrom` begins a page at any name. An account with
  * a hierarchical namespace lists directory by directory, with the directories as entries. There `startFrom`
  * is used only among the names of one directory. Markers continue a listing of all depths.
+ *
+ * Azure orders names by their UTF-16 units, so a surrogate pair comes before U+E000 to U+FFFF, and not after them.
+ * Where names differ in that way at the edge of a page, the page would leave some out, so it declares its own order.
  */
 import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { XmlElement } from '../../base/text/xml-text.ts';
@@ -101,6 +104,20 @@ export class AzureStore extends KeyStore {
   }
 
   protected async page(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
+    const page = await this.#sentPage(query, signal);
+    if (page.hasOwnOrder === true || query.token !== undefined) return page;
+    const edges = [query.after, page.isLast ? undefined : page.entries.at(-1)?.path];
+    for (const { prefix, start, kind } of edges.flatMap((edge) => rivalsOf(query.prefix, edge))) {
+      const { entries } = await firstFilled(prefix, (token) =>
+        this.#sentPage({ prefix, start, token, limit: 1 }, signal),
+      );
+      if (entries.some(({ path }) => kind.test(path.charAt(prefix.length))))
+        return { ...page, hasOwnOrder: true };
+    }
+    return page;
+  }
+
+  async #sentPage(query: KeyQuery, signal: AbortSignal): Promise<StorePage<KeyEntry>> {
     const { prefix, limit, delimiter, start, token } = query;
     if (start !== undefined && this.#isHierarchical === undefined) {
       await this.#probeKind(prefix, signal);
@@ -168,7 +185,7 @@ export class AzureStore extends KeyStore {
   }
 
   async #probeKind(prefix: string, signal: AbortSignal): Promise<void> {
-    await firstFilled(prefix, (marker) => this.page({ prefix, limit: 1, token: marker }, signal));
+    await firstFilled(prefix, (marker) => this.#sentPage({ prefix, limit: 1, token: marker }, signal));
   }
 
   /** A hierarchical namespace refuses a prefix that leads through a file. */
@@ -236,4 +253,17 @@ function checkSender(headers: Headers, path: string): void {
   if (!hasPageType(headers) || Object.keys(headers).some((name) => name.startsWith('x-ms-')))
     return;
   throw badResponse(`stat ${path}`, WEB_PAGE);
+}
+
+/** Where to look for names below `listed` that UTF-8 and UTF-16 put on different sides of this one. */
+function rivalsOf(listed: string, name = ''): { prefix: string; start: string; kind: RegExp }[] {
+  const found = [...name.matchAll(/[\ue000-\u{10ffff}]/gu)];
+  return found
+    .filter(({ index }) => index >= listed.length)
+    .map(({ 0: character, index }) => {
+      const prefix = name.slice(0, index);
+      return character.length > 1
+        ? { prefix, start: `${prefix}\ue000`, kind: /[\ue000-\uffff]/ }
+        : { prefix, start: `${prefix}\u{10000}`, kind: /[\ud800-\udbff]/ };
+    });
 }

@@ -25,6 +25,7 @@ type Stat = (path: string) => Promise<{ readonly object: UfsObject; readonly isS
 type Wanted = Pick<RangeRequest, 'version' | 'sizeBytes'>;
 
 const WITH_INODE = /^[^-]+--?[^-]+-[0-9a-f]+$/;
+const COPY_LIKENESS = 'only its inode differs, as in a copy of the directory';
 const SIZE_AND_TIME = /^[^-]+--?[^-]+/;
 
 export class FileVersions {
@@ -95,6 +96,7 @@ export class FileVersions {
     throw changed(
       opened.path,
       `it is version ${this.#versionOf(opened)} now, not ${version}${hint}`,
+      hint ? { likeness: COPY_LIKENESS } : {},
     );
   }
 
@@ -145,8 +147,8 @@ function withoutInode({ version, linkTarget }: UfsObject): string {
   return `${sizeAndTime(version)}-l${hash}`;
 }
 
-export function changed(path: string, how: string): RingloadError {
-  return new RingloadError('ufs_changed', `${path} changed: ${how}`);
+export function changed(path: string, how: string, details = {}): RingloadError {
+  return new RingloadError('ufs_changed', `${path} changed: ${how}`, { details });
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   attributesOfResource,
   propertiesOfResource,
   listedResource,
+  generationOf,
   objectOf,
   resourceIn,
   type Resource,
@@ -24,6 +25,7 @@ import {
 import { GcsProtocol, resourceAt } from './protocol.ts';
 import { GcsWriter } from './writer.ts';
 import { takesWrites } from '../mounts.ts';
+import { unlessMissing } from '../kit/failures.ts';
 
 const PAGE_MAX_COUNT = 1_000;
 /** A whole description is eight times as long. `kind` tells an empty listing from other JSON. */
@@ -63,7 +65,10 @@ export class GcsStore extends KeyStore {
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
     if (this.mount.responseChecksums === 'ignore') return undefined;
-    const resource = await this.describe(path, signal);
+    const request = this.protocol.json(resourceAt(path), { generation: generationOf(version) });
+    const resource =
+      (await this.document(`stat ${path}`, request, signal, resourceIn).catch(unlessMissing)) ??
+      (await this.describe(path, signal));
     if (objectOf(path, resource).version === version) return sumOf('crc32c', resource.crc32c);
     throw new RingloadError('ufs_changed', `${path} has another generation now`);
   }

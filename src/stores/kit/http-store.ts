@@ -32,10 +32,11 @@ import { bodyOf, isRedirectHead, StoreClient } from './requests/store-client.ts'
 import type { SendOptions, StoreResponse } from './requests/store-client.ts';
 import { isPageText, WEB_PAGE } from './web-pages.ts';
 import { canSendAgain, KeptBodies, sendAgain } from './writing/kept-bodies.ts';
-import { lackingRightText } from '../store-versions.ts';
-import { isForbidden, mayPass, type FindVersionId } from './version-ids.ts';
+import { COPY_LIKENESS, naming, oldVersionRefusal } from './old-versions.ts';
+import { mayPass, type FindVersionId } from './version-ids.ts';
 import { lacksOldVersions } from '../range-reads.ts';
 import { kindOf } from '../table.ts';
+import { dateMsIn } from './store-time.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -85,6 +86,7 @@ export abstract class HttpStore implements UnderStore {
   readonly #logger: Logger;
   readonly #lanes: LaneReads;
   readonly #isCompared: boolean;
+  readonly #dateListeners = new Set<(dateMs: number) => void>();
 
   constructor(mount: MountConfig, dependencies: UnderStoreDependencies, protocol: StoreProtocol) {
     const { clock } = dependencies;
@@ -118,6 +120,18 @@ export abstract class HttpStore implements UnderStore {
 
   abstract list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   abstract stat(path: string, signal: AbortSignal): Promise<UfsObject>;
+
+  async timeMs(root: string, signal: AbortSignal): Promise<number | undefined> {
+    let newestMs: number | undefined;
+    const listener = (dateMs: number): void => void (newestMs = Math.max(newestMs ?? 0, dateMs));
+    this.#dateListeners.add(listener);
+    try {
+      await this.list({ root, limit: 1, expects: 'any' }, signal);
+    } finally {
+      this.#dateListeners.delete(listener);
+    }
+    return newestMs;
+  }
 
   readLatest(
     path: string,
@@ -345,12 +359,7 @@ export abstract class HttpStore implements UnderStore {
       // The credentials may allow only the listing, or the version may be archived or expired.
       if (mayPass(thrown) || toRingloadError(thrown).details['status'] === undefined) throw thrown;
       this.#logger.warn('cannot read a file by its version id', { path, ...errorFields(thrown) });
-      const refusal = new RingloadError(
-        'ufs_changed',
-        `the store does not give the version ${version} of ${path}`,
-        { cause: thrown },
-      );
-      throw naming(refusal, isForbidden(thrown) ? this.versionRights?.read : undefined);
+      throw oldVersionRefusal(range, toRingloadError(thrown), this.versionRights?.read);
     }
     const meant = await this.explained(thrown, path, this.closing);
     const code = meant instanceof RingloadError ? meant.code : undefined;
@@ -363,11 +372,19 @@ export abstract class HttpStore implements UnderStore {
     const search = this.findVersionId?.({ path, version, mayBeLoaded, isLoaded, isImported });
     const found = search && (await new Scope(`read ${path}`, [signal]).last(search));
     if (found?.id !== undefined) return { ...range, versionId: found.id };
-    if (isRefused && kindOf(path)?.keepsReplaced) {
-      const details = { ...refusal.details, needsAdmin: true };
-      throw new RingloadError(refusal.code, refusal.message, { details, cause: refusal });
-    }
-    throw naming(refusal, found?.isForbidden && this.versionRights?.list);
+    const details = {
+      ...refusal.details,
+      ...(isRefused && kindOf(path)?.keepsReplaced && { needsAdmin: true }),
+      ...(refusal.code === 'ufs_changed' && (await this.#likenessOf(range))),
+    };
+    const explained = new RingloadError(refusal.code, refusal.message, { details, cause: refusal });
+    throw naming(explained, found?.isForbidden && this.versionRights?.list);
+  }
+
+  /** Tells an import that it may have met a copy of its file. */
+  async #likenessOf({ path, sizeBytes, importer }: RangeRequest): Promise<{ likeness?: string }> {
+    const present = importer && (await this.stat(path, this.closing).catch(() => undefined));
+    return present?.sizeBytes === sizeBytes ? { likeness: COPY_LIKENESS } : {};
   }
 
   /** Tells a replaced object from a deleted one, where the store's refusal does not. */
@@ -413,6 +430,10 @@ export abstract class HttpStore implements UnderStore {
   ): Promise<T> {
     const response = await this.client.send(request, scope, request);
     request.onHead?.(response.headers);
+    for (const listener of this.#dateListeners) {
+      const dateMs = dateMsIn(response.headers);
+      if (dateMs !== undefined) listener(dateMs);
+    }
     const text = (await bodyOf(response, request.maxBytes ?? DOCUMENT_MAX_BYTES, scope)).toString();
     if (this.client.protocol.hasLateErrors === true && text.trimEnd().endsWith('</Error>')) {
       const head = { status: 503, headers: response.headers };
@@ -448,12 +469,4 @@ async function* lastAfter(
     if (leftBytes <= 0 && piece.length > 0) await step();
     yield piece;
   }
-}
-
-/** The refusal of an old version, with the right that its reading has lacked. */
-function naming(refusal: RingloadError, lackingRight: string | undefined): RingloadError {
-  if (lackingRight === undefined) return refusal;
-  const { code, message, details } = refusal;
-  const text = `${message}; ${lackingRightText(lackingRight)}, which old versions need`;
-  return new RingloadError(code, text, { cause: refusal, details: { ...details, lackingRight } });
 }

@@ -7,6 +7,12 @@ const TOLERANCE_MS = 5 * 60_000;
 /** So long after a correction, a refusal may be that of a request with the old time. */
 const UNDER_WAY_MS = 60_000;
 
+/** Undefined also for a response with an Age header: it comes from a cache, so its date is old. */
+export function dateMsIn(headers: Headers): number | undefined {
+  const dateMs = 'age' in headers ? Number.NaN : Date.parse(headers['date'] ?? '');
+  return Number.isNaN(dateMs) ? undefined : dateMs;
+}
+
 export class StoreTime {
   readonly #clock: Clock;
   #offsetMs = 0;
@@ -28,11 +34,11 @@ export class StoreTime {
 
   observe(headers: Headers): void {
     const { date = '' } = headers;
-    // A response with an Age header comes from a cache, so its date is old.
-    if (date === this.#date || 'age' in headers) return;
+    const dateMs = date === this.#date ? undefined : dateMsIn(headers);
+    if (dateMs === undefined) return;
     this.#date = date;
-    const offsetMs = Date.parse(date) - this.#clock.wallMs();
-    if (Number.isNaN(offsetMs) || Math.abs(offsetMs - this.#offsetMs) <= TOLERANCE_MS) return;
+    const offsetMs = dateMs - this.#clock.wallMs();
+    if (Math.abs(offsetMs - this.#offsetMs) <= TOLERANCE_MS) return;
     this.#offsetMs = offsetMs;
     this.#correctedAtMs = this.#clock.nowMs();
   }

@@ -1,5 +1,5 @@
 /** S3 and S3-compatible stores as under stores: listings, and descriptions of objects. */
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { attributesIn } from '../../base/model/object-attributes.ts';
 import { MIB } from '../../base/units.ts';
 import type { Scope } from '../cancel.ts';
@@ -31,6 +31,8 @@ import { NO_VERSION_ID, VERSION_ID, Versioning } from './versioning.ts';
 import { S3Writer } from './writer.ts';
 import { isForbidden, versionIdFinder } from '../kit/version-ids.ts';
 import { takesWrites } from '../mounts.ts';
+import { lacksOldVersions } from '../range-reads.ts';
+import type { UnderStore } from '../under-store.ts';
 
 /** A listing of 1,000 percent-encoded keys is smaller. */
 const PAGE_MAX_BYTES = 16 * MIB;
@@ -140,12 +142,24 @@ export class S3UnderStore extends KeyStore {
   }
 
   override async checksum(
-    { path, version }: Version,
+    object: Parameters<UnderStore['checksum']>[0],
     signal: AbortSignal,
   ): Promise<ObjectChecksum | undefined> {
     if (this.mount.responseChecksums === 'ignore') return undefined;
+    const { path, version } = object;
     const asked = { headers: conditionHeader(version), wantsChecksum: true };
-    return objectChecksumIn(await this.#describe('checksum of', path, asked, signal));
+    const headers = await this.#describe('checksum of', path, asked, signal).catch(
+      async (thrown: unknown) => {
+        const isOld = ['ufs_changed', 'ufs_not_found'].includes(toRingloadError(thrown).code);
+        const isImported = object.importer !== undefined && !lacksOldVersions(object, this.mount);
+        const wanted = { path, version, mayBeLoaded: false, isImported };
+        const { id } = (isOld && isImported && (await this.findVersionId?.(wanted))) || {};
+        if (id === undefined) throw thrown;
+        const query = `?versionId=${encodeURIComponent(id)}`;
+        return this.#describe('checksum of', path, { ...asked, query }, signal);
+      },
+    );
+    return objectChecksumIn(headers);
   }
 
   /** A long stream cannot be sent again, so the region has to be right before. */

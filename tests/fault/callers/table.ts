@@ -184,6 +184,7 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'POST /v1/jobs/:id/retry',
     'POST /v1/jobs/:id/verify',
     'POST /v1/plan',
+    'POST /v1/plan/import',
     'POST /v1/schedules',
     'DELETE /v1/schedules/:id',
     'POST /v1/snapshots/rollback',

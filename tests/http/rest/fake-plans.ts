@@ -1,7 +1,8 @@
 /** A double of the service that plans loads. */
 import { peerId } from '../../../src/base/ids.ts';
-import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
+import type { LoadPlan, LockPlanEvent } from '../../../src/load/job/report/load-plan.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { Readable } from 'node:stream';
 
 /** Two files of 6 and 4 bytes, one of them cached, on a peer that evicts a folder for them. */
 export function loadPlan(spec: JobSpec, overrides: Partial<LoadPlan> = {}): LoadPlan {
@@ -50,6 +51,11 @@ export class FakePlans {
   readonly planned: { readonly spec: JobSpec; readonly withinMs: number }[] = [];
   /** Changes what the next plans tell. */
   overrides: Partial<LoadPlan> = {};
+
+  planImport(): Promise<() => AsyncIterable<LockPlanEvent>> {
+    const report = { fileCount: 1, bytes: 1, missingCount: 0 };
+    return Promise.resolve(() => Readable.from([{ report }]));
+  }
 
   plan(spec: JobSpec, withinMs: number): Promise<LoadPlan> {
     this.planned.push({ spec, withinMs });

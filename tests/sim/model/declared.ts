@@ -55,6 +55,7 @@ export const OPERATIONS = {
   'POST /v1/bench': { excuse: 'it measures real threads and sockets' },
   'POST /v1/writes/appended': { excuse: 'it only tells the open files of FUSE mounts to grow' },
   'POST /v1/plan': { excuse: 'it changes nothing' },
+  'POST /v1/plan/import': { excuse: 'it changes nothing' },
   'POST /v1/files/batch': { excuse: 'it only reads' },
   'POST /v1/readers/explain': { excuse: 'it changes nothing' },
   'POST /v1/readers/report': { excuse: 'it changes only the figures of a FUSE mount' },

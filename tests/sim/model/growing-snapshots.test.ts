@@ -3,6 +3,7 @@ import test from 'ava';
 import { ABSENT } from './manual/steps.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN } from './stage.ts';
+import { bytesOf, etagOf } from './shared-bucket.ts';
 
 const FIRST = { a: 1, m: 2, z: 3 };
 
@@ -43,6 +44,29 @@ test.serial(
     for (const job of [replaced, deleted])
       t.regex(job.failure?.message ?? '', /files were replaced or deleted/);
     t.deepEqual(await scene.listed(), published);
+  }),
+);
+
+test.serial(
+  'growing snapshots: a snapshot has the files from before a full second of the store, and those of the future',
+  inScene(async (t, scene) => {
+    scene.bucket.clockMs = () => scene.nowMs();
+    scene.store(FIRST);
+    scene.bucket.put(`${ROOT}/future`, bytesOf(4), scene.nowMs() + 60_000, etagOf(4));
+    const times = new Map<string, number>();
+    const beginMs = scene.nowMs();
+    await loadDuring(scene, { ignoreNew: true }, (turn) => {
+      times.set(`n${turn}`, Math.round(scene.nowMs()));
+      scene.store({ [`n${turn}`]: 4 });
+    });
+    const listed = await scene.listed();
+    const second = Math.ceil(Math.max(...Object.keys(listed).map((it) => times.get(it) ?? 0)) / 1000);
+    const early = [...times].filter(([, atMs]) => atMs < second * 1000).map(([name]) => name);
+    t.deepEqual(Object.keys(listed).sort(), [...Object.keys(FIRST), 'future', ...early].sort());
+    t.true(second * 1000 > beginMs && early.length < times.size);
+
+    const replaced = await loadDuring(scene, { ignoreNew: true }, (turn) => scene.store({ z: 10 + turn }));
+    t.regex(replaced.failure?.message ?? '', /files were replaced or deleted/);
   }),
 );
 

@@ -3,6 +3,7 @@ import test from 'ava';
 import { ABSENT, BUCKET, type Content } from './manual/steps.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN, type Caller } from './stage.ts';
+import { lockOf } from '../../support/lock-text.ts';
 
 const FIRST = { a: 1, b: 2, c: 3, d: 7 };
 const CHANGES = { a: 11, b: ABSENT, e: 5 };
@@ -176,6 +177,17 @@ test.serial(
     for (const holder of names)
       await scene.ask(ADMIN, 'POST /v1/snapshots/release', {}, { path: ROOT, id, holder });
     t.is(await own(), undefined);
+  }),
+);
+
+test.serial(
+  'imports: one whose files all fail stops early',
+  inScene(async (t, scene) => {
+    const names = Array.from({ length: 3000 }, (_, at) => `/${1e4 + at}`);
+    const lock = await lockOf(ROOT, names);
+    const { failure, counters } = await imported(scene, lock);
+    t.regex(failure?.message ?? '', /its first 100 files have all failed/);
+    t.true(counters.failedFiles < names.length / 2);
   }),
 );
 

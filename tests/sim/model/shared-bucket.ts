@@ -25,6 +25,8 @@ export function contentOf(bytes: Uint8Array): Content {
 
 export class SharedBucket extends SimUfs {
   isVersioned = false;
+  /** Undefined: it tells no time. */
+  clockMs: (() => number) | undefined;
   /** The files for whose metadata or bytes a peer has asked. */
   readonly asked = new Set<string>();
   /** How long a page is on its way back. */
@@ -55,6 +57,7 @@ export class SharedBucket extends SimUfs {
         asked.add(path);
         return plain.stat(path, ...rest);
       },
+      timeMs: () => Promise.resolve(this.clockMs && Math.floor(this.clockMs() / 1000) * 1000),
       ...(isLive && { writer: this.#writerFor(life) }),
       async *readRange(range: RangeRequest, signal: AbortSignal) {
         asked.add(range.path);

@@ -351,3 +351,17 @@ test("azure: a part that meets the blocks of another program's upload names that
   await writer.put(content, never);
   t.is(await outcomeOf(putPart()), 'succeeded');
 });
+
+test('azure: no page leaves out a name that UTF-16 puts on the other side of its edge', async (t) => {
+  await using fake = await startAzure();
+  for (const key of ['a', '\u{1f600}', '\uff01', '\uff02']) await fake.put(key, BYTE);
+  const root = MOUNT;
+  const pageOf = async (request: object): Promise<ListPage> => {
+    await using store = await open(fake.mount, fake.env);
+    return await store.list({ root, limit: 2, ...request }, never);
+  };
+  t.true((await pageOf({})).hasOwnOrder);
+  t.true((await pageOf({ after: `${root}/\uff01`, isGuess: true })).hasOwnOrder);
+  await fake.delete('\u{1f600}');
+  t.is((await pageOf({ after: `${root}/\uff01` })).hasOwnOrder, undefined);
+});

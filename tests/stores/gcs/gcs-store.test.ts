@@ -174,3 +174,16 @@ test('gcs: a write waits for a slow client, but not for a store that does not re
     message: /no answer within 60000 ms/,
   });
 });
+
+test('gcs: a bucket with versioning tells the checksum of a replaced generation', async (t) => {
+  await using gcs = await startGcs();
+  await using store = await openGcs(gcs.mount, gcs.env);
+  gcs.generations = new Map();
+  await gcs.put('f', Buffer.from('old'));
+  const old = await store.stat(`${gcs.root}/f`, never);
+  const sum = await store.checksum(old, never);
+  await gcs.put('f', Buffer.from('new'));
+  t.deepEqual(await store.checksum(old, never), sum);
+  gcs.generations = undefined;
+  await t.throwsAsync(store.checksum(old, never), { code: 'ufs_changed' });
+});

@@ -6,6 +6,9 @@ import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
 import { systemClock, ufsDependencies } from '../../support/ufs-dependencies.ts';
+import assert from 'node:assert';
+import { toWireError } from '../../../src/base/errors.ts';
+import { missingVersionError } from '../../../src/load/job/locks/missing-version.ts';
 
 const ID = '2026-01-01T00:00:00.1+/Z';
 
@@ -38,6 +41,8 @@ const KINDS = [
   },
 ];
 
+/** With the CRC32 of `old`. */
+const OLD = { etag: '"old"', 'x-amz-checksum-crc32': 'P13U5Q==' };
 const CHANGED = { code: 'ufs_changed' };
 
 /** A store whose file `f` has the versions `old` and `new`. The test changes the returned facts. */
@@ -46,8 +51,9 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   const facts = {
     ...{ listCount: 0, listStatus: 200, byIdStatus: 200, nowMs: 0 },
     ...{ isInSnapshot: false, isLoaded: false, isDeleted: false, hasVersions: true },
+    byIdBody: 'old',
   };
-  const server = createServer(({ url = '', method }, response) => {
+  const server = createServer(({ url = '', method, headers }, response) => {
     const query = new URL(url, 'http://store').searchParams;
     if (facts.hasVersions) response.setHeader('x-amz-version-id', ID);
     if (query.has('prefix')) {
@@ -55,10 +61,11 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
       const first = page(facts.hasVersions ? entry('f', 'new', 'newest') : plain, 'second');
       const later = page(entry('f', 'old', ID) + entry('f2', 'foreign', ID), 'third');
       response.writeHead(facts.listStatus).end(query.get(markerName) === 'second' ? later : first);
-    } else if (method === 'HEAD' && !query.has(idName))
+    } else if (headers['if-match'] && method === 'HEAD' && !query.has(idName)) response.writeHead(412).end();
+    else if (method === 'HEAD' && !query.has(idName))
       response.writeHead(facts.isDeleted ? 404 : 200, { etag: '"new"', 'content-length': 3 }).end();
     else if (query.get(idName) === ID)
-      response.writeHead(facts.byIdStatus, { etag: '"old"', 'content-length': 3 }).end('old');
+      response.writeHead(facts.byIdStatus, { ...OLD, 'content-length': facts.byIdBody.length }).end(facts.byIdBody);
     else response.writeHead(facts.isDeleted ? deletedStatus : 412).end();
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -80,7 +87,7 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   const { signal } = new AbortController();
   const read = (etag: string, mayBeReplaced = true): Promise<string> =>
     text(store.readRange({ ...range, version: etag + suffix, mayBeReplaced }, signal));
-  return { facts, read, lacking: () => store.lackingVersionRight!(range.path, signal) };
+  return { facts, read, store, signal, lacking: () => store.lackingVersionRight!(range.path, signal) };
 }
 
 for (const kind of KINDS) {
@@ -146,4 +153,34 @@ test('version ids: a right that S3 refuses is named by the error, and when it is
     facts.hasVersions = false;
     t.is(await lacking(), undefined, 'a bucket without versioning needs no such right');
   }
+});
+
+test('version ids: an import is told why the store refuses a version', async (t) => {
+  const denied = 'User is not authorized to perform: ';
+  for (const [at, status, code, message, cause] of [
+    [0, 403, 'InvalidObjectState', '', /InvalidObjectState .* archived/],
+    [0, 400, 'KMS.DisabledException', '', /KMS key is enabled/],
+    [0, 403, 'AccessDenied', `${denied}kms:Decrypt`, /allow kms:Decrypt/],
+    [0, 403, 'AccessDenied', `${denied}s3:GetObjectVersion`, /lack the right s3:GetObjectVersion/],
+    [1, 409, 'BlobArchived', '', /archived/],
+  ] as const) {
+    const { facts, read } = await openBucket(t, KINDS[at]!);
+    const byIdBody = `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
+    Object.assign(facts, { isInSnapshot: true, byIdStatus: status, byIdBody });
+    const object = { path: 'f', version: 'old', sizeBytes: 3, mtimeMs: 0 };
+    const told = missingVersionError(object, await read('old').then(assert.fail, toWireError));
+    t.regex(told.message, cause);
+    t.true(told.message.endsWith(`(version old, version id ${ID})`));
+    t.is(/GetObjectVersion/.test(told.message), message.includes('GetObjectVersion'));
+  }
+});
+
+test('version ids: an import gets the checksum of an old version, and is told of a copy', async (t) => {
+  const { store, signal } = await openBucket(t, KINDS[0]!);
+  const file = { path: 's3://bucket/f', version: 'old', sizeBytes: 3, mtimeMs: 0 };
+  t.like(await store.checksum({ ...file, importer: 'admin' }, signal), { algorithm: 'crc32' });
+  await t.throwsAsync(store.checksum({ ...file, importer: 'load' }, signal), CHANGED);
+  const range = { ...file, version: 'other', offset: 0, length: 1, importer: 'admin' } as const;
+  const refusal = await text(store.readRange(range, signal)).then(assert.fail, toWireError);
+  t.regex(missingVersionError(file, refusal).message, /a copy has another ETag/);
 });

@@ -1,7 +1,7 @@
 /**
  * A fake of Azure Blob Storage with one container, after Azure's REST reference: opaque markers,
  * `startFrom`, encoded names, bare ETags in listings, Content-MD5, blocks, copies from URLs, shared keys,
- * SAS and tokens. With a hierarchical namespace `/` sorts lowest, directories are entries, and a prefix
+ * SAS and tokens. Names are in the order of UTF-16. With a hierarchical namespace `/` sorts lowest, directories are entries, and a prefix
  * must not lead through a file. There a directory is deleted by its name without a slash, and renamed by
  * the Data Lake API, which the fake has at the same endpoint.
  */
@@ -9,7 +9,6 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import { compareUtf8 } from '../../../src/base/text/utf8-order.ts';
 import { freePort } from '../free-port.ts';
 import { ACCOUNT, CONTAINER, KEY, MOUNT, sasSignature, signed } from './azure-account.ts';
 import type { StoreServer } from './store-server.ts';
@@ -379,13 +378,13 @@ export class FakeAzure implements StoreServer {
     const isByBytes = sortsLevelsByBytes && delimiter !== '';
     const rank = (name: string): string =>
       isHierarchical && !isByBytes ? name.replaceAll('/', '\0') : name;
-    const sorted = (all: string[]): string[] => all.sort((a, b) => compareUtf8(rank(a), rank(b)));
+    const sorted = (all: string[]): string[] => all.sort((a, b) => Number(rank(a) > rank(b)) - Number(rank(a) < rank(b)));
     const names = isByBytes
       ? sorted([...this.blobs].map(([name, { isDirectory }]) => (isDirectory ? `${name}/` : name)))
       : (this.#sorted ??= sorted([...this.blobs.keys()]));
     const marker = Buffer.from(query.get('marker')?.slice(2) ?? '', 'base64').toString();
     const starts = [prefix, marker, query.get('startFrom') ?? ''].map(rank);
-    let at = firstAt(names, (name) => starts.every((start) => compareUtf8(rank(name), start) >= 0));
+    let at = firstAt(names, (name) => starts.every((start) => rank(name) >= start));
     let room = Math.min(this.pageMaxCount, Number(query.get('maxresults') ?? Infinity));
     let xml = '';
     for (; room > 0 && names[at]?.startsWith(prefix); room--) {

@@ -1,5 +1,5 @@
 /**
- * A fake of Google Cloud Storage with one bucket without versioning, as its documentation describes it:
+ * A fake of Google Cloud Storage with one bucket, as its documentation describes it:
  * the JSON API for objects, and the XML API for downloads and uploads in parts. Keys are sorted once for
  * many listings and bytes are not copied, so that it can serve a benchmark.
  */
@@ -86,6 +86,8 @@ export class FakeGcs implements StoreServer {
   onRequest: ((request: IncomingMessage) => number | undefined) | undefined;
   /** Called for each object that is stored, or deleted. */
   onChange: ((name: string, bytes: Buffer | undefined) => void) | undefined;
+  /** If it is set, the bucket has versioning, and keeps each generation here. */
+  generations: Map<string, Stored> | undefined;
   sentBytes = 0;
   throttledCount = 0;
   #throttledUntilMs = 0;
@@ -203,7 +205,8 @@ export class FakeGcs implements StoreServer {
       const bytes = body.subarray(body.indexOf('\r\n\r\n', second) + 4, end);
       return json(this.#store(name, bytes, { ...own, ...keyIn(query.get('kmsKeyName')) }).resource);
     }
-    const { bytes, resource } = this.#find(key);
+    const asked = request.method === 'GET' ? query.get('generation') : null;
+    const { bytes, resource } = this.#find(key, asked);
     if (request.method === 'GET') return json(resource);
     if (request.method === 'DELETE') {
       if ((query.get('ifGenerationMatch') ?? resource.generation) !== resource.generation)
@@ -360,7 +363,7 @@ export class FakeGcs implements StoreServer {
   }
 
   #find(key: string, generation: string | null = null): Stored {
-    const object = this.objects.get(key);
+    const object = this.generations?.get(`${key}#${generation}`) ?? this.objects.get(key);
     if (object && (generation === null || generation === object.resource.generation)) return object;
     throw new Refusal(404, 'notFound', 'NoSuchKey', `No such object: ${BUCKET}/${key}`);
   }
@@ -404,6 +407,7 @@ export class FakeGcs implements StoreServer {
     };
     if (!this.objects.has(name)) this.#sorted = undefined;
     this.objects.set(name, { bytes, resource });
+    this.generations?.set(`${name}#${resource.generation}`, { bytes, resource });
     this.onChange?.(name, bytes);
     return { bytes, resource };
   }

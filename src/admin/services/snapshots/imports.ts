@@ -10,20 +10,16 @@ import {
   importOf,
   isPublished,
   type SnapshotRecord,
-} from '../../../cluster/state/snapshots/snapshot-record.ts';
-import { resolveSnapshot } from '../../../cluster/state/snapshots/snapshot-ids.ts';
-import type { Submitted } from '../../../contract/values.ts';
-import type { LockFiles } from '../../../load/job/snapshots/lock-files.ts';
-import {
-  PUBLISHES_FIRST,
-  requireLockable,
-  shownName,
-} from '../../../load/job/snapshots/lock-file.ts';
-import type { LockHeader } from '../../../load/job/snapshots/lock-reader.ts';
-import { JOB_LIMITS, type JobSpec } from '../../../load/job/spec/spec.ts';
-import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import type { Risks } from '../../../repair/snapshots/risks.ts';
-import { catchUp, type CatchUpOptions } from '../catch-up.ts';
+} from '../../cluster/state/records/snapshot-record.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
+import type { Submitted } from '../../contract/values.ts';
+import type { LockFiles } from '../../load/job/locks/lock-files.ts';
+import { needsHashes, PUBLISHES_FIRST, requireLockable, shownName } from '../../load/job/spec/lock-file.ts';
+import type { LockHeader } from '../../load/job/spec/lock-reader.ts';
+import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import type { Risks } from '../../repair/snapshots/risks.ts';
+import { catchUp, type CatchUpOptions } from './catch-up.ts';
 
 export interface ImportsOptions extends CatchUpOptions {
   readonly state: () => ClusterState;
@@ -100,6 +96,10 @@ function headerWarnings({ path }: JobSpec, header: LockHeader | undefined): stri
     warnings.push(
       `the lock file of ${path} has only a part of its snapshot: the files that its exporter could list`,
     );
+  if (header && !header.hasHashes && needsHashes(path))
+    warnings.push(
+      `the lock file has no hashes, so a file of ${path} that was rewritten with its size and time goes unnoticed; a new export has them`,
+    );
   if (origin !== path)
     warnings.push(
       `the lock file was exported from ${shownName(origin)}, so ${path} has to be a copy of that`,
@@ -128,7 +128,8 @@ async function anyImport(options: ImportsOptions, asked: Import): Promise<Submit
   await catchUp(options);
   const { path, from, owner = '' } = asked;
   const { snapshots = [] } = options.state().snapshots.get(path) ?? {};
-  const digest = snapshots.length > 0 && (await options.lockFiles.digest(asked, from));
+  // The digest of a snapshot does not cover the hashes of a lock file.
+  const digest = snapshots.length > 0 && !needsHashes(path) && (await options.lockFiles.digest(asked, from));
   for (const snapshot of snapshots.toReversed()) {
     const isSame =
       snapshot.imported !== undefined &&

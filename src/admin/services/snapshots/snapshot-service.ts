@@ -1,9 +1,9 @@
 /** Snapshots, offered by every peer. While this peer leads, it ends the holds and steps that were left. */
-import { repeat, type Timer } from '../../../base/clock.ts';
-import { invalidArgument, RingloadError } from '../../../base/errors.ts';
-import { copiesOf } from '../../../base/model/copies.ts';
-import { snapshotPathOf } from '../../../base/model/snapshots/snapshot-path.ts';
-import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { repeat, type Timer } from '../../base/clock.ts';
+import { invalidArgument, RingloadError } from '../../base/errors.ts';
+import { copiesOf } from '../../base/model/copies.ts';
+import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   namedTagsOf,
   type SnapshotRecord,
@@ -101,13 +101,13 @@ export class SnapshotService {
     return sets.flatMap((set) => set.snapshots.map((each) => this.#statusOf(set, each)));
   }
 
-  /** The snapshot that an id, a number, a tag or `current` means, as this peer knows it, and the id that was named. */
+  /** The snapshot that an id, a number, a tag, a versioned path or `current` means, as this peer knows it, and the id that was named. */
   named(
     root: string,
     name: string,
   ): { readonly id: string; readonly snapshot: SnapshotStatus } | undefined {
     const set = this.#options.state.current.snapshots.get(root);
-    const found = resolveSnapshot(set, name);
+    const found = resolveSnapshot(set, snapshotPlaceOf(name)?.id ?? name);
     return set && found && { id: found.id, snapshot: this.#statusOf(set, found.snapshot) };
   }
 

@@ -15,6 +15,7 @@ import { formatCount, plural, printable } from '../../text/format.ts';
 import { jobReportLines } from '../../text/job-report.ts';
 import { failureSummaryLines, loadSummaryLines } from '../../text/load-summary.ts';
 import { waitForJob, type WaitOptions } from '../../wait.ts';
+import { ALL_FAILED } from '../../../load/job/locks/missing-version.ts';
 
 export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
   created: 'loading',
@@ -129,6 +130,14 @@ export function failureLine(status: JobStatus): string {
       `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${first.path}: ${first.code}: ${first.message}`,
   ].filter((reason) => typeof reason === 'string');
   return `job ${id} is ${state}${reasons.length > 0 ? `: ${printable(reasons.join('; '))}` : ''}`;
+}
+
+/** For an import. The list of its files follows, which has their causes. */
+export function importFailureLine(status: JobStatus): string {
+  const { id, state, failure, counters, failedFiles } = status;
+  if (failure?.code !== 'partially_failed' || failedFiles.length === 0) return failureLine(status);
+  const counted = `${plural(counters.failedFiles, 'file')} of ${formatCount(counters.listedFiles)} failed`;
+  return `job ${id} is ${state}: ${failure.message === ALL_FAILED.message ? failure.message : counted}`;
 }
 
 export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {

@@ -162,7 +162,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   },
   ignoreNew: {
     flags: '--ignore-new',
-    description: 'make the snapshot even while files are being added; it may miss the new ones',
+    description: 'leave out the files that are added after the load begins, as in a table that is being written',
   },
   reset: {
     flags: '--reset',

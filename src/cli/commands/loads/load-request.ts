@@ -68,7 +68,7 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = inGroups([
   { flags: '-d, --no-wait', description: 'print the id of the job and do not wait' },
   {
     flags: '--plan',
-    description: 'show what the load would do, and load nothing; exit 1 if it does not fit',
+    description: 'show what the load would do, and load nothing; exit 1 if it does not fit, or with --from if the store lacks a version',
   },
 ]);
 
@@ -99,7 +99,7 @@ export async function parseOwnLoad(input: CommandInput): Promise<LoadRequest> {
   const once = input.flag('ifMissing')
     ? '--if-missing'
     : input.text('from') !== undefined && '--from';
-  if (once && (every !== undefined || input.flag('plan'))) {
+  if (once && (every !== undefined || (input.flag('plan') && once !== '--from'))) {
     const other = every === undefined ? '--plan' : '--every';
     throw invalidArgument(`${once} and ${other} cannot be used together`);
   }

@@ -59,6 +59,8 @@ const OPERATIONS = { submit, progress, stop } as const;
 export async function runOwnLoad(context: CliContext, request: LoadRequest): Promise<number> {
   printWarnings(context.terminal, request.warning);
   const client = await context.connect();
+  if (request.isPlan && request.submit.from !== undefined)
+    return (await import('./lock-plan.ts')).planFrom(context, client, request);
   if (request.isPlan) return printPlan(context, client, request);
   if (request.submit.from !== undefined)
     return (await import('../../snapshots/load-from.ts')).loadFrom(context, client, request);

@@ -21,7 +21,7 @@ import { requireRole } from '../access/guard.ts';
 import type { Use } from '../access/use.ts';
 import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { jobRequest } from '../../../load/job/spec/spec-fields.ts';
-import type { LoadPlan, PlannedEviction } from '../../../load/job/report/load-plan.ts';
+import { lockPlanEvent, type LoadPlan, type PlannedEviction } from '../../../load/job/report/load-plan.ts';
 
 /** Proxies often cut a connection that is silent for longer. */
 const WAIT_MAX_MS = 5 * 60_000;
@@ -203,6 +203,19 @@ export const JOB_ROUTES = [
       );
     },
   }),
+
+  route('POST /v1/plan/import', {
+    right: { role: 'load', paths: 'own' },
+    summary:
+      'Name the files of a lock file whose versions the store cannot supply. It takes the body of a load with `from`, and reads one byte of each file',
+    body: spec,
+    output: { 200: lines(lockPlanEvent, 'pages of missing files, and the report at the end') },
+    run: async ({ body }, call) => {
+      const own = await specFor(call, body);
+      if (!own.from) throw invalidArgument('from is missing');
+      return call.services.plans.planImport(own, own.from);
+    },
+  }),
 ] satisfies readonly Route[];
 
 /** A caller plans the loads that it may submit. Evictions of other paths are shown without names. */
@@ -215,7 +228,7 @@ async function planFor(
   const { services, caller } = call;
   const { files } = services;
   if (spec.from)
-    throw invalidArgument('a plan does not take from: the last line of a lock file has its size');
+    throw invalidArgument('this plan does not take from: use POST /v1/plan/import');
   if (spec.ifMissing)
     throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
   const plan = await services.plans.plan(await specFor(call, spec), ms, gone, {

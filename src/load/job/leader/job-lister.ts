@@ -23,7 +23,8 @@ import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { KeptPages } from './checked-listing.ts';
-import { LockPages, type LockPagesOptions } from '../snapshots/lock-pages.ts';
+import { LockPages, type LockPagesOptions } from '../locks/lock-pages.ts';
+import type { NewFiles } from './new-files.ts';
 
 /** Repositories of one load whose commits go into the cluster state. */
 const COMMIT_MAX_COUNT = 256;
@@ -66,6 +67,8 @@ export class JobLister {
   /** The commits that were listed at a hub, by the path of the repository. */
   readonly commits = new BoundedMap<string, string>(COMMIT_MAX_COUNT);
   onPage: ((after: string | undefined, page: ListPage) => void) | undefined;
+  /** Of the current pass, if it ignores new files. */
+  newFiles: NewFiles | undefined;
   readonly #options: JobListerOptions;
   #pages: PageSource | undefined;
   /** Undefined until they are known. */
@@ -158,9 +161,10 @@ export class JobLister {
     const listed = kept
       ? (JSON.parse(kept.unpack()) as ListPage)
       : await this.#pages.next(after, limit);
-    const page = await refusingUnversioned(listed, this.#options.isCached);
-    this.onPage?.(after, page);
-    if (after === undefined) this.#checkExists(page);
+    const all = await refusingUnversioned(listed, this.#options.isCached);
+    this.onPage?.(after, all);
+    if (after === undefined) this.#checkExists(all);
+    const page = this.newFiles ? await this.newFiles.leaveOut(all) : all;
     this.#unversioned ??= page.objects.find(({ isUnversioned }) => isUnversioned)?.path;
     return page.unlisted ? (this.#filtered ??= unlistedFilter(this.#options.spec))(page) : page;
   }

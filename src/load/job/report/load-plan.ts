@@ -5,6 +5,7 @@ import {
   count,
   counts,
   described,
+  either,
   flag,
   listOf,
   named,
@@ -85,3 +86,19 @@ export type PlannedCounters = LoadPlan['counters'];
 export type FilteredFiles = LoadPlan['filtered'][number];
 export type PlannedPeer = ValueOf<typeof plannedPeer>;
 export type PlannedEviction = ValueOf<typeof eviction>;
+
+const lockPlan = named('LockPlan', {
+  ...counts('fileCount', 'bytes'),
+  missingCount: described(count, 'the files whose versions the store cannot supply'),
+});
+
+export const lockPlanEvent = either(
+  object({
+    missing: listOf(failedFile),
+    offset: described(count, 'the number of missing files before these; a line may be repeated'),
+  }),
+  object({ report: lockPlan }),
+);
+
+export type LockPlan = ValueOf<typeof lockPlan>;
+export type LockPlanEvent = ValueOf<typeof lockPlanEvent>;

@@ -9,7 +9,8 @@ import { formatSize, MIB } from '../../../base/units.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { directoryPath, kindOf } from '../../../stores/table.ts';
 import { lacksValidator } from '../../../stores/validators.ts';
-import { quoted } from '../spec/canonical-path.ts';
+import { quoted } from './canonical-path.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 
 export const LOCK_FORMAT = 'ringload-lock';
 export const LOCK_FORMAT_VERSION = 1;
@@ -43,6 +44,7 @@ export interface LockEntry {
   readonly sizeBytes: number;
   readonly version: string;
   readonly mtimeMs: number;
+  readonly sha256?: string;
 }
 
 /** The `linkTarget` of an imported file whose origin nothing shows. It is among the paths of no principal. */
@@ -62,6 +64,7 @@ interface LockTotals {
 
 const CHECK_LENGTH = 4;
 const DIGEST_LENGTH = 32;
+const HASHES_AT_ONCE = 8;
 
 /** Adds up the entries of a file. */
 export class LockSum {
@@ -113,12 +116,19 @@ export function requireLockable(path: string): void {
   );
 }
 
+/** Whether the versions of the store's files do not prove their bytes, so that a lock file has their hashes. */
+export function needsHashes(path: string): boolean {
+  return kindOf(path)?.isDirectory === true;
+}
+
 export interface LockOrigin {
   /** The names are relative to this path. */
   readonly path: string;
   readonly snapshot: string;
   /** The snapshot has further files at the path. */
   readonly isPartial: boolean;
+  /** Gives the SHA-256 of a file. Absent: the entries have none. */
+  readonly hashOf?: (file: FileRecord) => Promise<string>;
 }
 
 /**
@@ -126,7 +136,7 @@ export interface LockOrigin {
  * @throws invalid_argument for a file that could not be loaded again
  */
 export async function* lockText(
-  { path, snapshot, isPartial }: LockOrigin,
+  { path, snapshot, isPartial, hashOf }: LockOrigin,
   pages: AsyncIterable<readonly FileRecord[]>,
 ): AsyncGenerator<string, undefined> {
   requireLockable(path);
@@ -141,10 +151,17 @@ export async function* lockText(
       snapshot,
       segmentSize: first.segmentSizeBytes,
       ...(!first.segmented && { segmented: false }),
+      ...(hashOf && { hash: 'sha256' }),
       ...partial,
     };
     const entries = page.map((file) => entryOf(file, nameOf(file.path.slice(path.length)), sum));
-    yield (header ? [header, ...entries] : entries).map(lineOf).join('');
+    if (header) yield lineOf(header);
+    const hashes: string[] = [];
+    if (hashOf)
+      await forEachAtOnce([...page.entries()], HASHES_AT_ONCE, async ([at, file]) => {
+        hashes[at] = await hashOf(file);
+      });
+    yield entries.map((entry, at) => lineOf({ ...entry, sha256: hashes[at] })).join('');
   }
   if (sum.count > 0) yield lineOf({ ...sum.totals(), ...partial });
 }

@@ -19,7 +19,7 @@ import { hasLinks, kindOf } from '../../../stores/table.ts';
 import type { ListPage, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { PageSource } from '../listing/root-pages.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
-import { sentLockOf, UNKNOWN_TARGET, type LockEntry } from './lock-file.ts';
+import { needsHashes, sentLockOf, UNKNOWN_TARGET, type LockEntry } from '../spec/lock-file.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { Ask, LockFiles } from './lock-files.ts';
 import { missingVersionError } from './missing-version.ts';
@@ -79,11 +79,12 @@ export class LockPages implements PageSource {
     return { objects, done, ...(cursor !== undefined && { cursor }) };
   }
 
-  #objectOf({ suffix, sizeBytes, version, mtimeMs }: LockEntry): UfsObject {
+  #objectOf({ suffix, sizeBytes, version, mtimeMs, sha256 }: LockEntry): UfsObject {
     const { path: root, segmentSizeBytes } = this.#options.spec;
     const object = { path: root + suffix, sizeBytes, version, mtimeMs };
     const refusal = faultOf(object.path);
     if (refusal) return { ...object, refusal };
+    if (sha256 && needsHashes(root)) return { ...object, hash: { algorithm: 'sha256', value: sha256 } };
     // The response for a file of one segment has its checksum.
     const asksChecksum = sizeBytes > segmentSizeBytes && kindOf(root)?.checksumAdvice !== undefined;
     return asksChecksum ? { ...object, mayHaveChecksum: true } : object;

@@ -20,6 +20,8 @@ export interface LockHeader {
   /** How the files of the snapshot were cut. */
   readonly segmentSizeBytes: number | undefined;
   readonly segmented: boolean;
+  /** Each entry has the hash of its bytes. */
+  readonly hasHashes: boolean;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -32,6 +34,9 @@ const SLICE_BYTES = 256 * 1024;
 /** It goes into a header of HTTP. */
 const VERSION = /^[\x20-\x7e\x80-\xff]{1,1024}$/;
 const RESTORE = 'restore the file, or export it again';
+const CONFLICT_MARKER = /^(?:<{7}|={7}|>{7}|\|{7})/;
+const CONFLICT =
+  "it is the marker of a merge conflict; take one side's whole file, as 'git checkout --ours' or '--theirs' does";
 
 export class LockReader {
   /** Undefined until the first line is read. */
@@ -74,7 +79,7 @@ export class LockReader {
       throw this.#refused(`its gzip is cut or damaged (${message}); ${RESTORE}`, this.#line + 1);
     }
     const last = (this.#rest + (this.#decoder?.decode() ?? '')).trimEnd();
-    const isCut = this.header !== undefined && last !== '' && !last.endsWith('}');
+    const isCut = this.header !== undefined && last !== '' && !last.endsWith('}') && !CONFLICT_MARKER.test(last);
     if (isCut && !this.#hasEnded)
       throw this.#refused(`the file is cut within this line; ${RESTORE}`, this.#line + 1);
     if (last !== '') yield this.#takeLines([last]);
@@ -103,6 +108,7 @@ export class LockReader {
       this.#emptyCount = isEmpty ? this.#emptyCount + 1 : 0;
       if (isEmpty && this.#emptyCount <= EMPTY_LINE_MAX_COUNT) continue;
       const fields = line.length <= LINE_MAX_LENGTH ? objectIn(line) : undefined;
+      if (!fields && CONFLICT_MARKER.test(line)) throw this.#refused(CONFLICT);
       if (!this.header) this.header = this.#headerIn(fields, line);
       else if (this.#hasEnded) throw this.#refused(`text follows the totals; ${RESTORE}`);
       else if (!fields) throw this.#refused(`it is no JSON object; ${RESTORE}`);
@@ -135,10 +141,11 @@ export class LockReader {
       isPartial: partial === true,
       segmentSizeBytes: segmentSize,
       segmented: segmented !== false,
+      hasHashes: fields['hash'] === 'sha256',
     };
   }
 
-  #entryIn({ name, size, version, mtimeMs = 0, check }: Fields): LockEntry {
+  #entryIn({ name, size, version, mtimeMs = 0, check, sha256 }: Fields): LockEntry {
     if (typeof name !== 'string' || name === '' || textFault(name))
       throw this.#refused('name must be the text of a path');
     if (leadsOutside(name)) throw this.#refused(`${shownName(name)} lies outside the directory`);
@@ -148,6 +155,9 @@ export class LockReader {
       throw this.#refused(`the version of ${shownName(name)} must be an ETag, or a store's own`);
     if (typeof mtimeMs !== 'number' || Math.abs(mtimeMs) > DATE_MAX_MS)
       throw this.#refused(`mtimeMs of ${shownName(name)} must be milliseconds since 1970`);
+    const isHash = typeof sha256 === 'string' && /^[0-9a-f]{64}$/.test(sha256);
+    if (this.header?.hasHashes && !isHash)
+      throw this.#refused(`sha256 of ${shownName(name)} must be 64 hex digits; ${RESTORE}`);
     if (this.#sum.add(name, size, version) !== check && check !== undefined)
       throw this.#refused(`the entry of ${shownName(name)} was edited; ${RESTORE}`);
     const suffix = suffixOf(name);
@@ -156,7 +166,7 @@ export class LockReader {
         `${shownName(name)} is ${this.#last === suffix ? 'named twice' : 'out of order'}; ${RESTORE}`,
       );
     this.#last = suffix;
-    return { suffix, sizeBytes: size, version, mtimeMs };
+    return { suffix, sizeBytes: size, version, mtimeMs, ...(isHash && { sha256 }) };
   }
 
   #end({ count, digest, error }: Fields): void {

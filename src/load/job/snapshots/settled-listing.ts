@@ -7,8 +7,8 @@
  *
  * The snapshot has the writes through peers that were acknowledged before the second listing began.
  *
- * With `ignoreNew`, the second listing leaves out the names that the pass has not listed. The snapshot is then of no
- * instant, and has only the writes from before its pass: a later one may have made such a name.
+ * With `ignoreNew`, both listings leave out new files (`new-files.ts`). The second also leaves out the names that the
+ * pass has not listed, since a new file may have an old time. The snapshot then has only the writes from before its pass.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError, type WireError } from '../../../base/errors.ts';
@@ -116,6 +116,9 @@ export async function listAgain(
     return false;
   };
   const listed = await sumListing({ ...parts, accepts });
+  const { newFiles } = parts.lister;
+  if (newFiles?.hasReplaced) return undefined;
+  if (growing && newFiles?.hasLeftOut) afterChange = growing.number;
   return listed && listed.digest === whole.recordDigest && (await hasMarker(parts))
     ? { listed, afterChange }
     : undefined;

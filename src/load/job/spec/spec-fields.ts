@@ -172,7 +172,7 @@ const LOAD_FIELDS = {
     'with `snapshot`: forgets the marker and the filters of the directory. Without it, a request takes those that it omits from the current snapshot',
   ),
   ignoreNew: mode.describe(
-    'the snapshot may lack files that appear after the start of the load, so a directory that keeps gaining files gets one; not with `when`',
+    'the snapshot leaves out the files that are added after the load begins, so a table or directory that keeps gaining files gets one; not with `when`',
   ),
   bandwidth: size
     .transform((bytes) => bytes || undefined)

@@ -67,6 +67,7 @@ export function openLoadServices(context: Context): LoadServices {
     ring,
     readLink,
     caches: jobs.caches,
+    lockFiles: jobs.lockFiles,
     limits,
     limitsOf: cluster.proposer.limitsOf,
     clock,

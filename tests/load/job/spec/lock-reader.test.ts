@@ -102,3 +102,17 @@ test('lock writer: a file that no load could take ends the export', async (t) =>
     message: /load hf:\/\/team\/model@COMMIT/,
   });
 });
+
+test('lock reader: a merge conflict is named, wherever it begins', async (t) => {
+  const lines = PLAIN.split('\n');
+  for (const at of [0, 2, 4, 5])
+    await t.throwsAsync(read(lines.toSpliced(at, 0, '<<<<<<< HEAD').join('\n')), {
+      message: new RegExp(`^F line ${at + 1}: .* merge conflict`),
+    });
+});
+
+test('lock reader: an entry needs the hash that the header promises', async (t) => {
+  await t.throwsAsync(read(PLAIN.replace('"path"', '"hash":"sha256","path"')), {
+    message: /^F line 2: sha256 of 'a' must be/,
+  });
+});

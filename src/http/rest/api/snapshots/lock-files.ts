@@ -1,26 +1,29 @@
 /** Routes for lock files. A load with `from` imports one. */
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import * as z from 'zod';
-import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
-import { canonicalRoot } from '../../../../load/job/spec/canonical-path.ts';
-import { pathText } from '../../../../load/job/spec/fields.ts';
-import { lockText, SENT_LOCK_LIMITS, tooLarge } from '../../../../load/job/snapshots/lock-file.ts';
-import { mayUse } from '../../../../read/rights/principal.ts';
-import { snapshotFiles, type ListedSnapshot } from '../../../../read/snapshots/snapshot-files.ts';
-import { problemOf } from '../../problem.ts';
-import { beginLiveResponse, clientGone, LINES_TYPE } from '../../reply.ts';
-import { json, raw, route, type Call, type Route } from '../../route.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
+import { pathText } from '../../../load/job/spec/fields.ts';
+import { lockText, needsHashes, SENT_LOCK_LIMITS, tooLarge } from '../../../load/job/spec/lock-file.ts';
+import { mayUse } from '../../../read/rights/principal.ts';
+import { snapshotFiles, type ListedSnapshot } from '../../../read/snapshots/snapshot-files.ts';
+import { problemOf } from '../problem.ts';
+import { beginLiveResponse, clientGone, LINES_TYPE } from '../reply.ts';
+import { json, raw, route, type Call, type Route } from '../route.ts';
 import { snapshotAt } from './snapshots.ts';
-import { lockReceived } from '../../../../contract/schemas/snapshots.ts';
-import { receiveBody } from '../../body.ts';
+import { lockReceived } from '../../../contract/schemas/snapshots.ts';
+import { receiveBody } from '../body.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
 
 const SEND_TIMEOUT_MS = 60_000;
+const SIGN_OF_LIFE_MS = 2000;
 
 export const LOCK_ROUTES = [
   route('GET /v1/snapshots/export', {
     right: { role: 'read', paths: 'partly' },
     summary:
-      'Return the lock file of a snapshot: the names, sizes and versions of the files that the caller may list. The store is not asked',
+      'Return the lock file of a snapshot: the names, sizes and versions of the files that the caller may list. For file://, it reads the files for their hashes',
     input: {
       path: pathText
         .transform((text) => canonicalRoot(text))
@@ -61,14 +64,17 @@ async function sendLock(call: Call, path: string, name: string): Promise<void> {
   const { ctx, caller, services } = call;
   const snapshot = await snapshotAt(call, path, name);
   const isPartial = !mayUse(caller, path) || (await hidesLinks(call, snapshot, path));
+  const gone = clientGone(ctx.res);
   const files = snapshotFiles(services.files, snapshot, path);
-  const pieces = lockText({ path, snapshot: snapshot.id, isPartial }, files);
+  const hashOf = needsHashes(path) && { hashOf: (file: FileRecord) => hashIn(call, snapshot, file, gone) };
+  const pieces = lockText({ path, snapshot: snapshot.id, isPartial, ...hashOf }, files);
   // An early failure gets its status.
   let piece = (await pieces.next()).value;
   if (piece === undefined)
     throw new RingloadError('not_found', `snapshot ${snapshot.id} has no file at ${path}`);
-  const gone = clientGone(ctx.res);
   beginLiveResponse(ctx, LINES_TYPE);
+  // To hash large files takes longer than clients wait. JSON allows blanks before a value.
+  const signs = hashOf && setInterval(() => ctx.res.write(' '), SIGN_OF_LIFE_MS);
   try {
     for (; piece !== undefined && ctx.method !== 'HEAD'; piece = (await pieces.next()).value)
       if (!ctx.res.write(piece)) await once(ctx.res, 'drain', { signal: gone });
@@ -76,8 +82,25 @@ async function sendLock(call: Call, path: string, name: string): Promise<void> {
     const error = problemOf(thrown, ctx.state);
     if (!gone.aborted) ctx.res.write(`${JSON.stringify({ error })}\n`);
   } finally {
+    if (signs) clearInterval(signs);
     ctx.res.end();
   }
+}
+
+async function hashIn(
+  { services: { files } }: Call,
+  snapshot: ListedSnapshot,
+  { path, sizeBytes }: FileRecord,
+  signal: AbortSignal,
+): Promise<string> {
+  const sum = createHash('sha256');
+  if (sizeBytes === 0) return sum.digest('hex');
+  const found = await files.find(snapshot.path + path.slice(snapshot.root.length));
+  for await (const chunk of (await files.open(found, { offset: 0, length: sizeBytes })).body) {
+    signal.throwIfAborted();
+    sum.update(chunk);
+  }
+  return sum.digest('hex');
 }
 
 /** The header says so, because an import of a large file reads no more before it responds. */

@@ -5,18 +5,19 @@
  * rolls back and removes the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
  */
 import * as z from 'zod';
-import { RingloadError } from '../../../../base/errors.ts';
-import { shell } from '../../../../base/text/shell.ts';
-import { quoted } from '../../../../load/job/spec/canonical-path.ts';
-import { boolean, json, route, whole, type Route, type Call } from '../../route.ts';
-import { fields, flag, omissible, present } from '../../../../load/job/spec/fields.ts';
-import * as schemas from '../../../../contract/schemas/snapshots.ts';
-import { mayUse, partsOf } from '../../../../read/rights/principal.ts';
-import { requireAdmin } from '../../access/use.ts';
-import { requireMaker, requireOwner } from '../../access/caller-frees.ts';
-import type { SnapshotStatus, SnapshotList } from '../../../../contract/values.ts';
-import type { ValueOf } from '../../../../base/model/json-schema.ts';
-import type { PageRequest } from '../../../../admin/services/snapshots/snapshot-service.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
+import { shell } from '../../../base/text/shell.ts';
+import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
+import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
+import * as schemas from '../../../contract/schemas/snapshots.ts';
+import { mayUse, partsOf } from '../../../read/rights/principal.ts';
+import { requireAdmin } from '../access/use.ts';
+import { requireMaker, requireOwner } from '../access/caller-frees.ts';
+import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
+import type { ValueOf } from '../../../base/model/json-schema.ts';
+import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
 import {
   HOLD_DEFAULT_MS,
   holder,
@@ -346,7 +347,14 @@ async function untag(call: Call, root: string, name: string): Promise<string> {
 
 /** For a request that only reads, so it needs no leader. @throws not_found */
 export async function snapshotAt(call: Call, path: string, name: string): Promise<SnapshotStatus> {
+  refuseVersioned(path);
   return named(call, (await list(call, path)).snapshots, path, name).snapshot;
+}
+
+function refuseVersioned(path: string): void {
+  const place = snapshotPlaceOf(path);
+  if (place)
+    throw invalidArgument(`${path} is a versioned path: name the path ${place.livePath} and the id ${place.id}`);
 }
 
 async function confirmed(call: Call, path: string): Promise<readonly SnapshotStatus[]> {
@@ -356,6 +364,7 @@ async function confirmed(call: Call, path: string): Promise<readonly SnapshotSta
 }
 
 async function ofRoot(call: Call, root: string): Promise<readonly SnapshotStatus[]> {
+  refuseVersioned(root);
   const all = await confirmed(call, root);
   const own = all.filter((each) => each.root === root);
   if (own.length > 0) return own;

@@ -31,7 +31,9 @@ export async function askChecksum(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    const ask = () => context.options.stores.storeOf(path).checksum({ path, version }, signal);
+    const { stores, start } = context.options;
+    const object = { path, version, importer: start.spec.from?.role };
+    const ask = () => stores.storeOf(path).checksum(object, signal);
     const found = await context.attempts.obeyWaits(ask, signal);
     context.dispatch({ kind: 'checksum', path, version, found });
   } catch (thrown) {

@@ -11,6 +11,7 @@ import { partOf } from '../tasks/unit.ts';
 import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
 import { ComparedPages } from '../unchanged/compared-pages.ts';
+import { NewFiles } from '../new-files.ts';
 
 export class PassPages {
   isListing = false;
@@ -52,11 +53,25 @@ export class PassPages {
     const { options, lister, numbers } = this.#context;
     const number = numbers.current?.own ?? 0;
     this.#growing = options.start.spec.ignoreNew && { names: new ListedNames(), number };
+    if (this.#growing) return this.#beginWithoutNew();
     const checked = options.checked?.();
     lister.beginWithResponse(options.earlyPage?.());
     await untilMarker(this.#listing(), () => (this.awaitsMarker = true));
     if (checked && !this.awaitsMarker) lister.beginWith(checked);
     this.awaitsMarker = false;
+  }
+
+  /** What was listed earlier may lack files that count for this pass. */
+  async #beginWithoutNew(): Promise<void> {
+    const { options, lister, attempts, signals } = this.#context;
+    const { clock, stores, isPublished, start } = options;
+    const { path } = start.spec;
+    options.earlyPage?.()?.cancel();
+    lister.newFiles = await signals.runAbortable((signal) => {
+      const ask = async () => stores.storeOf(path).timeMs?.(path, signal);
+      const storeTimeMs = async () => (await attempts.insist(ask, signal)) ?? clock.wallMs();
+      return NewFiles.begin({ clock, storeTimeMs, isPublished, accepts: start.accepts }, signal);
+    });
   }
 
   /** The files were checked and claimed when the pass listed them. */

@@ -23,6 +23,7 @@ import type { PassFile } from './file-window.ts';
 import type { HashChecks } from './hash-checks.ts';
 import { OriginCheck } from './origin-check.ts';
 import type { RunEffect } from '../run/run-events.ts';
+import { otherBytesError } from '../../locks/missing-version.ts';
 
 export interface OriginChecksOptions {
   readonly jobId: JobId;
@@ -103,6 +104,11 @@ export class OriginChecks {
     }
     // Responses to the file's last tasks must arrive before the file is deleted or starts over.
     if (file.inflightCount > 0) return false;
+    // The hash is that of a lock file. The cached bytes may be right for other readers.
+    if (this.#options.spec.from && file.object.hash) {
+      this.#options.fail(file, otherBytesError(file.object));
+      return false;
+    }
     this.discard(file);
     if (file.isRefetched) {
       this.#options.corrupt.add(nameOf(file.object));

@@ -38,6 +38,7 @@ import { RunOwners } from './run-owners.ts';
 import { RunPasses } from './run-passes.ts';
 import { PassFreeze } from '../../snapshots/pass-freeze.ts';
 import { MOVE_AFTER_MS } from './pass-moves.ts';
+import { ALL_FAILED, haveAllFailed } from '../../locks/missing-version.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
@@ -245,6 +246,8 @@ export class JobRun implements RunView {
       if (this.#isFinished()) return;
       this.#passes.pump(this.#nowMs);
       if (this.#passes.current.isSettled) this.#endPass();
+      else if (this.#start.spec.from && haveAllFailed(this.#passes.window.settled))
+        this.#fail(ALL_FAILED);
     } else {
       this.#passes.current.settleWhatIsOver();
     }
