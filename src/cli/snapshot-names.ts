@@ -12,7 +12,10 @@ const WRONG_NAME = /(?:\/?(?:@|#|:|[,?]snapshot=)|\/\.?snapshots?\/)([\w.-]{1,64
  * The arguments of a `snapshot` command, as if its path were plain and each snapshot had an argument of its own.
  * @param at the place of the first argument that names a snapshot. Absent: the command takes none.
  */
-export function snapshotArguments(input: CommandInput, at?: number): [string, ...(string | undefined)[]] {
+export function snapshotArguments(
+  input: CommandInput,
+  at?: number,
+): [string, ...(string | undefined)[]] {
   const typed = input.argument(0);
   const place = snapshotPlaceOf(withoutSlash(typed));
   const [, path = place?.livePath ?? typed, name = place?.id] = WITH_NAME.exec(typed) ?? [];

@@ -43,7 +43,10 @@ export interface RangeRequest {
 }
 
 /** Whether an import may have only the version that the store has now. People delete objects on purpose. */
-export function lacksOldVersions({ importer }: Pick<RangeRequest, 'importer'>, mount: MountSettings): boolean {
+export function lacksOldVersions(
+  { importer }: Pick<RangeRequest, 'importer'>,
+  mount: MountSettings,
+): boolean {
   return importer === 'load' && mount['oldVersions'] !== 'load';
 }
 

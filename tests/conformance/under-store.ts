@@ -48,7 +48,10 @@ export function testUnderStore(suite: UnderStoreSuite): void {
       contents.set(`${fixture.root}/${key}`, await fixture.put(key, 10 + index));
     }
     const listed = await listOwn(fixture.store, fixture.root, 7);
-    t.deepEqual(ordered(listed.map(({ path }) => path)), [...contents.keys()].sort(comparePaths));
+    const paths = listed.map(({ path }) => path);
+    // Azure has the order of UTF-16, which differs for some of these keys.
+    if (fixture.root.startsWith('az://')) paths.sort(comparePaths);
+    t.deepEqual(ordered(paths), [...contents.keys()].sort(comparePaths));
     for (const object of listed) {
       t.deepEqual(withoutMtime(await fixture.store.stat(object.path, never)), withoutMtime(object));
       const content = contents.get(object.path) ?? new Uint8Array();

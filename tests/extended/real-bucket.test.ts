@@ -250,7 +250,10 @@ test.serial('real bucket: the fake of Google is left clean after a failed upload
 test.serial('real bucket: a Google bucket with versioning may serve what is gone', async (t) => {
   await using google = await startGcs();
   google.generations = new Map();
-  const tests = ['*old version*', '*does not exist*', '*of one version'].flatMap((it) => ['--match', it]);
+  const tests = ['*old version*', '*does not exist*', '*of one version'].flatMap((it) => [
+    '--match',
+    it,
+  ]);
   const { report, code } = await start(google.env, prefixOf(google), ...tests).ended;
   t.is(code, 0, report);
 });

@@ -107,7 +107,9 @@ async function afterTheExperiment(t: ExecutionContext, isVersioned: boolean) {
 }
 
 const namedIn = (output: string): string[] =>
-  [...output.matchAll(/^ {2}s3:\/\/data\/train\/(.*?) {2}(?:\w+: |the same)/gm)].map(([, name]) => name!).sort();
+  [...output.matchAll(/^ {2}s3:\/\/data\/train\/(.*?) {2}(?:\w+: |the same)/gm)]
+    .map(([, name]) => name!)
+    .sort();
 
 test('minio with versioning: a new cluster and a lone job train on the bytes of the first version', async (t) => {
   t.timeout(600_000);

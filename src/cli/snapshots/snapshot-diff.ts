@@ -9,7 +9,8 @@ import { invalidArgument } from '../../../base/errors.ts';
 export async function runSnapshotDiff(context: CliContext, input: CommandInput): Promise<number> {
   const { terminal, json } = context;
   const [path, from, to, excess] = snapshotArguments(input, 1);
-  if (excess !== undefined) throw invalidArgument(`${input.argument(0)} names a snapshot already: leave out ${excess}`);
+  if (excess !== undefined)
+    throw invalidArgument(`${input.argument(0)} names a snapshot already: leave out ${excess}`);
   const client = await context.connect();
   let pageCount = 0;
   const print = async (changes: readonly FileChange[]): Promise<void> => {

@@ -366,7 +366,11 @@ export function failureLines(
   const lines = [...alike.values()].flatMap((group) =>
     group
       .slice(0, maxCount === Infinity ? maxCount : ALIKE_SHOWN_MAX)
-      .map((file, at) => printable(`  ${file.path}  ${at === 0 ? reasonOf(file) : 'the same'}${splitCause(file.message)[1]}`)),
+      .map((file, at) =>
+        printable(
+          `  ${file.path}  ${at === 0 ? reasonOf(file) : 'the same'}${splitCause(file.message)[1]}`,
+        ),
+      ),
   );
   const shown = lines.slice(0, maxCount);
   const rest = Math.max(totalCount, files.length) - shown.length;

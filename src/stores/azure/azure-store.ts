@@ -185,7 +185,9 @@ export class AzureStore extends KeyStore {
   }
 
   async #probeKind(prefix: string, signal: AbortSignal): Promise<void> {
-    await firstFilled(prefix, (marker) => this.#sentPage({ prefix, limit: 1, token: marker }, signal));
+    await firstFilled(prefix, (marker) =>
+      this.#sentPage({ prefix, limit: 1, token: marker }, signal),
+    );
   }
 
   /** A hierarchical namespace refuses a prefix that leads through a file. */

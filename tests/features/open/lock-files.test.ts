@@ -48,7 +48,10 @@ test.serial(
     for (const names of [[versioned], [root, versioned], [`${root},snapshot=${first.id}`]])
       t.is((await world.run(['snapshot', 'export', ...names])).stdout, stdout);
     await world.run(['snapshot', 'tag', versioned, 'paper']);
-    for (const words of [['cat', `${root}/.snapshot/paper/a`], ['ls', `${root}@paper`]])
+    for (const words of [
+      ['cat', `${root}/.snapshot/paper/a`],
+      ['ls', `${root}@paper`],
+    ])
       t.true((await world.run(words)).stderr.includes(`: write ${versioned}`), words.join(' '));
 
     const below = await world.run(['snapshot', 'export', `${root}/sub`]);
@@ -86,31 +89,34 @@ test.serial(
   },
 );
 
-test.serial('lock files: a file with other bytes in the same version fails plans and imports', async (t) => {
-  const root = world.pathOf('rewritten');
-  const path = `${fileURLToPath(root)}/label`;
-  const put = async (text: string): Promise<void> => {
-    await writeFile(path, text);
-    await utimes(path, 1e9, 1e9);
-  };
-  await world.put(['rewritten/label', 'rewritten/other'], 'cat');
-  await put('cat');
-  await world.publish(root);
-  await using folder = await tempFolder('lock');
-  const file = join(folder.path, 'train.lock');
-  await writeFile(file, (await world.run(['snapshot', 'export', root])).stdout);
-  const load = ['load', root, '--from', file];
-  t.like(await world.run([...load, '--plan']), { exitCode: 0 });
+test.serial(
+  'lock files: a file with other bytes in the same version fails plans and imports',
+  async (t) => {
+    const root = world.pathOf('rewritten');
+    const path = `${fileURLToPath(root)}/label`;
+    const put = async (text: string): Promise<void> => {
+      await writeFile(path, text);
+      await utimes(path, 1e9, 1e9);
+    };
+    await world.put(['rewritten/label', 'rewritten/other'], 'cat');
+    await put('cat');
+    await world.publish(root);
+    await using folder = await tempFolder('lock');
+    const file = join(folder.path, 'train.lock');
+    await writeFile(file, (await world.run(['snapshot', 'export', root])).stdout);
+    const load = ['load', root, '--from', file];
+    t.like(await world.run([...load, '--plan']), { exitCode: 0 });
 
-  await put('dog');
-  const plan = await world.run([...load, '--plan']);
-  t.is(plan.exitCode, 1);
-  t.regex(plan.stdout, /^the store cannot supply 1 of 2 files.*\n.*\/label .* other bytes/);
-  await world.run(['cache', 'free', root, '--even-pinned']);
-  const failed = await world.run(load);
-  t.not(failed.exitCode, 0);
-  t.is(failed.stderr.match(/other bytes/g)?.length, 1);
-});
+    await put('dog');
+    const plan = await world.run([...load, '--plan']);
+    t.is(plan.exitCode, 1);
+    t.regex(plan.stdout, /^the store cannot supply 1 of 2 files.*\n.*\/label .* other bytes/);
+    await world.run(['cache', 'free', root, '--even-pinned']);
+    const failed = await world.run(load);
+    t.not(failed.exitCode, 0);
+    t.is(failed.stderr.match(/other bytes/g)?.length, 1);
+  },
+);
 
 test.serial('lock files: the peers take a local one of 100,000 entries', async (t) => {
   const suffixes = Array.from({ length: 100_000 }, (_, at) => `/${1e6 + at}`);

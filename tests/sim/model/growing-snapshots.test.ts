@@ -60,12 +60,16 @@ test.serial(
       scene.store({ [`n${turn}`]: 4 });
     });
     const listed = await scene.listed();
-    const second = Math.ceil(Math.max(...Object.keys(listed).map((it) => times.get(it) ?? 0)) / 1000);
+    const second = Math.ceil(
+      Math.max(...Object.keys(listed).map((it) => times.get(it) ?? 0)) / 1000,
+    );
     const early = [...times].filter(([, atMs]) => atMs < second * 1000).map(([name]) => name);
     t.deepEqual(Object.keys(listed).sort(), [...Object.keys(FIRST), 'future', ...early].sort());
     t.true(second * 1000 > beginMs && early.length < times.size);
 
-    const replaced = await loadDuring(scene, { ignoreNew: true }, (turn) => scene.store({ z: 10 + turn }));
+    const replaced = await loadDuring(scene, { ignoreNew: true }, (turn) =>
+      scene.store({ z: 10 + turn }),
+    );
     t.regex(replaced.failure?.message ?? '', /files were replaced or deleted/);
   }),
 );

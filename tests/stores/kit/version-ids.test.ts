@@ -56,16 +56,21 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   const server = createServer(({ url = '', method, headers }, response) => {
     const query = new URL(url, 'http://store').searchParams;
     if (facts.hasVersions) response.setHeader('x-amz-version-id', ID);
+    const [, code] = /<Code>(.*?)</.exec(facts.byIdBody) ?? [];
+    if (code && query.has(idName)) response.setHeader('x-ms-error-code', code);
     if (query.has('prefix')) {
       facts.listCount++;
       const first = page(facts.hasVersions ? entry('f', 'new', 'newest') : plain, 'second');
       const later = page(entry('f', 'old', ID) + entry('f2', 'foreign', ID), 'third');
       response.writeHead(facts.listStatus).end(query.get(markerName) === 'second' ? later : first);
-    } else if (headers['if-match'] && method === 'HEAD' && !query.has(idName)) response.writeHead(412).end();
+    } else if (headers['if-match'] && method === 'HEAD' && !query.has(idName))
+      response.writeHead(412).end();
     else if (method === 'HEAD' && !query.has(idName))
       response.writeHead(facts.isDeleted ? 404 : 200, { etag: '"new"', 'content-length': 3 }).end();
     else if (query.get(idName) === ID)
-      response.writeHead(facts.byIdStatus, { ...OLD, 'content-length': facts.byIdBody.length }).end(facts.byIdBody);
+      response
+        .writeHead(facts.byIdStatus, { ...OLD, 'content-length': facts.byIdBody.length })
+        .end(facts.byIdBody);
     else response.writeHead(facts.isDeleted ? deletedStatus : 412).end();
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -87,7 +92,13 @@ async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
   const { signal } = new AbortController();
   const read = (etag: string, mayBeReplaced = true): Promise<string> =>
     text(store.readRange({ ...range, version: etag + suffix, mayBeReplaced }, signal));
-  return { facts, read, store, signal, lacking: () => store.lackingVersionRight!(range.path, signal) };
+  return {
+    facts,
+    read,
+    store,
+    signal,
+    lacking: () => store.lackingVersionRight!(range.path, signal),
+  };
 }
 
 for (const kind of KINDS) {

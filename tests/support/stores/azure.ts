@@ -378,7 +378,8 @@ export class FakeAzure implements StoreServer {
     const isByBytes = sortsLevelsByBytes && delimiter !== '';
     const rank = (name: string): string =>
       isHierarchical && !isByBytes ? name.replaceAll('/', '\0') : name;
-    const sorted = (all: string[]): string[] => all.sort((a, b) => Number(rank(a) > rank(b)) - Number(rank(a) < rank(b)));
+    const sorted = (all: string[]): string[] =>
+      all.sort((a, b) => Number(rank(a) > rank(b)) - Number(rank(a) < rank(b)));
     const names = isByBytes
       ? sorted([...this.blobs].map(([name, { isDirectory }]) => (isDirectory ? `${name}/` : name)))
       : (this.#sorted ??= sorted([...this.blobs.keys()]));

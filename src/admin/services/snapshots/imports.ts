@@ -14,7 +14,12 @@ import {
 import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
 import type { Submitted } from '../../contract/values.ts';
 import type { LockFiles } from '../../load/job/locks/lock-files.ts';
-import { needsHashes, PUBLISHES_FIRST, requireLockable, shownName } from '../../load/job/spec/lock-file.ts';
+import {
+  needsHashes,
+  PUBLISHES_FIRST,
+  requireLockable,
+  shownName,
+} from '../../load/job/spec/lock-file.ts';
 import type { LockHeader } from '../../load/job/spec/lock-reader.ts';
 import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -129,7 +134,8 @@ async function anyImport(options: ImportsOptions, asked: Import): Promise<Submit
   const { path, from, owner = '' } = asked;
   const { snapshots = [] } = options.state().snapshots.get(path) ?? {};
   // The digest of a snapshot does not cover the hashes of a lock file.
-  const digest = snapshots.length > 0 && !needsHashes(path) && (await options.lockFiles.digest(asked, from));
+  const digest =
+    snapshots.length > 0 && !needsHashes(path) && (await options.lockFiles.digest(asked, from));
   for (const snapshot of snapshots.toReversed()) {
     const isSame =
       snapshot.imported !== undefined &&

@@ -162,7 +162,8 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   },
   ignoreNew: {
     flags: '--ignore-new',
-    description: 'leave out the files that are added after the load begins, as in a table that is being written',
+    description:
+      'leave out the files that are added after the load begins, as in a table that is being written',
   },
   reset: {
     flags: '--reset',

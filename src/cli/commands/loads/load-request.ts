@@ -68,7 +68,8 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = inGroups([
   { flags: '-d, --no-wait', description: 'print the id of the job and do not wait' },
   {
     flags: '--plan',
-    description: 'show what the load would do, and load nothing; exit 1 if it does not fit, or with --from if the store lacks a version',
+    description:
+      'show what the load would do, and load nothing; exit 1 if it does not fit, or with --from if the store lacks a version',
   },
 ]);
 

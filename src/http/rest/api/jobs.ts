@@ -21,7 +21,11 @@ import { requireRole } from '../access/guard.ts';
 import type { Use } from '../access/use.ts';
 import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { jobRequest } from '../../../load/job/spec/spec-fields.ts';
-import { lockPlanEvent, type LoadPlan, type PlannedEviction } from '../../../load/job/report/load-plan.ts';
+import {
+  lockPlanEvent,
+  type LoadPlan,
+  type PlannedEviction,
+} from '../../../load/job/report/load-plan.ts';
 
 /** Proxies often cut a connection that is silent for longer. */
 const WAIT_MAX_MS = 5 * 60_000;
@@ -227,8 +231,7 @@ async function planFor(
 ): Promise<LoadPlan> {
   const { services, caller } = call;
   const { files } = services;
-  if (spec.from)
-    throw invalidArgument('this plan does not take from: use POST /v1/plan/import');
+  if (spec.from) throw invalidArgument('this plan does not take from: use POST /v1/plan/import');
   if (spec.ifMissing)
     throw invalidArgument('a plan does not take ifMissing: it shows a whole load');
   const plan = await services.plans.plan(await specFor(call, spec), ms, gone, {

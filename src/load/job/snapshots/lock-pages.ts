@@ -84,7 +84,8 @@ export class LockPages implements PageSource {
     const object = { path: root + suffix, sizeBytes, version, mtimeMs };
     const refusal = faultOf(object.path);
     if (refusal) return { ...object, refusal };
-    if (sha256 && needsHashes(root)) return { ...object, hash: { algorithm: 'sha256', value: sha256 } };
+    if (sha256 && needsHashes(root))
+      return { ...object, hash: { algorithm: 'sha256', value: sha256 } };
     // The response for a file of one segment has its checksum.
     const asksChecksum = sizeBytes > segmentSizeBytes && kindOf(root)?.checksumAdvice !== undefined;
     return asksChecksum ? { ...object, mayHaveChecksum: true } : object;

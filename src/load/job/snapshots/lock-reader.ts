@@ -79,7 +79,11 @@ export class LockReader {
       throw this.#refused(`its gzip is cut or damaged (${message}); ${RESTORE}`, this.#line + 1);
     }
     const last = (this.#rest + (this.#decoder?.decode() ?? '')).trimEnd();
-    const isCut = this.header !== undefined && last !== '' && !last.endsWith('}') && !CONFLICT_MARKER.test(last);
+    const isCut =
+      this.header !== undefined &&
+      last !== '' &&
+      !last.endsWith('}') &&
+      !CONFLICT_MARKER.test(last);
     if (isCut && !this.#hasEnded)
       throw this.#refused(`the file is cut within this line; ${RESTORE}`, this.#line + 1);
     if (last !== '') yield this.#takeLines([last]);

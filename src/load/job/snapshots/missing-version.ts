@@ -12,8 +12,12 @@ export const ALL_FAILED: WireError = {
 
 const OF_ONE_FILE = / \(version [^()]*\)$/;
 
-export function haveAllFailed(settled: Readonly<Record<'failedFiles' | 'loadedBytes' | 'skippedBytes', number>>): boolean {
-  return settled.failedFiles >= ALL_FAILED_COUNT && settled.loadedBytes + settled.skippedBytes === 0;
+export function haveAllFailed(
+  settled: Readonly<Record<'failedFiles' | 'loadedBytes' | 'skippedBytes', number>>,
+): boolean {
+  return (
+    settled.failedFiles >= ALL_FAILED_COUNT && settled.loadedBytes + settled.skippedBytes === 0
+  );
 }
 
 /** @param refusal of the store, which does not give that version */

@@ -70,7 +70,7 @@ test('lock reader: an edit is refused with its line and its cause', async (t) =>
     [[header, a, c, totals], /line 4: it counts 3 entries, but the file has 2/],
     [[header, b, a, c, totals], /line 3: 'a' is out of order/],
     [[header, a, a, c, totals], /line 3: 'a' is named twice/],
-    [[header, a, '<<<<<<< HEAD', b], /line 3: it is no JSON object/],
+    [[header, a, 'a note', b], /line 3: it is no JSON object/],
     [[header, a, 'x'.repeat(1_000_000)], /line 3: it is no JSON object/],
     [[header, a, b, c, totals, header], /line 6: text follows the totals/],
     [[header, a, '{"error":{"code":"snapshot_lost"}}'], /line 3: the export has failed/],

@@ -5,7 +5,12 @@ import * as z from 'zod';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { pathText } from '../../../load/job/spec/fields.ts';
-import { lockText, needsHashes, SENT_LOCK_LIMITS, tooLarge } from '../../../load/job/spec/lock-file.ts';
+import {
+  lockText,
+  needsHashes,
+  SENT_LOCK_LIMITS,
+  tooLarge,
+} from '../../../load/job/spec/lock-file.ts';
 import { mayUse } from '../../../read/rights/principal.ts';
 import { snapshotFiles, type ListedSnapshot } from '../../../read/snapshots/snapshot-files.ts';
 import { problemOf } from '../problem.ts';
@@ -66,7 +71,9 @@ async function sendLock(call: Call, path: string, name: string): Promise<void> {
   const isPartial = !mayUse(caller, path) || (await hidesLinks(call, snapshot, path));
   const gone = clientGone(ctx.res);
   const files = snapshotFiles(services.files, snapshot, path);
-  const hashOf = needsHashes(path) && { hashOf: (file: FileRecord) => hashIn(call, snapshot, file, gone) };
+  const hashOf = needsHashes(path) && {
+    hashOf: (file: FileRecord) => hashIn(call, snapshot, file, gone),
+  };
   const pieces = lockText({ path, snapshot: snapshot.id, isPartial, ...hashOf }, files);
   // An early failure gets its status.
   let piece = (await pieces.next()).value;

@@ -354,7 +354,9 @@ export async function snapshotAt(call: Call, path: string, name: string): Promis
 function refuseVersioned(path: string): void {
   const place = snapshotPlaceOf(path);
   if (place)
-    throw invalidArgument(`${path} is a versioned path: name the path ${place.livePath} and the id ${place.id}`);
+    throw invalidArgument(
+      `${path} is a versioned path: name the path ${place.livePath} and the id ${place.id}`,
+    );
 }
 
 async function confirmed(call: Call, path: string): Promise<readonly SnapshotStatus[]> {
