@@ -1,5 +1,5 @@
 /** The ways in which people name a snapshot. */
-import { invalidArgument, toRingloadError } from '../base/errors.ts';
+import { invalidArgument, toRingloadError, type RingloadError } from '../base/errors.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import type { CliContext } from './context.ts';
 import { type CommandInput, withoutSlash } from './input.ts';
@@ -42,6 +42,14 @@ export async function explainSpelling(
   thrown: unknown,
 ): Promise<unknown> {
   if (!['ufs_not_found', 'not_found'].includes(toRingloadError(thrown).code)) return thrown;
+  return (await wrongSpelling(context, input)) ?? thrown;
+}
+
+/** Undefined unless a path of the command spells a snapshot wrongly. */
+export async function wrongSpelling(
+  context: CliContext,
+  input: CommandInput,
+): Promise<RingloadError | undefined> {
   const texts = [...input.args, ...(input.flag('cluster') ? input.list('load') : [])];
   for (const text of texts.filter((it) => it.includes('://') && !snapshotPlaceOf(it)))
     for (const { 0: whole, 1: name = '', index } of text.matchAll(WRONG_NAME)) {
@@ -54,5 +62,5 @@ export async function explainSpelling(
       const right = found.path + path.slice(found.root.length) + text.slice(index + whole.length);
       return invalidArgument(`${text} does not name the snapshot ${name}: write ${right}`);
     }
-  return thrown;
+  return undefined;
 }

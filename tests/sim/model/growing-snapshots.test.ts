@@ -12,10 +12,11 @@ async function loadDuring(
   scene: SnapshotScene,
   options: object,
   change: (turn: number) => unknown,
+  pauseMs = 8,
 ) {
   const load = { hasEnded: false };
   const changing = (async () => {
-    for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(8)]);
+    for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(pauseMs)]);
   })();
   const job = await scene.publish({ replicas: 1, ...options });
   load.hasEnded = true;
@@ -37,12 +38,13 @@ test.serial(
     const published = await scene.listed();
     t.like(published, before);
 
-    const replaced = await loadDuring(scene, flag, (turn) => scene.store({ z: 10 + turn }));
+    // No pass fits between two of these changes.
+    const replaced = await loadDuring(scene, flag, (turn) => scene.store({ z: 10 + turn }), 2);
     const deleted = await loadDuring(scene, flag, (turn) =>
-      scene.store({ [`t${turn}`]: 4, [`t${turn - 1}`]: ABSENT }),
+      scene.store({ [`t${1e6 + turn}`]: 4, [`t${1e6 + turn - 1}`]: ABSENT }), 2,
     );
     for (const job of [replaced, deleted])
-      t.regex(job.failure?.message ?? '', /files were replaced or deleted/);
+      t.regex(job.failure?.message ?? '', /files were replaced or deleted/, JSON.stringify([job === deleted, job.state, job.pass, job.counters, job.elapsedMs]));
     t.deepEqual(await scene.listed(), published);
   }),
 );

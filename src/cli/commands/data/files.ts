@@ -25,6 +25,7 @@ import {
   tableLines,
 } from '../../text/format.ts';
 import { type ListedFile, shownFiles } from '../../get/shown-files.ts';
+import { wrongSpelling } from '../../snapshot-names.ts';
 
 const SEGMENTS_SHOWN_MAX = 20;
 
@@ -44,6 +45,8 @@ export async function runLs(context: CliContext, input: CommandInput): Promise<n
   const unanswered = silent.size > 0 ? `,"unanswered":${JSON.stringify([...silent])}` : '';
   if (context.json) await terminal.write(`${count === 0 ? '' : '\n'}]${unanswered}}\n`);
   await requireAllMembers(client, [...silent], `files of ${root} may be missing`);
+  const wrong = count === 0 && (await wrongSpelling(context, input));
+  if (wrong) throw wrong;
   if (count === 0) terminal.message(`nothing is cached at ${printable(root)}`);
   return 0;
 }
