@@ -12,11 +12,10 @@ async function loadDuring(
   scene: SnapshotScene,
   options: object,
   change: (turn: number) => unknown,
-  pauseMs = 8,
 ) {
   const load = { hasEnded: false };
   const changing = (async () => {
-    for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(pauseMs)]);
+    for (let turn = 0; !load.hasEnded; turn++) await Promise.all([change(turn), scene.sleep(8)]);
   })();
   const job = await scene.publish({ replicas: 1, ...options });
   load.hasEnded = true;
@@ -38,13 +37,14 @@ test.serial(
     const published = await scene.listed();
     t.like(published, before);
 
-    // No pass fits between two of these changes.
-    const replaced = await loadDuring(scene, flag, (turn) => scene.store({ z: 10 + turn }), 2);
-    const deleted = await loadDuring(scene, flag, (turn) =>
-      scene.store({ [`t${1e6 + turn}`]: 4, [`t${1e6 + turn - 1}`]: ABSENT }), 2,
-    );
+    const replaced = await loadDuring(scene, flag, (turn) => scene.store({ z: 10 + turn }));
+    // With their old time they do not count as new.
+    const deleted = await loadDuring(scene, flag, (turn) => {
+      scene.bucket.put(`${ROOT}/t${1e6 + turn}`, bytesOf(4), 0, etagOf(4));
+      scene.store({ [`t${1e6 + turn - 1}`]: ABSENT });
+    });
     for (const job of [replaced, deleted])
-      t.regex(job.failure?.message ?? '', /files were replaced or deleted/, JSON.stringify([job === deleted, job.state, job.pass, job.counters, job.elapsedMs]));
+      t.regex(job.failure?.message ?? '', /files were replaced or deleted/);
     t.deepEqual(await scene.listed(), published);
   }),
 );
@@ -52,7 +52,6 @@ test.serial(
 test.serial(
   'growing snapshots: a snapshot has the files from before a full second of the store, and those of the future',
   inScene(async (t, scene) => {
-    scene.bucket.clockMs = () => scene.nowMs();
     scene.store(FIRST);
     scene.bucket.put(`${ROOT}/future`, bytesOf(4), scene.nowMs() + 60_000, etagOf(4));
     const times = new Map<string, number>();
@@ -68,11 +67,6 @@ test.serial(
     const early = [...times].filter(([, atMs]) => atMs < second * 1000).map(([name]) => name);
     t.deepEqual(Object.keys(listed).sort(), [...Object.keys(FIRST), 'future', ...early].sort());
     t.true(second * 1000 > beginMs && early.length < times.size);
-
-    const replaced = await loadDuring(scene, { ignoreNew: true }, (turn) =>
-      scene.store({ z: 10 + turn }),
-    );
-    t.regex(replaced.failure?.message ?? '', /files were replaced or deleted/);
   }),
 );
 

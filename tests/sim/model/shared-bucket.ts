@@ -25,8 +25,7 @@ export function contentOf(bytes: Uint8Array): Content {
 
 export class SharedBucket extends SimUfs {
   isVersioned = false;
-  /** Undefined: it tells no time. */
-  clockMs: (() => number) | undefined;
+  clockMs = (): number => 0;
   /** The files for whose metadata or bytes a peer has asked. */
   readonly asked = new Set<string>();
   /** How long a page is on its way back. */
@@ -57,7 +56,7 @@ export class SharedBucket extends SimUfs {
         asked.add(path);
         return plain.stat(path, ...rest);
       },
-      timeMs: () => Promise.resolve(this.clockMs && Math.floor(this.clockMs() / 1000) * 1000),
+      timeMs: () => Promise.resolve(Math.floor(this.clockMs() / 1000) * 1000),
       ...(isLive && { writer: this.#writerFor(life) }),
       async *readRange(range: RangeRequest, signal: AbortSignal) {
         asked.add(range.path);

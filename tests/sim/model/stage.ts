@@ -99,6 +99,7 @@ export class Stage extends SimCluster {
       log ? { log } : {},
     );
     this.bucket = this.world.ufs = new SharedBucket(this.world, new Chance(seed, 4), 10);
+    this.bucket.clockMs = () => this.nowMs();
     const slow = new Chance(seed, 5);
     this.bucket.pageDelayMs = () => (slow.hit(SLOW_PAGE_SHARE) ? slow.between(100, 900) : 0);
     this.bucket.isVersioned = isVersioned;
