@@ -32,9 +32,9 @@ import type { ShownFiles } from '../../load/job/plan/planned-changes.ts';
 import type { PermittedNames } from '../../read/engine/permitted-files.ts';
 import { shownFiles } from '../../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
-import type { LockFiles } from '../../load/job/locks/lock-files.ts';
-import { planImport } from '../../load/job/locks/lock-plan.ts';
-import { requireLockable } from '../../load/job/spec/lock-file.ts';
+import type { LockFiles } from '../../load/job/snapshots/lock-files.ts';
+import { planImport } from '../../load/job/snapshots/lock-plan.ts';
+import { requireLockable } from '../../load/job/snapshots/lock-file.ts';
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {

@@ -14,7 +14,7 @@ import { parsePath } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import { isOfHub, WHOLE_HUB } from '../text/reader-addresses.ts';
 import { splitLock } from './locks.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 
 export interface NamedPath {
   readonly path: string;

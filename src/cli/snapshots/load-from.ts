@@ -1,15 +1,15 @@
 /** `load --from`. Its standard output is the id of the snapshot, so that a script can hand it to a mount. */
-import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { RingloadClient } from '../../../client/client.ts';
-import type { SubmitAnswer } from '../../../client/responses.ts';
-import type { JobStatus } from '../../../load/job/report/job-status.ts';
-import type { CliContext } from '../../context.ts';
-import { printable } from '../../text/format.ts';
-import { failedFileLines } from '../../text/job-report.ts';
-import { printWarnings } from '../../text/warn.ts';
-import { importFailureLine, follow, hasJoined, jobExitCode, OUTCOME_WORDS } from './job-end.ts';
-import type { WaitContext } from './job-end.ts';
-import type { LoadRequest } from './load-request.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import type { SubmitAnswer } from '../../client/responses.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
+import type { CliContext } from '../context.ts';
+import { printable } from '../text/format.ts';
+import { failedFileLines } from '../text/job-report.ts';
+import { printWarnings } from '../text/warn.ts';
+import { importFailureLine, follow, hasJoined, jobExitCode, OUTCOME_WORDS } from '../commands/loads/job-end.ts';
+import type { WaitContext } from '../commands/loads/job-end.ts';
+import type { LoadRequest } from '../commands/loads/load-request.ts';
 import { withSentLock } from './lock-source.ts';
 
 type Import = Pick<LoadRequest, 'path' | 'submit' | 'wait' | 'waitMaxMs'>;

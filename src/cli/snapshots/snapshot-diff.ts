@@ -1,10 +1,10 @@
 /** `snapshot diff`. It prints each page of changes as it arrives, so its memory does not grow with their number. */
-import type { FileChange } from '../../../base/model/file-changes.ts';
-import type { CliContext } from '../../context.ts';
-import type { CommandInput } from '../../input.ts';
-import { changeLine, totalsText } from '../../text/file-changes.ts';
-import { snapshotArguments } from '../../snapshot-names.ts';
-import { invalidArgument } from '../../../base/errors.ts';
+import type { FileChange } from '../../base/model/file-changes.ts';
+import type { CliContext } from '../context.ts';
+import type { CommandInput } from '../input.ts';
+import { changeLine, totalsText } from '../text/file-changes.ts';
+import { snapshotArguments } from './snapshot-names.ts';
+import { invalidArgument } from '../../base/errors.ts';
 
 export async function runSnapshotDiff(context: CliContext, input: CommandInput): Promise<number> {
   const { terminal, json } = context;

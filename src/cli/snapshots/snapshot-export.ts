@@ -1,9 +1,9 @@
 /** `snapshot export`. */
-import type { CliContext } from '../../context.ts';
-import type { CommandInput } from '../../input.ts';
-import { formatSize, plural } from '../../text/format.ts';
-import { printWarnings } from '../../text/warn.ts';
-import { oneSnapshotArguments } from '../../snapshot-names.ts';
+import type { CliContext } from '../context.ts';
+import type { CommandInput } from '../input.ts';
+import { formatSize, plural } from '../text/format.ts';
+import { printWarnings } from '../text/warn.ts';
+import { oneSnapshotArguments } from './snapshot-names.ts';
 
 export async function runSnapshotExport(context: CliContext, input: CommandInput): Promise<number> {
   const { terminal } = context;

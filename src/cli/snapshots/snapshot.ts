@@ -20,7 +20,7 @@ import { type CommandInput, withoutSlash } from '../input.ts';
 import { requireCurrent } from '../partial.ts';
 import type { SnapshotStatus } from '../../contract/values.ts';
 import { namedJobLines, namedJobsAt } from './named-jobs.ts';
-import { oneSnapshotArguments, snapshotArguments } from '../../snapshot-names.ts';
+import { oneSnapshotArguments, snapshotArguments } from './snapshot-names.ts';
 
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args.length > 0 ? snapshotArguments(input) : [];

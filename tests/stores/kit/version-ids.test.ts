@@ -8,7 +8,7 @@ import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
 import { systemClock, ufsDependencies } from '../../support/ufs-dependencies.ts';
 import assert from 'node:assert';
 import { toWireError } from '../../../src/base/errors.ts';
-import { missingVersionError } from '../../../src/load/job/locks/missing-version.ts';
+import { missingVersionError } from '../../../src/load/job/snapshots/missing-version.ts';
 
 const ID = '2026-01-01T00:00:00.1+/Z';
 

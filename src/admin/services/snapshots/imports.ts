@@ -10,21 +10,21 @@ import {
   importOf,
   isPublished,
   type SnapshotRecord,
-} from '../../cluster/state/records/snapshot-record.ts';
-import { resolveSnapshot } from '../../cluster/state/snapshot-ids.ts';
-import type { Submitted } from '../../contract/values.ts';
-import type { LockFiles } from '../../load/job/locks/lock-files.ts';
+} from '../../../cluster/state/snapshots/snapshot-record.ts';
+import { resolveSnapshot } from '../../../cluster/state/snapshots/snapshot-ids.ts';
+import type { Submitted } from '../../../contract/values.ts';
+import type { LockFiles } from '../../../load/job/snapshots/lock-files.ts';
 import {
   needsHashes,
   PUBLISHES_FIRST,
   requireLockable,
   shownName,
-} from '../../load/job/spec/lock-file.ts';
-import type { LockHeader } from '../../load/job/spec/lock-reader.ts';
-import { JOB_LIMITS, type JobSpec } from '../../load/job/spec/spec.ts';
-import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import type { Risks } from '../../repair/snapshots/risks.ts';
-import { catchUp, type CatchUpOptions } from './catch-up.ts';
+} from '../../../load/job/snapshots/lock-file.ts';
+import type { LockHeader } from '../../../load/job/snapshots/lock-reader.ts';
+import { JOB_LIMITS, type JobSpec } from '../../../load/job/spec/spec.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
+import type { Risks } from '../../../repair/snapshots/risks.ts';
+import { catchUp, type CatchUpOptions } from '../catch-up.ts';
 
 export interface ImportsOptions extends CatchUpOptions {
   readonly state: () => ClusterState;

@@ -1,9 +1,9 @@
 /** Snapshots, offered by every peer. While this peer leads, it ends the holds and steps that were left. */
-import { repeat, type Timer } from '../../base/clock.ts';
-import { invalidArgument, RingloadError } from '../../base/errors.ts';
-import { copiesOf } from '../../base/model/copies.ts';
-import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { repeat, type Timer } from '../../../base/clock.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { copiesOf } from '../../../base/model/copies.ts';
+import { snapshotPathOf, snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import {
   namedTagsOf,
   type SnapshotRecord,

@@ -25,7 +25,7 @@ import {
   tableLines,
 } from '../../text/format.ts';
 import { type ListedFile, shownFiles } from '../../get/shown-files.ts';
-import { wrongSpelling } from '../../snapshot-names.ts';
+import { wrongSpelling } from '../../snapshots/snapshot-names.ts';
 
 const SEGMENTS_SHOWN_MAX = 20;
 

@@ -60,7 +60,7 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   printWarnings(context.terminal, request.warning);
   const client = await context.connect();
   if (request.isPlan && request.submit.from !== undefined)
-    return (await import('./lock-plan.ts')).planFrom(context, client, request);
+    return (await import('../../snapshots/lock-plan.ts')).planFrom(context, client, request);
   if (request.isPlan) return printPlan(context, client, request);
   if (request.submit.from !== undefined)
     return (await import('../../snapshots/load-from.ts')).loadFrom(context, client, request);

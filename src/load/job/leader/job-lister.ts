@@ -23,8 +23,8 @@ import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { KeptPages } from './checked-listing.ts';
-import { LockPages, type LockPagesOptions } from '../locks/lock-pages.ts';
-import type { NewFiles } from './new-files.ts';
+import { LockPages, type LockPagesOptions } from '../snapshots/lock-pages.ts';
+import type { NewFiles } from '../snapshots/new-files.ts';
 
 /** Repositories of one load whose commits go into the cluster state. */
 const COMMIT_MAX_COUNT = 256;

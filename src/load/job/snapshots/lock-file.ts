@@ -9,7 +9,7 @@ import { formatSize, MIB } from '../../../base/units.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { directoryPath, kindOf } from '../../../stores/table.ts';
 import { lacksValidator } from '../../../stores/validators.ts';
-import { quoted } from './canonical-path.ts';
+import { quoted } from '../spec/canonical-path.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 
 export const LOCK_FORMAT = 'ringload-lock';

@@ -19,7 +19,7 @@ import { hasLinks, kindOf } from '../../../stores/table.ts';
 import type { ListPage, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { PageSource } from '../listing/root-pages.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
-import { needsHashes, sentLockOf, UNKNOWN_TARGET, type LockEntry } from '../spec/lock-file.ts';
+import { needsHashes, sentLockOf, UNKNOWN_TARGET, type LockEntry } from './lock-file.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { Ask, LockFiles } from './lock-files.ts';
 import { missingVersionError } from './missing-version.ts';

@@ -2,24 +2,24 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import * as z from 'zod';
-import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
-import { pathText } from '../../../load/job/spec/fields.ts';
+import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
+import { canonicalRoot } from '../../../../load/job/spec/canonical-path.ts';
+import { pathText } from '../../../../load/job/spec/fields.ts';
 import {
   lockText,
   needsHashes,
   SENT_LOCK_LIMITS,
   tooLarge,
-} from '../../../load/job/spec/lock-file.ts';
-import { mayUse } from '../../../read/rights/principal.ts';
-import { snapshotFiles, type ListedSnapshot } from '../../../read/snapshots/snapshot-files.ts';
-import { problemOf } from '../problem.ts';
-import { beginLiveResponse, clientGone, LINES_TYPE } from '../reply.ts';
-import { json, raw, route, type Call, type Route } from '../route.ts';
+} from '../../../../load/job/snapshots/lock-file.ts';
+import { mayUse } from '../../../../read/rights/principal.ts';
+import { snapshotFiles, type ListedSnapshot } from '../../../../read/snapshots/snapshot-files.ts';
+import { problemOf } from '../../problem.ts';
+import { beginLiveResponse, clientGone, LINES_TYPE } from '../../reply.ts';
+import { json, raw, route, type Call, type Route } from '../../route.ts';
 import { snapshotAt } from './snapshots.ts';
-import { lockReceived } from '../../../contract/schemas/snapshots.ts';
-import { receiveBody } from '../body.ts';
-import type { FileRecord } from '../../../cache/file-catalog.ts';
+import { lockReceived } from '../../../../contract/schemas/snapshots.ts';
+import { receiveBody } from '../../body.ts';
+import type { FileRecord } from '../../../../cache/file-catalog.ts';
 
 const SEND_TIMEOUT_MS = 60_000;
 const SIGN_OF_LIFE_MS = 2000;

@@ -5,19 +5,19 @@
  * rolls back and removes the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
  */
 import * as z from 'zod';
-import { invalidArgument, RingloadError } from '../../../base/errors.ts';
-import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
-import { shell } from '../../../base/text/shell.ts';
-import { quoted } from '../../../load/job/spec/canonical-path.ts';
-import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
-import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
-import * as schemas from '../../../contract/schemas/snapshots.ts';
-import { mayUse, partsOf } from '../../../read/rights/principal.ts';
-import { requireAdmin } from '../access/use.ts';
-import { requireMaker, requireOwner } from '../access/caller-frees.ts';
-import type { SnapshotStatus, SnapshotList } from '../../../contract/values.ts';
-import type { ValueOf } from '../../../base/model/json-schema.ts';
-import type { PageRequest } from '../../../admin/services/snapshot-service.ts';
+import { invalidArgument, RingloadError } from '../../../../base/errors.ts';
+import { snapshotPlaceOf } from '../../../../base/model/snapshots/snapshot-path.ts';
+import { shell } from '../../../../base/text/shell.ts';
+import { quoted } from '../../../../load/job/spec/canonical-path.ts';
+import { boolean, json, route, whole, type Route, type Call } from '../../route.ts';
+import { fields, flag, omissible, present } from '../../../../load/job/spec/fields.ts';
+import * as schemas from '../../../../contract/schemas/snapshots.ts';
+import { mayUse, partsOf } from '../../../../read/rights/principal.ts';
+import { requireAdmin } from '../../access/use.ts';
+import { requireMaker, requireOwner } from '../../access/caller-frees.ts';
+import type { SnapshotStatus, SnapshotList } from '../../../../contract/values.ts';
+import type { ValueOf } from '../../../../base/model/json-schema.ts';
+import type { PageRequest } from '../../../../admin/services/snapshots/snapshot-service.ts';
 import {
   HOLD_DEFAULT_MS,
   holder,

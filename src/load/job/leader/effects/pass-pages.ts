@@ -11,7 +11,7 @@ import { partOf } from '../tasks/unit.ts';
 import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
 import { ComparedPages } from '../unchanged/compared-pages.ts';
-import { NewFiles } from '../new-files.ts';
+import { NewFiles } from '../../snapshots/new-files.ts';
 
 export class PassPages {
   isListing = false;

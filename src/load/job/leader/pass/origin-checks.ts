@@ -23,7 +23,7 @@ import type { PassFile } from './file-window.ts';
 import type { HashChecks } from './hash-checks.ts';
 import { OriginCheck } from './origin-check.ts';
 import type { RunEffect } from '../run/run-events.ts';
-import { otherBytesError } from '../../locks/missing-version.ts';
+import { otherBytesError } from '../../snapshots/missing-version.ts';
 
 export interface OriginChecksOptions {
   readonly jobId: JobId;

@@ -1,8 +1,8 @@
 /** The ways in which people name a snapshot. */
-import { invalidArgument, toRingloadError, type RingloadError } from '../base/errors.ts';
-import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
-import type { CliContext } from './context.ts';
-import { type CommandInput, withoutSlash } from './input.ts';
+import { invalidArgument, toRingloadError, type RingloadError } from '../../base/errors.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
+import type { CliContext } from '../context.ts';
+import { type CommandInput, withoutSlash } from '../input.ts';
 
 const WITH_NAME = /^(.*),snapshot=([^,/]+)$/s;
 /** What may stand between a directory and the name of its snapshot in a path that is none. */

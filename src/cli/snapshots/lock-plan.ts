@@ -1,10 +1,10 @@
 /** `load --from --plan`. Its standard output names each file whose version the store cannot supply. */
-import type { RingloadClient } from '../../../client/client.ts';
-import type { FailedFile } from '../../../load/job/report/job-status.ts';
-import type { CliContext } from '../../context.ts';
-import { formatCount, formatSize, plural } from '../../text/format.ts';
-import { failureLines } from '../../text/job-report.ts';
-import type { LoadRequest } from './load-request.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import type { FailedFile } from '../../load/job/report/job-status.ts';
+import type { CliContext } from '../context.ts';
+import { formatCount, formatSize, plural } from '../text/format.ts';
+import { failureLines } from '../text/job-report.ts';
+import type { LoadRequest } from '../commands/loads/load-request.ts';
 import { withSentLock } from './lock-source.ts';
 
 /** @returns 1 if a version is missing */
