@@ -175,7 +175,9 @@ class Run {
     try {
       this.exitCode = (await spec.run?.(context, input)) ?? 0;
     } catch (thrown) {
-      throw await (await import('./snapshots/snapshot-names.ts')).explainSpelling(context, input, thrown);
+      throw await (
+        await import('./snapshots/snapshot-names.ts')
+      ).explainSpelling(context, input, thrown);
     }
   }
 

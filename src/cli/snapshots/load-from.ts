@@ -7,7 +7,13 @@ import type { CliContext } from '../context.ts';
 import { printable } from '../text/format.ts';
 import { failedFileLines } from '../text/job-report.ts';
 import { printWarnings } from '../text/warn.ts';
-import { importFailureLine, follow, hasJoined, jobExitCode, OUTCOME_WORDS } from '../commands/loads/job-end.ts';
+import {
+  importFailureLine,
+  follow,
+  hasJoined,
+  jobExitCode,
+  OUTCOME_WORDS,
+} from '../commands/loads/job-end.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import type { LoadRequest } from '../commands/loads/load-request.ts';
 import { withSentLock } from './lock-source.ts';
