@@ -25,7 +25,7 @@ import {
 } from './format.ts';
 import { averageRates, guestWaitText, inflightCountOf, stallText } from '../progress/view.ts';
 import { failureOf, warningsOf, wasRefused, withoutRemedy } from './job-outcome.ts';
-import { splitCause } from '../../load/job/snapshots/missing-version.ts';
+import { splitCause } from '../../load/job/report/import-failures.ts';
 
 const FAILED_FILES_SHOWN_MAX = 20;
 const ALIKE_SHOWN_MAX = 3;

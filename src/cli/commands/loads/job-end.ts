@@ -15,7 +15,7 @@ import { formatCount, plural, printable } from '../../text/format.ts';
 import { jobReportLines } from '../../text/job-report.ts';
 import { failureSummaryLines, loadSummaryLines } from '../../text/load-summary.ts';
 import { waitForJob, type WaitOptions } from '../../wait.ts';
-import { ALL_FAILED } from '../../../load/job/snapshots/missing-version.ts';
+import { ALL_FAILED } from '../../../load/job/report/import-failures.ts';
 
 export const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
   created: 'loading',

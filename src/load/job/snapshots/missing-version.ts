@@ -3,23 +3,6 @@ import type { WireError } from '../../../base/errors.ts';
 import { lackingRightText } from '../../../stores/store-versions.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 
-/** An import stops when it has so many files behind it, and all have failed. */
-const ALL_FAILED_COUNT = 100;
-export const ALL_FAILED: WireError = {
-  code: 'partially_failed',
-  message: `it has stopped, because its first ${ALL_FAILED_COUNT} files have all failed; --plan checks every file`,
-};
-
-const OF_ONE_FILE = / \(version [^()]*\)$/;
-
-export function haveAllFailed(
-  settled: Readonly<Record<'failedFiles' | 'loadedBytes' | 'skippedBytes', number>>,
-): boolean {
-  return (
-    settled.failedFiles >= ALL_FAILED_COUNT && settled.loadedBytes + settled.skippedBytes === 0
-  );
-}
-
 /** @param refusal of the store, which does not give that version */
 export function missingVersionError({ version }: UfsObject, refusal: WireError): WireError {
   const { code, details: { versionId, needsAdmin } = {} } = refusal;
@@ -31,12 +14,6 @@ export function missingVersionError({ version }: UfsObject, refusal: WireError):
 export function otherBytesError({ version }: UfsObject): WireError {
   const message = `it has other bytes than at the export, although its size, time and inode are the same (version ${version})`;
   return { code: 'ufs_changed', message };
-}
-
-/** The cause that a failed file shares with others, and the rest of its message. */
-export function splitCause(message: string): readonly [cause: string, own: string] {
-  const [own = ''] = OF_ONE_FILE.exec(message) ?? [];
-  return [message.slice(0, message.length - own.length), own];
 }
 
 function causeOf({ code, details = {} }: WireError): string {

@@ -38,7 +38,7 @@ import { RunOwners } from './run-owners.ts';
 import { RunPasses } from './run-passes.ts';
 import { PassFreeze } from '../../snapshots/pass-freeze.ts';
 import { MOVE_AFTER_MS } from './pass-moves.ts';
-import { ALL_FAILED, haveAllFailed } from '../../snapshots/missing-version.ts';
+import { ALL_FAILED, haveAllFailed } from '../../report/import-failures.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
