@@ -33,6 +33,7 @@ import { ageWarning } from '../../cluster/state/release-age.ts';
 import { printWarnings } from '../text/warn.ts';
 import { packageVersion } from './version.ts';
 import { writeProbeIn } from '../../base/model/write-probe.ts';
+import { wrongSpelling } from '../snapshots/snapshot-names.ts';
 
 const TIMEOUT_DEFAULT_MS = 30_000;
 /** A failed checkpoint ends a job, so a mount with `--write` waits out an outage. */
@@ -79,7 +80,7 @@ async function startMount(
 ): Promise<number> {
   const { mountInBackground, keep } = await control();
   const { path, mountpoint } = settings;
-  await checkDirectory(context, path, input.flag('needsFiles'));
+  await checkDirectory(context, input, path);
   if (settings.write) await checkWritable(context, path);
   if (!input.flag('cover')) {
     await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
@@ -165,8 +166,8 @@ async function writeSettingsOf(
 /** A mistake in the path or the token is reported here, and not as an error of every later request. */
 async function checkDirectory(
   context: CliContext,
+  input: CommandInput,
   path: string,
-  needsFiles: boolean,
 ): Promise<void> {
   const client = await context.connect();
   // Loaded directories below it can be read while the store is away.
@@ -184,7 +185,9 @@ async function checkDirectory(
   if (await client.stat(path).catch(() => undefined)) {
     throw invalidArgument(`${path} is a file: mount the directory above it`);
   }
-  if (needsFiles) throw new RingloadError('ufs_not_found', `${path} has no files`);
+  const wrong = await wrongSpelling(context, input);
+  if (wrong) throw wrong;
+  if (input.flag('needsFiles')) throw new RingloadError('ufs_not_found', `${path} has no files`);
   // A snapshot never gains files.
   const place = snapshotPlaceOf(path);
   const lack = place
