@@ -87,6 +87,8 @@ test('roles: only probes are open, and readers may change nothing but their own 
       'POST /v1/snapshots/jobs/start',
       'POST /v1/snapshots/jobs/report',
       'POST /v1/snapshots/jobs/forget',
+      // With it they find an import that the cluster has.
+      'POST /v1/snapshots/locks',
       'POST /v1/files/batch',
       'POST /v1/readers/report',
       'POST /v1/readers/explain',
