@@ -101,7 +101,9 @@ async function namesOf(options: LoadCountOptions, load: PathRecord): Promise<Loa
   if (mayHaveLost(load, state))
     return unproved('members have gone, and its files cannot be counted exactly');
   const { directories } = laterNamesOf(load, state.changes);
-  return directories.length === 0 ? WHOLE : unproved('many files have changed since its load');
+  return directories.length === 0
+    ? WHOLE
+    : unproved('since its load, many files have changed, or snapshots were removed');
 }
 
 async function lacksOf(

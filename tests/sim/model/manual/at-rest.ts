@@ -211,6 +211,10 @@ function isUnprovedFor(model: Model, { paths, reason = '' }: PathState): boolean
     if (isUnfinished) return since.some((it) => it.pass && it.state !== 'SUCCEEDED');
     if (reason.includes('members have gone'))
       return model.hosts.unsettledUntilMs >= (full?.pass!.sinceMs ?? -Infinity);
+    if (reason.includes('snapshots were removed'))
+      return model
+        .filesIn(path)
+        .some(({ plainMs }) => plainMs !== undefined && plainMs >= (full?.pass!.sinceMs ?? 0));
     // The snapshots of the path are removed, or a free has taken another path of its load.
     return (
       reason.includes('cannot be counted') && (since.length > 0 || full?.pass!.roots.length !== 1)
