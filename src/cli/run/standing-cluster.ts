@@ -144,6 +144,7 @@ export class StandingCluster implements Peers {
       return (await this.#named?.takeNamed(path, snapshot)) ?? this.#idOf(path, snapshot);
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#unlessPublished(path);
+    await this.#jobHold.untilConfirmed(path);
     // Whatever has become of the path, a job that resumes loads nothing.
     const kept = (await this.#named?.hasSnapshotOf(path)) && (await this.#named?.takeCurrent(path));
     if (kept) return kept;

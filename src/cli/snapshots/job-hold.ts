@@ -66,9 +66,9 @@ export class JobHold {
    * The same files give the same import, which the hold keeps for the late hosts.
    * @param own the id of this host's import @throws conflict if the job has another snapshot
    */
-  async joinWithImport(path: string, own: string): Promise<string> {
+  async joinWithImport(path: string, own: string): Promise<void> {
     const id = await this.#take(path, () => this.#ask(path, own));
-    if (id === own) return id;
+    if (id === own) return;
     const message = `the job has snapshot ${id} of ${path}, but the lock file of this host gives ${own}; give all hosts the same lock file, and a new job another name with --job`;
     throw new RingloadError('conflict', message);
   }
@@ -118,6 +118,12 @@ export class JobHold {
       printWarnings(this.#context.terminal, text);
     });
     await Promise.allSettled(leaving);
+  }
+
+  /** Before a start asks what is current, which alone would wait beyond `--start-timeout`. */
+  async untilConfirmed(path: string): Promise<void> {
+    const { snapshots, stale, guest } = await this.#client.snapshots.list(path);
+    if (stale && !guest && snapshots.some(({ current }) => current)) await this.#untilLeader(path);
   }
 
   /** A request for the hold would wait for it in silence. @throws deadline_exceeded */
