@@ -3,6 +3,7 @@
 # cluster does not have it, so it changes nothing for other jobs. New versions come from the
 # publisher's command: ringload load PATH --snapshot --replicas 2
 # With DATA_DIR, PATH is mounted at that directory, and stays on one snapshot while COMMAND runs.
+# %j in it becomes the job's id in Slurm, or else the process id. COMMAND finds that directory in DATA_DIR.
 # COMMAND finds the id of that snapshot in RINGLOAD_SNAPSHOT, and its path in RINGLOAD_SNAPSHOT_PATH.
 # RINGLOAD_PEER names peers of the cluster, RINGLOAD_TOKEN is for clusters with an access file.
 set -euo pipefail
@@ -12,4 +13,5 @@ if (($# < 2)); then
   exit 2
 fi
 
+[ -z "${DATA_DIR:-}" ] || export DATA_DIR=${DATA_DIR//%j/${SLURM_JOB_ID:-$$}}
 exec ringload run --cluster --load "$1" ${DATA_DIR:+--mount "$DATA_DIR"} -- "${@:2}"

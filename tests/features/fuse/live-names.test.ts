@@ -92,7 +92,7 @@ withFuse('names: ls and get -r show a live store, also from above it', async (t)
   t.like(await command('get', '-r', top, `${folder.scratch}/got`), { code: 0 });
   t.is(
     await folder.sh('cd "$T/got"; grep -r . | sort | xargs'),
-    'a:1 m/changed:22 m/new/f:22 z:1\n',
+    'a:1 m/changed:22 m/new/f:22 y:22 z:22\n',
   );
 });
 
