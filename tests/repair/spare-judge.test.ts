@@ -7,6 +7,7 @@ import { CLUSTER_FORMAT } from '../../src/cluster/state/cluster-format.ts';
 import { type ClusterState, EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
 import type { Member } from '../../src/cluster/state/records/member.ts';
 import { SpareJudge, type Suspect } from '../../src/repair/spares/spare-judge.ts';
+import { withChanges } from '../../src/cluster/state/apply/apply-change.ts';
 import { recordOf } from './support/world.ts';
 
 const IDS = ['a', 'b', 'c'].map(peerId);
@@ -110,6 +111,15 @@ const ROWS: Row[] = [
   ['its owner does not know its rules', 'unknown', (a) => (a.isKnown = false)],
   ['its owner has another ring', 'unknown', (a) => (a.state = { ...a.state, epoch: 9 as Epoch })],
   ['it is loaded and has no record', 'lacked', (...all) => withRecord(all, undefined)],
+  [
+    'a check has found it deleted',
+    'dropped',
+    (a, b, c) => {
+      withRecord([a, b, c], undefined);
+      const { path, version } = RECORD;
+      b.state = withChanges(b.state, [{ kind: 'delete', path, version, isSeen: true }]);
+    },
+  ],
   [
     'the record is of another version',
     'lacked',

@@ -3,7 +3,7 @@
  *
  * Each record of the version has its own copies, and a copy has to be spare by all of them. The records are those of
  * all peers near the file, and that of a snapshot which has let go of the copy. Without any, a segment that was read
- * through has one copy, and a loaded one waits for its record to be restored.
+ * through has one copy, and so has a version that a check has ended. Any other loaded one waits for its record.
  *
  * A copy also stays
  * - while it is leased, and if a load has ended since its records were read, which may have asked for more copies;
@@ -21,6 +21,7 @@ import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KeptCopies, KeptCopy, SegmentKey } from '../../cache/segment-cache.ts';
 import { PromisedSegments } from '../../cache/snapshots/promised-segments.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { changesWithin } from '../../cluster/state/records/change-search.ts';
 import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
 import { peersOn } from '../ring-moves.ts';
 import { isSpare, type Ownership, ownershipOf } from './spare-rule.ts';
@@ -117,7 +118,11 @@ export class SpareJudge {
 
   /** The copies that no record wants on this peer. Most others need no request, and many no record. */
   async #straysAmong(suspects: readonly Suspect[], ring: RepairPlacement): Promise<Case[]> {
-    const { self, copies, catalog, calls } = this.#options;
+    const { self, copies, catalog, calls, state } = this.#options;
+    const isEnded = ({ path, version }: SegmentKey): boolean =>
+      changesWithin(state.current.changes, [path]).some(
+        (it) => it.isSeen && it.version === version,
+      );
     const ownership = ({ key: { path, index } }: Suspect, layout: Layout): Ownership =>
       ownershipOf(self, ring, { path, index, segmented: layout.segmented }, layout);
     const isAlwaysOwn = (suspect: Suspect): boolean =>
@@ -148,7 +153,8 @@ export class SpareJudge {
     return withRecords(cases, records).filter((each) => {
       const { suspect, ownerships, isLoaded } = each;
       each.isUnknown = !peersNearFile(ring, suspect.key.path).every((peer) => heard.has(peer));
-      if (ownerships.length === 0 && !isLoaded) ownerships.push(ownership(suspect, READ_THROUGH));
+      if (ownerships.length === 0 && (!isLoaded || isEnded(suspect.key)))
+        ownerships.push(ownership(suspect, READ_THROUGH));
       return mayBeStray(each);
     });
   }
