@@ -45,7 +45,10 @@ export class SmallFiles {
       }),
       openChangeFiles: () => this.changes,
       openEarlierData: () => undefined,
-      openStateFile: () => this.state,
+      openStateFile: () => ({
+        read: () => this.state.read(),
+        write: (saved) => whileAlive(() => this.state.write(saved)),
+      }),
       openRevision: () => ({ isProven: () => false, prove: () => undefined }),
       openLockShelf: () => ({
         found: new Map([...this.locks].map(([name, { length }]) => [name, length])),

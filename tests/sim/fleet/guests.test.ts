@@ -798,3 +798,28 @@ test.serial('guests: a miss that one would not keep is read at the ring', async 
   guest.cache.declines = () => true;
   t.deepEqual([await scene.read(guest), segmentsAt(guest)], [1, 0]);
 });
+
+test.serial(
+  'guests: a crash right after a switch takes none back to an older snapshot',
+  async (t) => {
+    const scene = await open(t);
+    const guest = await scene.guest();
+    const request = { on: POOL, snapshot: true, keepSnapshots: 2 } as const;
+    await scene.load(request);
+    const currentAt = ({ services }: FleetPeer) =>
+      services!.cluster.state.current.snapshots.get(ROOT)!.current;
+    const first = currentAt(guest);
+    let served = first;
+    guest.services!.cluster.state.onChange(() => {
+      if (served !== first) return;
+      served = currentAt(guest);
+      if (served !== first) for (const peer of scene.peers) peer.powerOff();
+    });
+    scene.put(2);
+    await scene.submit(request);
+    await scene.until('the switch', () => served !== first);
+    await scene.restart(guest);
+    t.is(currentAt(guest), served);
+    t.is(await scene.readAll(guest), '222222');
+  },
+);

@@ -23,6 +23,10 @@ const RETRY_MAX_MS = 500;
 const UNLED_MAX_MS = 3000;
 const SEARCH_EVERY_MS = 2000;
 
+/** What takes a guest's state to a later index: commands, or the whole state of a host. */
+export type Advance = Pick<LogNews, 'index'> &
+  ({ readonly entries: NonNullable<LogNews['entries']> } | { readonly state: string });
+
 export interface LogFollowerOptions {
   readonly calls: GuestCalls;
   readonly network: Pick<PeerNetwork, 'linkTo' | 'onLinkChange'>;
@@ -34,6 +38,8 @@ export interface LogFollowerOptions {
   readonly usage: () => GuestUsage;
   /** Called before a host is told that this guest has left it: the lease has to end. */
   readonly onLeave: () => void;
+  /** Resolves when a crash cannot undo it. Called before a snapshot may switch. Never rejects. */
+  readonly keep: (advance: Advance) => Promise<void>;
   /** Members that the state may lack. */
   readonly named: () => readonly PeerId[];
   /** Looks for members at the configured addresses. Never rejects. */
@@ -72,7 +78,9 @@ export class LogFollower implements Consensus {
     this.#news = { term: term(0), voters: options.voters };
   }
 
-  start(): void {
+  /** @param kept what the last process was about to apply */
+  start(kept?: Advance): void {
+    if (kept) this.#advance(kept);
     void this.#run();
   }
 
@@ -170,7 +178,7 @@ export class LogFollower implements Consensus {
       const request = { ...asked, facts: { ...facts, ...this.#options.usage() } };
       const news = await unlessAborted(calls.follow.ask(host, request), signal);
       if (!news.entries) await this.#restoreFrom(host);
-      else this.#apply(news.entries, news.index);
+      else await this.#take({ entries: news.entries, index: news.index });
       signal.throwIfAborted();
       if (news.leaderId !== undefined) ledMs = this.ledMs = clock.nowMs();
       // The voters have to be those of the last applied entry.
@@ -190,16 +198,24 @@ export class LogFollower implements Consensus {
     logger.info('this guest follows an upstream member', { upstream });
   }
 
-  #apply(entries: NonNullable<LogNews['entries']>, index: LogIndex): void {
+  async #take(advance: Advance): Promise<void> {
+    const { state, keep } = this.#options;
+    if ('state' in advance || advance.entries.some(([, command]) => state.isLasting(command)))
+      await unlessAborted(keep(advance), this.#closed.signal);
+    this.#advance(advance);
+  }
+
+  #advance(advance: Advance): void {
     const { state } = this.#options;
     this.#orFail(() => {
-      for (const [at, command] of entries) state.apply(command, (this.#index = at));
+      if ('state' in advance) state.restore(advance.state, (this.#index = advance.index));
+      else for (const [at, command] of advance.entries) state.apply(command, (this.#index = at));
     });
-    this.#index = logIndex(Math.max(this.#index, index));
+    this.#index = logIndex(Math.max(this.#index, advance.index));
   }
 
   async #restoreFrom(host: PeerId): Promise<void> {
-    const { calls, state } = this.#options;
+    const { calls } = this.#options;
     let [text, index] = ['', undefined as LogIndex | undefined];
     for (let isLast = false; !isLast;) {
       const request = { offset: text.length, ...(index !== undefined && { index }) };
@@ -207,8 +223,7 @@ export class LogFollower implements Consensus {
       text += piece.text;
       ({ index, isLast } = piece);
     }
-    if (index !== undefined && index > this.#index)
-      this.#orFail(() => state.restore(text, (this.#index = index)));
+    if (index !== undefined && index > this.#index) await this.#take({ state: text, index });
   }
 
   /** A state that differs from the others ends the peer, as it ends a member. */

@@ -75,6 +75,8 @@ export async function visitCluster(
     reachesMember: () => network.links().some(({ connected }) => connected),
     logger,
   });
+  // The guest serves nothing before it has a saver.
+  let saver: StateSaver | undefined = undefined;
   const follower = new LogFollower({
     voters: saved?.voters ?? [],
     calls: guestCalls,
@@ -83,6 +85,7 @@ export async function visitCluster(
     facts: { address, zone, labels, capacityBytes, version, startedAtMs: clock.wallMs() },
     usage: options.later.guest.usage,
     onLeave: options.later.order.onLeave,
+    keep: async (advance) => saver?.saveNow(advance),
     named: () => [...book.told, ...book.leadersBeyond(state.current.members)].map(({ id }) => id),
     search: async () => {
       const found = await askForWelcome(options, guestCalls).catch((thrown: unknown) => {
@@ -132,11 +135,12 @@ export async function visitCluster(
   const roll = new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer });
   closer.own('roll of guests', roll);
   const storedMarks = saved && new GuestMarks(state, changes, saved.progress);
-  follower.start();
+  follower.start(saved?.ahead);
   if (members.length > 0)
     await untilCaughtUp(options, follower, saved ? guestCalls.state.deadlineMs : Infinity);
   const marks = storedMarks ?? new GuestMarks(state, changes);
-  keepSaved(options, stateFile, { clusterId, follower, marks });
+  saver = keepSaved(options, stateFile, { clusterId, follower, marks });
+  await saver.saveNow();
   return {
     self,
     network,
@@ -205,7 +209,7 @@ function keepSaved(
     follower,
     marks,
   }: Pick<Welcome, 'clusterId'> & { follower: LogFollower; marks: GuestMarks },
-): void {
+): StateSaver {
   const current = (): SavedState => ({
     clusterId,
     index: state.lastEntry,
@@ -218,7 +222,7 @@ function keepSaved(
   marks.onProgress(save);
   state.onChange(save);
   follower.onStatusChange(save);
-  save();
+  return saver;
 }
 
 function never<T>(): Promise<T> {
