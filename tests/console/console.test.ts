@@ -129,7 +129,7 @@ declare('console: a schedule is shown with its last success, and ended', async (
 
 declare('console: zones and labels of the peers, and usage by path and by owner', async (t) => {
   const files = stage.addFiles({ count: 1, sizeBytes: 10 });
-  await (await stage.load(files, { snapshot: true })).succeeds();
+  await (await stage.load(files, { snapshot: true, replicas: 1 })).succeeds();
   const page = await enter(stage.cluster.peers[0]!.api.url);
   await page
     .locator('.member', { hasText: /zone west.*gpu=h100/ })
