@@ -18,6 +18,8 @@ type Got = Served & { readonly value: Value };
 const ATTEMPT_COUNT = 3;
 
 export class LoadReaders {
+  /** A file that is not loaded then keeps the version of its first read, while a listing has the store's. */
+  isImmutable = false;
   readonly #options: LoadReadersOptions;
 
   constructor(options: LoadReadersOptions) {
@@ -80,7 +82,7 @@ export class LoadReaders {
         states.find(states.promisedAt(peer), fits) >= 0,
         () => `peer ${peer} ${listed ? 'lists' : 'does not list'} ${key}`,
       );
-      if (!listed || !got.bytes) continue;
+      if (!listed || !got.bytes || (this.isImmutable && !checker.isLoaded(key))) continue;
       const [shown, read] = [
         `${listed.sizeBytes} ${listed.stamp}`,
         `${got.bytes.length} ${got.stamp}`,

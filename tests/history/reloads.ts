@@ -64,7 +64,6 @@ export class Reloads {
   >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
-  #isImmutable = false;
   /** During an outage: the files that had changed before it, so that the cluster may know them to be replaced. */
   #outdated: ReadonlySet<string> | undefined;
   #faultCount = 0;
@@ -113,14 +112,14 @@ export class Reloads {
   }
 
   get isImmutable(): boolean {
-    return this.#isImmutable;
+    return this.#readers.isImmutable;
   }
 
   /** Loaded files then keep their versions until the next load. */
   async turnChecksOff(): Promise<void> {
     this.#note('immutable');
     await this.scene.declareImmutable();
-    this.#isImmutable = true;
+    this.#readers.isImmutable = true;
   }
 
   /** Writes and deletes these shares of the files directly in the store. */
@@ -257,7 +256,8 @@ export class Reloads {
   async withoutStore(step: () => Promise<void>): Promise<void> {
     this.#note('faults.store');
     const undo = await this.scene.takeStoreAway();
-    const isOutdated = (key: string) => !this.#isImmutable && !this.#checker.isUnchanged(key);
+    const isOutdated = (key: string) =>
+      !this.#readers.isImmutable && !this.#checker.isUnchanged(key);
     this.#outdated = new Set(KEYS.filter(isOutdated));
     await step();
     await undo();
