@@ -225,11 +225,10 @@ const files: readonly CommandSpec[] = [
       },
     ],
     options: [
-      { flags: '-r, --recursive', description: 'every cached file below the path' },
+      { flags: '-r, --recursive', description: 'every file below the path, cached or not' },
       {
         flags: '--sync',
-        description:
-          'with -r: copy every file of the directory, cached or not; skip local files with the same size and time',
+        description: 'with -r: skip local files with the same size and time',
       },
       {
         flags: '--delete',

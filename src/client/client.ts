@@ -304,6 +304,12 @@ export class RingloadClient implements AsyncDisposable {
     return isLive === true;
   }
 
+  /** Whether a rule or a setting of the store gives the path the freshness `immutable`. */
+  async isImmutable(path: string): Promise<boolean> {
+    const found = await this.#value(call('GET /v1/cache/rules', files.ruleList, { path }));
+    return found.isImmutable === true;
+  }
+
   async setRule(request: RuleRequest): Promise<RuleAnswer | null> {
     return (await this.changeRule(request)).rule;
   }

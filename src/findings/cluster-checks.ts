@@ -61,11 +61,13 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkGuests(view),
     ...checkSnapshots(view),
     ...checkSnapshotStates(view),
-    ...(view.failedLoads ?? []).map(({ path, text }) => ({
+    ...(view.failedLoads ?? []).map(({ path, text, isPublished }) => ({
       ...note(
         'loads',
         text,
-        `${AFTER_FAILURE}; to give it up and end this note, run: ${shell`ringload cache free ${path}`}`,
+        isPublished
+          ? `${AFTER_FAILURE}; until then, readers get its current snapshot`
+          : `${AFTER_FAILURE}; to give it up and end this note, run: ${shell`ringload cache free ${path}`}`,
       ),
       path,
     })),

@@ -5,6 +5,7 @@ import { mayLackFreesAfter } from '../cluster/state/apply/apply-free.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { JobRecord } from '../cluster/state/records/job-record.ts';
 import { freedShareOf } from '../cluster/state/records/loaded-paths.ts';
+import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
 
 /**
  * Whether somebody has freed the path since the job, or has removed its store. A job that is older than all the frees
@@ -39,7 +40,9 @@ export function hasLackedRoom(state: ClusterState): boolean {
 }
 
 /** Of snapshots and index files, whose failure no record of a path shows. A schedule has a finding of its own. */
-export function failedLoadsOf(state: ClusterState): { path: string; text: string }[] {
+export function failedLoadsOf(
+  state: ClusterState,
+): { path: string; text: string; isPublished?: true }[] {
   // A failed import concerns only the one who has waited for it.
   const jobs = [...state.jobs.values()].filter(({ spec }) => !spec.from);
   return openFailuresAmong(state, jobs).flatMap((job) => {
@@ -48,7 +51,8 @@ export function failedLoadsOf(state: ClusterState): { path: string; text: string
     const name = snapshot ? path : `the index file ${path}`;
     const cause = causeOfFailure(job);
     const text = `the last load of ${name} has failed${cause ? `: ${cause.message}` : ''}`;
-    return { path, text };
+    const isPublished = snapshot && snapshotSetAt(state, path) !== undefined;
+    return { path, text, ...(isPublished && { isPublished }) };
   });
 }
 

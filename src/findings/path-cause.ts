@@ -154,12 +154,15 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
     return again(['room', `--fit has loaded only ${(100 * part) / WHOLE_PART}% of ${path}`]);
   const { pathState, reason = '' } = (await asked.conditionOf(load)) ?? {};
   const hasLostMember = isProved(load) && mayHaveLost(load, state) && pathState !== 'whole';
-  const cause = reason.startsWith(REPLACED) ? reason : 'it was evicted or lost';
-  const how = hasLostMember ? 'a member has gone since its load' : cause;
+  const how = hasLostMember ? 'a member has gone since its load' : 'it was evicted or lost';
   if (pathState === 'short' || hasLostMember) {
     // A filter by size may leave out the new version of a file whose old one is lost.
     const byName = { path, ...namesOf(load.filters ?? {}) };
-    return withLoad(['evicted', `the caches lack a part of ${path}: ${how}`], byName, asked);
+    const lack = `the caches lack a part of ${path}`;
+    // New versions take the room of the old ones.
+    if (!hasLostMember && reason.startsWith(REPLACED))
+      return ['evicted', `${lack}: ${reason}`, loadCommandOf(byName)];
+    return withLoad(['evicted', `${lack}: ${how}`], byName, asked);
   }
   if (load.proof?.lastFree) return again(['not-loaded', `a part of ${path} was freed`]);
   if (!takesAllFiles(load) && load.part === undefined) {

@@ -2,16 +2,16 @@
 import type { PathCheck } from '../base/model/path-check.ts';
 import { shell } from '../base/text/shell.ts';
 import type { CheckResult } from '../contract/values.ts';
+import type { PathLoad } from '../load/job/report/path-load.ts';
 import { hint, note, wrong } from './check.ts';
 
-const CHECKS = 'checks';
+export const CHECKS = 'checks';
 const FAILED_MAX_COUNT = 8;
 
 export function checkFollowing(checks: readonly PathCheck[]): CheckResult[] {
   const failed = checks.flatMap(({ path, failure }) => {
     if (!failure) return [];
-    const since = new Date(failure.sinceMs).toISOString().replace(/\.\d+/, '');
-    const text = `${path} cannot be checked against its store since ${since}, so readers may get old versions: ${failure.message}`;
+    const text = `${failingText(path, failure.sinceMs)}: ${failure.message}`;
     const remedy =
       failure.code === 'ufs_not_found'
         ? 'see whether the store has the right endpoint; if its files are gone for good, free the path'
@@ -32,4 +32,19 @@ export function checkFollowing(checks: readonly PathCheck[]): CheckResult[] {
       )
     : [];
   return [failed.slice(0, FAILED_MAX_COUNT), pinned, waiting].flat();
+}
+
+/** The same failures as any reader may see them: one finding, without the cause. */
+export function checkFailingLoads(loads: readonly PathLoad[]): CheckResult[] {
+  const [first, ...others] = loads.filter((load) => load.checksFailSinceMs !== undefined);
+  if (first?.checksFailSinceMs === undefined) return [];
+  const [path = ''] = first.paths;
+  const more = others.length > 0 ? ` (${others.length + 1} loaded paths have this fault)` : '';
+  const text = failingText(path, first.checksFailSinceMs) + more;
+  return [{ ...note(CHECKS, text, "'ringload doctor' says why"), path }];
+}
+
+function failingText(path: string, sinceMs: number): string {
+  const since = new Date(sinceMs).toISOString().replace(/\.\d+/, '');
+  return `${path} cannot be checked against its store since ${since}, so readers may get old versions`;
 }

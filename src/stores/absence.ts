@@ -10,12 +10,21 @@ export type Evidence = 'present' | 'absent' | 'unproved';
 /** Undefined if the store refuses the request, or fails. */
 type List = (request: ListRequest) => Promise<ListPage | undefined>;
 
+/** The reason of a gap at a link. It does not reveal whether the target exists. */
+export const UNFOLLOWED_LINK = 'it is a symbolic link that is not followed';
+
 /** The gaps of the pages of one listing. */
 export class Gaps {
   readonly #byPath = new Map<string, ListingGap>();
 
   get isEmpty(): boolean {
     return this.#byPath.size === 0;
+  }
+
+  get links(): string[] {
+    return [...this.#byPath.values()].flatMap((gap) =>
+      gap.reason === UNFOLLOWED_LINK ? gap.path : [],
+    );
   }
 
   add(gaps: readonly ListingGap[] = []): void {

@@ -11,7 +11,7 @@ import { STORE_KINDS } from './table.ts';
 export const COMMON_SETTINGS = {
   freshness: {
     description:
-      'how long cached files are served without asking the store for their version: immutable (the default: until the file is loaded again; if it is set explicitly, files that were never loaded are also looked up only once, and not again after a restart), always (the store is asked for each read), skip (files are never cached), or a duration such as 30s. It must be the same on all peers; a rule set by `ringload cache rule` for the same path wins over it',
+      'how long cached files are served without asking the store for their version: immutable (until the file is loaded again; files that were never loaded are looked up only once, and not again after a restart), always (the store is asked for each read), skip (files are never cached), or a duration such as 30s. If it is not set, loaded files follow the store, a little late. It must be the same on all peers; a rule set by `ringload cache rule` for the same path wins over it',
     pattern: { test: isFreshness },
     expected: 'immutable, always, skip or a duration',
   },

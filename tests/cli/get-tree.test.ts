@@ -106,6 +106,8 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
       'point/uncached',
     ]);
     t.deepEqual(failedIn(await get('m', 'fresh', '--sync')), ['l', 'p']);
+    const linked = await runInside(['get', '-r', `${mount}/m`, at('linked')], { env });
+    t.regex(linked.stderr, /warning: \S+\/m\/link is not copied/);
     const checked = await runInside(['cache', 'check', `${mount}/m`, '--json'], { env });
     t.like(JSON.parse(checked.stdout), {
       report: { states: { loaded: 1, unchecked: 2 } },

@@ -316,6 +316,7 @@ test('run --cluster: a job publishes nothing, gets the newest files, and starts 
   const job = await world.run('a', [], `ls "$M" && ${SEE}`, { RINGLOAD_TOKEN: 'writer' });
   t.like(job, { code: 0, saw: '[] two' });
   t.regex(job.logs, /the job starts on what the cluster has/);
+  t.regex(job.logs, /so the job gets the files of the last load/);
 });
 
 test('run --cluster: in a live store the job reads the store, and chooses once there is a snapshot', async (t) => {

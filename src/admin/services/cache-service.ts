@@ -168,6 +168,10 @@ export class CacheService {
     return listed(request, events);
   }
 
+  isImmutable(path: string): boolean {
+    return this.#options.rules.explicitFreshnessOf(path) === 'immutable';
+  }
+
   isLive(path: string): boolean {
     return this.#options.rules.live.has(path);
   }

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../errors.ts';
 /** What the leader knows of its checks of a loaded path against the store. Times are dates. */
 export interface PathCheck {
   readonly path: string;
-  /** When the last whole round began. Absent: this leader has made none. */
+  /** When the last whole round began. Absent: this leader has made none, or the path has no loaded file. */
   readonly checkedAtMs?: number;
   /** Present until a round succeeds, or gets past the failure. */
   readonly failure?: {

@@ -12,6 +12,8 @@ import type { CheckedFile, FileState } from '../../retention/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
 import { type ListedFile, shownFiles } from './shown-files.ts';
 
+const UNLISTED = 'the store cannot be listed, and may have changed since the last load';
+
 /** What a listing tells besides its files. */
 export interface ListingNotes {
   readonly gaps: Gaps;
@@ -53,7 +55,7 @@ export async function* allFiles(
 
 /**
  * What a listing shows, also one from the caches, and the cached files that it cannot show. If there is no listing,
- * the cached files are given, and the directory itself counts as missing.
+ * the cached files are given. Unless the store has given the listing, the directory itself counts as missing.
  */
 export async function* listedFiles(
   client: RingloadClient,
@@ -74,6 +76,7 @@ export async function* listedFiles(
   try {
     for await (const page of pagesOf(read)) {
       gaps.add(page.gaps);
+      if (page.isCached) onMissing(root, UNLISTED);
       for (const file of page.files) {
         yield* unlisted(file.path);
         const isKnown = record?.path === file.path;
@@ -114,10 +117,7 @@ async function* storeFiles(
     }
     const page = await client.children(request);
     if (!page.isCached) return page;
-    onUnlisted(
-      path,
-      `the store cannot be listed, and may have changed since the last load: ${failure?.message ?? 'it responds only at times'}`,
-    );
+    onUnlisted(path, `${UNLISTED}: ${failure?.message ?? 'it responds only at times'}`);
     return { ...page, gaps: [{ path, reason: 'the store cannot be listed' }] };
   };
   for await (const page of pagesOf(read)) {

@@ -21,6 +21,8 @@ import { untilImported } from '../snapshots/load-from.ts';
 /** Of a load that the job starts, if the cluster has so many members. */
 const COPY_COUNT = 2;
 const LEAVE_MAX_MS = 5000;
+/** A peer takes 8 s to find that a silent store is away. */
+const LISTING_MAX_MS = 10_000;
 
 type Access = Pick<ClientOptions, 'token' | 'ca'>;
 
@@ -214,10 +216,25 @@ export class StandingCluster implements Peers {
         'not_found',
         `${path} has no snapshot: publish it, or leave out snapshot=${named}`,
       );
-    this.#context.terminal.message(
-      `${printable(path)} is not published, so its files follow the store`,
-    );
+    this.#context.terminal.message(printable(await this.#plainTextOf(path)));
     return undefined;
+  }
+
+  /** Which files the job gets at a path that is not published. */
+  async #plainTextOf(path: string): Promise<string> {
+    const { signal } = this.#options;
+    await using client = this.connect(
+      AbortSignal.any([signal, AbortSignal.timeout(LISTING_MAX_MS)]),
+    );
+    const [page, isImmutable] = await Promise.all([
+      client.children({ path, limit: 1 }).catch(() => undefined),
+      client.isImmutable(path).catch(() => false),
+    ]);
+    if (page?.isCached)
+      return `the store of ${path} is away or refuses the peers' key, so the job gets the files of the last load`;
+    return isImmutable
+      ? `${path} is not published, and has the freshness immutable, so its loaded files keep their versions`
+      : `${path} is not published, so its files follow the store`;
   }
 
   #startOf(path: string, fields?: SubmitRequest): Start {

@@ -2,7 +2,7 @@
 import { shell } from '../../base/text/shell.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
-import { markerWarning } from '../../load/job/report/warnings.ts';
+import { markerWarning, OUTSIDE_LINK_REMEDY } from '../../load/job/report/warnings.ts';
 import { formatCount, plural } from './format.ts';
 
 export interface JobFailure {
@@ -20,8 +20,11 @@ export function failureOf(status: JobStatus): JobFailure | undefined {
   if (!failure) return undefined;
   const [first] = failure.code === 'partially_failed' ? failedFiles : [];
   const { code, message } = first ?? failure;
-  const reason = withoutRemedy(message, status);
-  const remedy = status.remedy ?? remedyOf(code, first && status.id);
+  const reason = withoutRemedy(message, status).replace(`: ${OUTSIDE_LINK_REMEDY}`, '');
+  const ofCause = message.endsWith(OUTSIDE_LINK_REMEDY)
+    ? `${OUTSIDE_LINK_REMEDY}, then load it again`
+    : remedyOf(code, first && status.id);
+  const remedy = status.remedy ?? ofCause;
   if (!first) return { code, reason, remedy };
   return {
     code: failedFiles.every((file) => file.code === code) ? code : failure.code,

@@ -154,7 +154,9 @@ export const cluster = named('Cluster', {
     'beyond 512 snapshot directories: the older snapshots without a known fault, which `keptPaths` leaves out',
   ),
   failedLoads: optional(
-    listOf(object({ path: text, text })),
+    listOf(
+      object({ path: text, text, isPublished: optional(flag, 'readers get an earlier snapshot') }),
+    ),
     'loads of snapshots and of index files whose last job has failed; absent if there are none',
   ),
   /** `setting` is the key of an option, `mount PATH`, or `endpoint of PATH`. */

@@ -131,7 +131,7 @@ export const children = named('Children', {
   ),
   isCached: optional(
     flag,
-    'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
+    'the store is unreachable or refuses the key: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
   walkRoot: optional(
     text,
@@ -222,4 +222,5 @@ export const ruleAnswer = named('RuleAnswer', {
 export const ruleList = named('RuleList', {
   rules: listOf(rule),
   isLive: optional(flag, '`path` is in a store with `writes=live`'),
+  isImmutable: optional(flag, 'a rule or its store gives `path` the freshness `immutable`'),
 });

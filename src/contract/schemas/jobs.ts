@@ -113,6 +113,7 @@ export const pathLoads = named('PathLoads', {
         count,
         'when the last whole comparison with the store began, in ms since 1970; absent if this leader has made none',
       ),
+      checksFailSinceMs: optional(count, 'since when these comparisons fail, in ms since 1970'),
       lack: optional(
         object({ text, remedy: optional(text) }),
         'the finding, for the newest loads that have failed or are short',

@@ -2,6 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { UNFOLLOWED_LINK } from '../absence.ts';
 import type { ListingGap, UfsObject, UnlistedPath } from '../under-store.ts';
 import { targetOf, unlessMissing, type LeftOutLink } from './folder.ts';
 import { textOf } from './names.ts';
@@ -73,7 +74,7 @@ export function gapsAmong(
       path,
       reason: 'it is empty, like a file system that is not mounted',
     })),
-    ...links.map((path) => ({ path, reason: 'it is a symbolic link that is not followed' })),
+    ...links.map((path) => ({ path, reason: UNFOLLOWED_LINK })),
   ];
 }
 

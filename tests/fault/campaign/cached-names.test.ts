@@ -189,6 +189,7 @@ test.serial('names: get -r takes no listing of the caches for that of the store'
   t.deepEqual(await readdir(folder.path), ['a', 'b', 'later']);
 
   origin.script({ action: { kind: 'status', status: 500 } });
+  t.like(await get(), { exitCode: 1, files: 2, failed: [{ path }] });
   t.like(await get('--sync', '--delete'), {
     exitCode: 1,
     deleted: 0,

@@ -74,6 +74,10 @@ export class FakeCache {
     yield { report: { path: request.path, ...sums, ...shares, ...this.report } };
   }
 
+  isImmutable(): boolean {
+    return false;
+  }
+
   isLive(): boolean {
     return false;
   }

@@ -65,7 +65,7 @@ const STATE_WORDS: Readonly<Record<PathCondition['pathState'], string>> = {
   whole: 'fully cached',
   restoring: 'being restored',
   short: 'short of files',
-  unproved: "not checked ('ringload cache check PATH' does that)",
+  unproved: "not counted ('ringload cache check PATH' does that)",
 };
 
 /** How many snapshots and other loaded paths have each state. */

@@ -57,7 +57,7 @@ export class CallerJobs {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
     const { attempt } = this.#use;
-    const may = spec.ifMissing ? mayLoadMissing(this.#use) : mayLoad(this.#use);
+    const may = spec.ifMissing ? mayLoadMissing(this.#use, spec) : mayLoad(this.#use);
     const response = await this.#jobs.submit(own, may, attempt);
     const { outcome, followUpJobId } = response;
     if (outcome === 'created' || outcome === 'resumed' || followUpJobId) {
@@ -247,10 +247,11 @@ export function mayLoad({ caller }: Use): ((path: string) => void) | undefined {
 }
 
 /** The role read may ask with `ifMissing`, and is refused only if that would start a load. */
-function mayLoadMissing({ caller }: Use): (path: string) => void {
+function mayLoadMissing({ caller }: Use, { snapshot }: JobSpec): (path: string) => void {
   return (path) => {
     if (roleAt(caller, path) !== 'read') return;
-    const message = `${caller.name} has the role read: the cluster lacks ${path}, and its load needs the role load`;
+    const lacked = snapshot ? `a snapshot of ${path}` : path;
+    const message = `${caller.name} has the role read: the cluster lacks ${lacked}, and its load needs the role load`;
     throw new RingloadError('forbidden', message);
   };
 }

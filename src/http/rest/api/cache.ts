@@ -80,7 +80,12 @@ export const CACHE_ROUTES = [
       const isShown = (rule: PathRule): boolean =>
         path === undefined ? mayUse(caller, rule.path) : isAtOrBelow(rule.path, path);
       const rules = services.cache.rules().filter(isShown).map(ruleView);
-      return { rules, ...(path !== undefined && services.cache.isLive(path) && { isLive: true }) };
+      if (path === undefined) return { rules };
+      return {
+        rules,
+        ...(services.cache.isLive(path) && { isLive: true }),
+        ...(services.cache.isImmutable(path) && { isImmutable: true }),
+      };
     },
   }),
 

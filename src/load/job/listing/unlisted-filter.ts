@@ -3,6 +3,7 @@
  * link that leads outside the store, although listings for readers leave it out.
  */
 import type { ListPage, UnlistedPath } from '../../../stores/under-store.ts';
+import { OUTSIDE_LINK_REMEDY } from '../report/warnings.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
@@ -35,7 +36,7 @@ export function unlistedFilter({
   return (page) => {
     const unlisted = page.unlisted?.map((each) => {
       if (isWantedLink(each)) {
-        const message = `${each.error.message}: add a store that also contains its target, or leave the link out with --exclude`;
+        const message = `${each.error.message}: ${OUTSIDE_LINK_REMEDY}`;
         return { path: each.path, error: { ...each.error, message } };
       }
       const mayHideFiles = each.isExcluded ? linksWithin !== undefined : !isWanted(each);

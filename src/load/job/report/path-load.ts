@@ -25,6 +25,8 @@ export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly isWhole: boolean;
   /** When the last whole comparison with the store began. */
   readonly checkedAtMs?: number;
+  /** Since when these comparisons fail. The cause may name files of others, so only `doctor` has it. */
+  readonly checksFailSinceMs?: number;
   readonly lack?: { readonly text: string; readonly remedy?: string };
 }
 
@@ -34,21 +36,27 @@ export function pathLoadOf(record: PathRecord, condition: PathCondition): PathLo
   return { jobId, state, paths, fileCount, bytes, ...copiesOf(record), isWhole, ...condition };
 }
 
-const timesOfChecks = new WeakMap<readonly PathCheck[], ReadonlyMap<string, number | undefined>>();
+const checksByPath = new WeakMap<readonly PathCheck[], ReadonlyMap<string, PathCheck>>();
 
 /** A load of several paths is as late as the least recently checked of them. */
 export function lastCheckOf(
   paths: readonly string[],
   checks: readonly PathCheck[],
-): Pick<PathLoad, 'checkedAtMs'> {
-  const times = timesOfChecks.getOrInsertComputed(
+): Pick<PathLoad, 'checkedAtMs' | 'checksFailSinceMs'> {
+  const byPath = checksByPath.getOrInsertComputed(
     checks,
-    () => new Map(checks.map(({ path, checkedAtMs }) => [path, checkedAtMs])),
+    () => new Map(checks.map((check) => [check.path, check])),
   );
-  const timeOf = (path: string): number =>
-    times.get(pathsUpwards(path).find((above) => times.has(above)) ?? path) ?? 0;
-  const checkedAtMs = paths.reduce((earliest, path) => Math.min(earliest, timeOf(path)), Infinity);
-  return checkedAtMs > 0 && paths.length > 0 ? { checkedAtMs } : {};
+  let [checkedAtMs, checksFailSinceMs] = [Infinity, Infinity];
+  for (const path of paths) {
+    const check = byPath.get(pathsUpwards(path).find((above) => byPath.has(above)) ?? path);
+    checkedAtMs = Math.min(checkedAtMs, check?.checkedAtMs ?? 0);
+    checksFailSinceMs = Math.min(checksFailSinceMs, check?.failure?.sinceMs ?? Infinity);
+  }
+  return {
+    ...(checkedAtMs > 0 && paths.length > 0 && { checkedAtMs }),
+    ...(checksFailSinceMs < Infinity && { checksFailSinceMs }),
+  };
 }
 
 /** It names nothing outside the path that was asked for. */

@@ -175,3 +175,7 @@ export function keptFileWarnings(kept: KeptFiles): string[] {
     return `${count} ${what} ${files} cached ${WHY[reason]}`;
   });
 }
+
+/** Ends the message of a symbolic link that leads outside its store. */
+export const OUTSIDE_LINK_REMEDY =
+  'add a store that also contains its target, or leave the link out with --exclude';

@@ -50,7 +50,7 @@ interface Turn extends CheckedPath {
   partCount: number;
   round?: Round | undefined;
   missed: Set<PeerId>;
-  checkedAtMs?: number;
+  checkedAtMs?: number | undefined;
   failure?: PathCheck['failure'];
 }
 
@@ -187,9 +187,9 @@ export class CheckRounds {
     const { requestsPerSecond, onStep, clock } = this.#options;
     try {
       const round = (turn.round ??= await this.#begin(turn));
-      const { refusal } = round;
+      const { refusal, answerCount } = round;
       const cost = await round.step();
-      if (round.refusal === undefined) turn.failure = undefined;
+      if (round.refusal === undefined && round.answerCount > answerCount) turn.failure = undefined;
       if (round.isOver) this.#end(turn, round);
       if (round.refusal === refusal) onStep('ok');
       else this.#fail(turn, round.refusal);
@@ -210,9 +210,12 @@ export class CheckRounds {
     return new Round(this.#options, turn, after);
   }
 
-  #end(turn: Turn, { beganAtMs, refusal, missed }: Round): void {
+  #end(turn: Turn, { beganAtMs, refusal, missed, answerCount }: Round): void {
     const { state, isHeard } = this.#options;
-    if (refusal === undefined) turn.checkedAtMs = beganAtMs;
+    if (refusal === undefined && answerCount > 0) turn.checkedAtMs = beganAtMs;
+    // A path without loaded files has nothing to check.
+    else if (refusal === undefined && missed.size === 0)
+      turn.checkedAtMs = turn.failure = undefined;
     // One that counts as heard would have the round repeated without a pause.
     const away = [...missed, ...state().members.keys()].filter((member) => !isHeard(member));
     turn.missed = new Set(away);

@@ -60,6 +60,8 @@ export class Round {
   readonly missed = new Set<PeerId>();
   /** What the store has responded for a file that the round had to leave out. */
   refusal: unknown;
+  /** The requests that the store has answered with a page, or with the state of a file. */
+  answerCount = 0;
   readonly beganAtMs: number;
   readonly #options: RoundOptions;
   readonly #path: CheckedPath;
@@ -161,7 +163,8 @@ export class Round {
   async #browse(request: BrowseRequest): Promise<BrowsePage | undefined> {
     const { browse, clock } = this.#options;
     const page = await browse(this.#path.mount, request).catch(unlessUnreachable);
-    if (!page) this.#listsAgainAtMs = clock.nowMs() + LIST_AGAIN_MS;
+    if (page) this.answerCount++;
+    else this.#listsAgainAtMs = clock.nowMs() + LIST_AGAIN_MS;
     return page;
   }
 
@@ -172,8 +175,10 @@ export class Round {
     const proved = await differences.evidence.byName([record]).catch((thrown: unknown) => {
       if (isUnreachable(thrown)) throw thrown;
       this.refusal = thrown;
-      return [];
+      return undefined;
     });
+    if (!proved) return false;
+    this.answerCount++;
     await differences.enter(proved, afterChange);
     return proved.length > 0;
   }

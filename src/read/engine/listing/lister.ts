@@ -1,13 +1,14 @@
 /**
  * The names that readers get, the same for all principals and protocols. They come from the store, or from
- * `known-names.ts` while the store is away. A loaded file is described as a read gets it (`served-levels.ts`).
+ * `known-names.ts` while the store is away or refuses the peers' key. A loaded file is described as a read gets it
+ * (`served-levels.ts`).
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { WorkLimit } from '../../../base/limits/work-limit.ts';
 import { browseStore, directoryIn } from '../../../stores/browse.ts';
 import { mountOf } from '../../../stores/path.ts';
 import { isUnreachable, type StoreReach } from '../../../stores/reach.ts';
-import { kindOf } from '../../../stores/table.ts';
+import { hasLinks, kindOf } from '../../../stores/table.ts';
 import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
 import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
 import type { KnownNames } from './known-names.ts';
@@ -88,9 +89,12 @@ export class Lister {
         horizon = ahead?.horizon ?? horizon;
         return ahead?.page ?? ask();
       };
-      const page = await reach
-        .ask(mount, fromStore, async () => (hasLiveFiles ? undefined : names.browse(request)))
-        .catch((thrown: unknown) => this.#fail(directory, thrown));
+      const known = async (): Promise<NameLevel | undefined> =>
+        hasLiveFiles ? undefined : names.browse(request);
+      const page = await reach.ask(mount, fromStore, known).catch(async (thrown: unknown) => {
+        const instead = isKeyRefused(mount, thrown) ? await known() : undefined;
+        return instead ?? this.#fail(directory, thrown);
+      });
       if (live === 'all') return page;
       const isFinal =
         typeof page !== 'string' &&
@@ -113,21 +117,28 @@ export class Lister {
    * @param wasSeen the store's last answer had the file, so the names of a load do not deny it
    */
   async lookUp(path: string, stat: () => Promise<UfsObject>, wasSeen: boolean): Promise<UfsObject> {
-    const { reach, names } = this.#options;
+    const { reach, names, stores } = this.#options;
     if (this.#walks.isOnlyDirectory(path)) throw directoryError(path);
+    // One failed request to a server is no reason to deny a file.
+    const denyIf = async (isStoreOut: () => Promise<boolean>): Promise<undefined> => {
+      // A load by a partial listing has not seen that a file is missing.
+      if (wasSeen || kindOf(path)?.listsPartly || !(await names.lacks(path))) return undefined;
+      if (!(await isStoreOut())) return undefined;
+      throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);
+    };
+    const isAway = async (): Promise<boolean> =>
+      kindOf(path)?.isDirectory === true || reach.isAway(path);
+    const refusesListing = (): Promise<boolean> =>
+      browseStore(stores.storeOf(path), { prefix: `${path}/`, delimiter: '/', limit: 1 }).then(
+        () => false,
+        (thrown: unknown) => isKeyRefused(path, thrown),
+      );
     return reach
-      .ask(path, stat, async () => {
-        const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
-        // A load by a partial listing has not seen that a file is missing.
-        if (wasSeen || listsPartly || !(await names.lacks(path))) return undefined;
-        // One failed request to a server is no reason to deny a file.
-        if (!isDirectory && !(await reach.isAway(path))) return undefined;
-        throw new RingloadError(
-          'ufs_not_found',
-          `${path} does not exist, as its last load has seen`,
-        );
-      })
-      .catch((thrown: unknown) => this.#fail(path, thrown));
+      .ask(path, stat, () => denyIf(isAway))
+      .catch(async (thrown: unknown) => {
+        if (isKeyRefused(path, thrown)) await denyIf(refusesListing);
+        return this.#fail(path, thrown);
+      });
   }
 
   /** A reader of a loaded path does not expect to need the store, so the error says why it does. */
@@ -144,4 +155,10 @@ export class Lister {
     this.#walks.forget(path);
     this.absent.forget(path);
   }
+}
+
+/** Many stores give an expired key a plain 403. In a store with links, a link may be what is forbidden. */
+function isKeyRefused(path: string, thrown: unknown): boolean {
+  const { code } = toRingloadError(thrown);
+  return code === 'ufs_credentials' || (code === 'ufs_forbidden' && !hasLinks(path));
 }

@@ -117,6 +117,34 @@ for (const [name, begin] of Object.entries(FAULTS)) {
   });
 }
 
+test('checks: an outage that turns into a refused key is one failure, and both list the load', async (t) => {
+  const story = await loaded(t);
+  const { reader } = story.second.services!;
+  story.ufs.isDead = true;
+  await story.fleet.until('a failure', () => checkOf(story)?.failure !== undefined);
+  const { sinceMs } = checkOf(story)!.failure!;
+  const inOutage = await list(story);
+  story.ufs.isDead = false;
+  FAULTS['a refused key']!(story);
+  await story.fleet.pass(3 * MINUTE_MS);
+  t.like(checkOf(story)?.failure, { sinceMs, code: 'ufs_forbidden' });
+  t.like(inOutage, { isCached: true });
+  t.deepEqual(await list(story), inOutage);
+  // A mount looks up each directory as a file first.
+  const stat = reader.stat(`${ROOT}/sub`).catch((thrown: unknown) => thrown);
+  t.like(await story.fleet.settle('a lookup', stat), { code: 'ufs_not_found' });
+});
+
+test('checks: a round that asks the store nothing is no check', async (t) => {
+  const story = await loaded(t);
+  story.ufs.put(`${MOUNT}/other`, Buffer.from('a'));
+  for (const path of PATHS) story.ufs.delete(path);
+  await story.fleet.until('a round', () => checkOf(story)?.checkedAtMs !== undefined);
+  story.ufs.isDead = true;
+  await story.fleet.pass(2 * MINUTE_MS);
+  t.deepEqual(checkOf(story), { path: ROOT });
+});
+
 test('checks: a store that refuses listings is asked for each file', async (t) => {
   const story = await loaded(t);
   story.onRequest = (name) => {

@@ -19,6 +19,21 @@ test('known names: neither a slow store nor one failed request hides a new file'
   await t.throwsAsync(stage.lookUp('new'), AWAY);
 });
 
+test('known names: they stand in for a store that refuses the key, but not for one refused file', async (t) => {
+  const stage = new ListingStage(['a', 'sub/f']);
+  stage.put('new');
+  stage.store.onCall = ({ operation }) => {
+    if (operation === 'stat') throw new RingloadError('ufs_forbidden', 'not this file');
+  };
+  await t.throwsAsync(stage.lookUp('new'), { code: 'ufs_forbidden' });
+  stage.store.onCall = () => Promise.reject(new RingloadError('ufs_credentials', 'expired'));
+  t.deepEqual(await stage.names(), ['a', 'sub/']);
+  await t.throwsAsync(stage.lookUp('sub'), MISSING);
+  stage.lose('a');
+  stage.clock.advance(60_000);
+  await t.throwsAsync(stage.names(), { code: 'ufs_credentials' });
+});
+
 test('known names: a silent store delays only the first directory', async (t) => {
   const stage = new ListingStage(['a/f', 'b/f', 'c/f']);
   stage.store.onCall = () => new Promise(() => undefined);
