@@ -28,11 +28,12 @@ export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Write
 }
 
 export function refusingAbandoned(
-  pauses: Pick<Pauses, 'requireNoneSince'>,
+  pauses: Pick<Pauses, 'requireNoneSince' | 'untilAwake'>,
   begin: WriteNotices['begin'],
 ): WriteNotices {
   const requireWanted = async (arrival: Arrival | undefined): Promise<void> => {
     if (!arrival) return;
+    await pauses.untilAwake();
     await pauses.requireNoneSince(arrival.atMs);
     if (Atomics.load(arrival.hasLeft, 0) === 1)
       throw refusal(

@@ -47,10 +47,24 @@ export class Pauses {
     throw new RingloadError('peer_paused', message);
   }
 
+  /**
+   * Resolves when this peer has read what has reached its ports during its last stall, also during one that is no
+   * pause. Until then a client that has closed its connection seems to be waiting.
+   */
+  async untilAwake(): Promise<void> {
+    const { clock, stalls } = this.#options;
+    const leftMs = (stalls.stalls().at(-1)?.endMs ?? -Infinity) + this.#wakingMs - clock.nowMs();
+    if (leftMs > 0) await sleep(clock, Math.ceil(leftMs));
+  }
+
+  get #wakingMs(): number {
+    return WAKING_MS + this.#options.stalls.expectedDelayMs();
+  }
+
   /** The end of the waking after the last pause that counts. */
   #awakeMs(): number {
     const { stalls } = this.#options;
-    const wakingMs = WAKING_MS + stalls.expectedDelayMs();
+    const wakingMs = this.#wakingMs;
     let awakeMs = -Infinity;
     let last = { endMs: -Infinity, lengthMs: 0, rowCount: 0 };
     for (const { endMs, lengthMs } of stalls.stalls()) {

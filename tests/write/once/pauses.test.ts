@@ -64,6 +64,19 @@ test('pauses: a busy host takes changes, but not after a much longer pause or a 
   t.is(await after(4000), 'peer_paused');
 });
 
+test('pauses: after a shorter stall, a write waits for the news that its client has left', async (t) => {
+  const { clock, pauses } = open();
+  const notices = refusingAbandoned(pauses, async () => ({ end: async () => true }));
+  const arrival = { atMs: clock.nowMs(), hasLeft: new Uint8Array(1) };
+  clock.stall(LEASE_MS);
+  const refused = t.throwsAsync(notices.requireWanted(arrival), { message: /has closed/ });
+  clock.advance(0);
+  await new Promise(setImmediate);
+  arrival.hasLeft[0] = 1;
+  clock.advance(1000);
+  await refused;
+});
+
 const CASES = ['arrival', 'intent', 'body', 'deletes'].flatMap((moment) => [
   { moment, cause: 'a pause' },
   { moment, cause: 'its client has left' },
