@@ -157,8 +157,11 @@ further('run --cluster: a named job never switches in silence', async (t) => {
   t.is(back.saw, good);
   t.regex(back.logs, /warning: snapshot 3-\w+ of \S+ was rolled back, so job j now gets 2-/);
   const other = await fail('--load', `${path},snapshot=3`, '--mount', 'mnt-a/data');
-  t.is(other.saw, bad);
-  t.regex(other.logs, /warning: job j has read snapshot 2-\w+ .* gives 3-/);
+  t.is(other.saw, undefined);
+  t.regex(other.logs, /job j has read snapshot 2-\w+ .* gives 3-.* forget-job j$/m);
+  await t.throwsAsync(world.admin('snapshot', 'remove', path, '--all'), {
+    message: /job j holds it; .* forget-job NAME --by reader/,
+  });
 
   await world.admin('snapshot', 'remove', path, '--all', '--force');
   t.regex((await fail()).logs, /is gone: somebody has removed it/);

@@ -73,7 +73,7 @@ export class StandingCluster implements Peers {
     this.#jobHold = new JobHold(this.#context, this.#client, options.plan, cluster);
     const [{ identity }, { place }] = [cluster, options.plan];
     const parts = { context: this.#context, client: this.#client, jobHold: this.#jobHold, place };
-    this.#named = identity && new NamedJob({ ...parts, identity });
+    this.#named = identity && new NamedJob({ ...parts, identity, paths: cluster.paths });
   }
 
   connect(signal: AbortSignal): RingloadClient {
@@ -139,11 +139,15 @@ export class StandingCluster implements Peers {
       const own = await this.#import(path, from);
       if (own === undefined) return own;
       if (!isAlone) await this.#jobHold.joinWithImport(path, own);
+      await this.#named?.requireSame(path, own);
       return (await this.#named?.takeNamed(path, own, from)) ?? own;
     }
     if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
-    if (snapshot !== undefined && snapshot !== 'current')
-      return (await this.#named?.takeNamed(path, snapshot)) ?? this.#idOf(path, snapshot);
+    if (snapshot !== undefined && snapshot !== 'current') {
+      const id = await this.#idOf(path, snapshot);
+      await this.#named?.requireSame(path, id);
+      return (await this.#named?.takeNamed(path, snapshot)) ?? id;
+    }
     const isLive = await this.#client.isLive(path);
     if (isLive && snapshot === undefined) return this.#unlessPublished(path);
     await this.#jobHold.untilConfirmed(path);
@@ -151,6 +155,7 @@ export class StandingCluster implements Peers {
     const kept = (await this.#named?.hasSnapshotOf(path)) && (await this.#named?.takeCurrent(path));
     if (kept) return kept;
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
+    await this.#named?.requireSame(path, current);
     if (current === undefined) return current;
     return (await this.#named?.takeCurrent(path)) ?? this.#jobHold.join(path, current);
   }

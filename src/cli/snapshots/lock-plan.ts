@@ -17,10 +17,10 @@ export async function planFrom(
   const report = await client.lockFiles.plan(await withSentLock(client, submit), (files) => {
     missing.push(...files);
   });
-  const all = `${plural(report.fileCount, 'file')} (${formatSize(report.bytes)})`;
+  const all = plural(report.fileCount, 'file');
   const verdict =
     missing.length === 0
-      ? `the store can supply all versions of the lock file: ${all}`
+      ? `the store can supply all versions of the lock file: ${all} (${formatSize(report.bytes)})`
       : `the store cannot supply ${formatCount(missing.length)} of ${all}`;
   await context.print({ ...report, missing }, () => [
     verdict,

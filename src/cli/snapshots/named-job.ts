@@ -1,5 +1,5 @@
 /** The share of this host in a job that has a name, and so keeps its snapshots. `apply-named-job.ts` has the rule. */
-import { isTooOld, toRingloadError } from '../../base/errors.ts';
+import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { isBinding } from '../../base/model/job-names.ts';
 import { shell } from '../../base/text/shell.ts';
 import { formatExactDuration } from '../../base/units.ts';
@@ -7,10 +7,11 @@ import type { RingloadClient } from '../../client/client.ts';
 import { pause } from '../../client/peer-caller.ts';
 import { isUnknownRoute } from '../../client/route-calls.ts';
 import type { NamedJobList } from '../../contract/values.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
-import type { JobIdentity } from '../run/cluster-plan.ts';
+import type { JobIdentity, WantedPath } from '../run/cluster-plan.ts';
 import type { JobHold } from './job-hold.ts';
 import type { PlaceInJob } from '../run/place.ts';
 
@@ -29,6 +30,8 @@ interface NamedJobOptions {
   readonly context: WaitContext;
   readonly client: RingloadClient;
   readonly identity: JobIdentity;
+  /** Each `--load` of this start. */
+  readonly paths: readonly WantedPath[];
   readonly place: PlaceInJob;
   readonly jobHold: JobHold;
 }
@@ -62,13 +65,36 @@ export class NamedJob {
    * @throws conflict if the lock file gave other files at an earlier start
    */
   async takeNamed(path: string, name: string, from?: string): Promise<string | undefined> {
-    const choice = from === undefined ? name : `from=${from.slice(-CHOICE_MAX_LENGTH)}`;
+    const choice = choiceOf({ snapshot: name, ...(from !== undefined && { from }) });
     const { jobs, stale } = await this.#earlier(path);
     if (stale) return jobs.find((it) => it.choice === choice)?.id;
     return this.#start(path, name, choice).catch((thrown: unknown) => {
       if (toRingloadError(thrown).code !== 'not_found') throw thrown;
       return undefined;
     });
+  }
+
+  /**
+   * A name of `--job` stays on its snapshot, however a later start spells its `--load`. The steps of a job in Slurm
+   * share a name, and may read different snapshots.
+   * @param id what this start would get; undefined: the path is not published
+   * @throws conflict
+   */
+  async requireSame(path: string, id: string | undefined): Promise<void> {
+    const { context, identity, paths } = this.#options;
+    const { name, batch } = identity;
+    if (name === batch) return;
+    const open = (await this.#earlier(path)).jobs.filter(({ state }) => state !== 'succeeded');
+    const isAsked = ({ root, choice }: NamedJobList['jobs'][number]): boolean =>
+      paths.some((it) => isAtOrBelow(root, it.path) && choiceOf(it) === choice);
+    const other = open.at(-1);
+    if (other && !open.some((it) => it.id === id || isAsked(it))) {
+      const text = `job ${name} has read snapshot ${other.id} of ${other.root}, but this --load gives ${id ?? "the store's files"}; repeat the --load of its first start, or begin anew with: ${shell`ringload snapshot forget-job ${name}`}`;
+      throw new RingloadError('conflict', text);
+    }
+    if (id !== undefined) return;
+    const text = `job ${name} cannot resume on the same files, because ${path} has no snapshot: publish it first`;
+    printWarnings(context.terminal, text);
   }
 
   /** After all paths are taken: says where an earlier start has asked for other data. */
@@ -173,4 +199,8 @@ export class NamedJob {
       return undefined;
     }
   }
+}
+
+function choiceOf({ snapshot = CURRENT, from }: Omit<WantedPath, 'path'>): string {
+  return from === undefined ? snapshot : `from=${from.slice(-CHOICE_MAX_LENGTH)}`;
 }

@@ -264,7 +264,9 @@ export function removeSnapshot(
   const held = force ? undefined : meant.find(({ holders }) => holders.length > 0);
   if (held) {
     const [holder] = held.holders;
-    const remedy = holder?.isOfNamedJobs ? "run 'ringload snapshot forget-job'" : 'end that';
+    const remedy = holder?.isOfNamedJobs
+      ? `its owner or an admin can run: ${shell`ringload snapshot forget-job NAME --by ${holder.by}`}`
+      : 'end that';
     const message = `remove snapshot ${held.id} of ${root}: ${holder?.name ?? ''} holds it; ${remedy}, or add --force`;
     return refuse(state, 'conflict', message);
   }
