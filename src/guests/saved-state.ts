@@ -9,7 +9,7 @@ import { sleep, type Clock } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
 import type { ClusterId, LogIndex, RaftId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import type { Advance } from '../cluster/membership/guests/log-follower.ts';
+import type { Advance } from '../cluster/state/advance.ts';
 import type { GuestProgress } from '../versions/loads/guest-marks.ts';
 
 /**

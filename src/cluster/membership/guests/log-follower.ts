@@ -14,6 +14,7 @@ import { jitter, randomInt, type Random } from '../../../base/random.ts';
 import { unlessAborted } from '../../../base/stop-signal.ts';
 import type { Consensus, RaftStatus } from '../../../raft/consensus.ts';
 import type { PeerNetwork } from '../../peer-network.ts';
+import type { Advance } from '../../state/advance.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
 import { HOLD_MS, type GuestCalls, type GuestFacts, type LogNews } from './guest-calls.ts';
 
@@ -22,10 +23,6 @@ const RETRY_MAX_MS = 500;
 /** Longer than an election takes. */
 const UNLED_MAX_MS = 3000;
 const SEARCH_EVERY_MS = 2000;
-
-/** What takes a guest's state to a later index: commands, or the whole state of a host. */
-export type Advance = Pick<LogNews, 'index'> &
-  ({ readonly entries: NonNullable<LogNews['entries']> } | { readonly state: string });
 
 export interface LogFollowerOptions {
   readonly calls: GuestCalls;
