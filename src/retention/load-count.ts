@@ -56,7 +56,9 @@ export async function countLoad(
   if (names.pathState === 'short' || load.metadataOnly) return names;
   const { missing, thin } = await lacksOf(options, load);
   if (missing) return short(missing, `files such as ${missing} are not fully cached`);
-  return thin ? short(thin, `files such as ${thin} have too few copies`, names.hasAllBytes) : names;
+  // Further copies are the concern of the load that has asked for them.
+  if (!thin || load.replicaCount === 1) return names;
+  return short(thin, `files such as ${thin} have too few copies`, names.hasAllBytes);
 }
 
 /** A loaded file whose readers have switched to another version of the store, which no load has brought since. */
