@@ -241,7 +241,7 @@ further('run --cluster: hosts with a lock file get its files, or fail', async (t
     await site.store.delete(name);
   const gone = await site.launch(lone);
   t.not((await gone.exited).code, 0);
-  t.regex(gone.logs(), /\/version {2}ufs_\w+: the store /);
+  t.regex(gone.logs(), /\/file 0 {2}ufs_\w+: the store [^]*\/version {2}the same/);
   t.notRegex(gone.logs(), /has trained/);
 });
 

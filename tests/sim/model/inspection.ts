@@ -86,8 +86,14 @@ async function followRemedies(parts: Parts, first: AtRest): Promise<void> {
     for (const finding of open) {
       stage.world.say(`${finding.text}: ${finding.remedy}`);
       const [remedy, failedCount] = [remedyOf(finding)!, model.failedCount];
+      // A job that holds a lost snapshot gets its removal refused, and the refusal names `--force`.
+      const isHeld =
+        remedy.kind === 'remove' && round > 0 && /is lost in part|is short/.test(finding.text);
       // The model judges a load that fails.
-      if ((await requests.send(remedy)) && model.failedCount === failedCount)
+      if (
+        (await requests.send(isHeld ? { ...remedy, force: true } : remedy)) &&
+        model.failedCount === failedCount
+      )
         followed.push(finding);
     }
     const next = await checkedRest(

@@ -4,7 +4,7 @@ import { publications } from './draw-tags.ts';
 import type { Model } from './manual/model.ts';
 import { differ, holderOf, namedJobsOf, numberOf } from './manual/named-jobs.ts';
 import { mayRead, NAMES, PEOPLE, type Person, type Step, type StepOf } from './manual/steps.ts';
-import { ADMIN, type Stage } from './stage.ts';
+import { ADMIN, Refusal, type Stage } from './stage.ts';
 
 const NAME = 'train';
 const JOB_SHARE = 0.4;
@@ -131,7 +131,15 @@ export async function rollingBack<Shown extends { readonly id: string }>(
     job.rolledBack = 'maybe';
     model.snapshots.get(job.id)?.holders.delete(holderOf(by));
   }
-  const shown = await rollBack();
+  const shown = await rollBack().catch((thrown: unknown) => {
+    const isRefused =
+      thrown instanceof Refusal && ['conflict', 'forbidden', 'not_found'].includes(thrown.code);
+    for (const [by, job] of isRefused ? jobs : []) {
+      job.rolledBack = before.get(by);
+      if (!job.rolledBack) model.snapshots.get(job.id)?.holders.add(holderOf(by));
+    }
+    throw thrown;
+  });
   const { id } = shown;
   const chosen = model.snapshots.get(id);
   for (const [by, job] of isQuiet && left ? jobs : []) {

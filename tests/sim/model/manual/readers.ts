@@ -130,11 +130,16 @@ export function beginListing(
         model.snapshotsOf(root).length === 0 ||
         filesIn(root).some((path) => !isListedWithoutStore(model, path, sinceMs));
       const code = codeOf(got);
+      // The model does not follow the copies of the bulk, and a team's limit may leave its snapshot just one.
+      const mayLackBulk =
+        code === 'peer_unreachable' &&
+        model.hosts.awayCount(sinceMs) > 0 &&
+        [...model.keptParts].some(([part, { spec }]) => spec.snapshot && isWithin(root, part));
       const holds =
         code === 'ufs_unavailable'
           ? needsStore && model.isStoreAway(sinceMs)
           : filesIn(root).some((it) => causesOfRead(model, it, model.shownOf(it), sinceMs)[code]);
-      model.require(holds, '1 a directory can be listed', root, got);
+      model.require(holds || mayLackBulk, '1 a directory can be listed', root, got);
       return;
     }
     if (got.isCutOff) return;
