@@ -75,7 +75,7 @@ export const LOAD_FLAGS: Flags<
   },
   keepDeleted: {
     flags: '--keep-deleted',
-    description: 'keep cached files that were deleted in the store',
+    description: 'keep deleted files of a path with freshness immutable',
   },
   evenPinned: {
     flags: '--even-pinned',
