@@ -296,17 +296,21 @@ function checkSnapshots(view: ClusterView): readonly CheckResult[] {
 
 /** A new snapshot does not mend a lost one, which then has to go. An id begins with its number. */
 function replacementOf(view: ClusterView, root: string, id: string): NextSnapshot {
-  const { keptPaths = [], nextSnapshots = [] } = view;
+  const { nextSnapshots = [] } = view;
   const isReplacedBy = ({ path, snapshot, pathState }: SnapshotCondition): boolean =>
     path === root && pathState === 'whole' && parseInt(snapshot, 10) > parseInt(id, 10);
-  return keptPaths.some(isReplacedBy)
+  return snapshotStatesOf(view).some(isReplacedBy)
     ? { command: shell`ringload snapshot remove ${root} ${id}` }
     : (nextSnapshots.find(({ path }) => path === root) ?? {});
 }
 
+/** A peer of the previous release lists pinned paths among them. */
+export function snapshotStatesOf({ keptPaths = [] }: ClusterView): SnapshotCondition[] {
+  return keptPaths.filter((it): it is SnapshotCondition => it.snapshot !== undefined);
+}
+
 function checkSnapshotStates(view: ClusterView): readonly CheckResult[] {
-  const { keptPaths = [] } = view;
-  return keptPaths.flatMap((state) => {
+  return snapshotStatesOf(view).flatMap((state) => {
     const { path, pathState, snapshot } = state;
     const text = pathStateText(state);
     if (pathState === 'restoring')

@@ -131,7 +131,10 @@ export const cluster = named('Cluster', {
     listOf(
       object({
         path: text,
-        snapshot: described(text, 'its id'),
+        snapshot: optional(
+          text,
+          'its id; absent only for the pinned paths that a peer of 0.8.0 lists',
+        ),
         pathState: choice(PATH_STATES),
         reason: optional(text),
         hasAllBytes: described(flag, 'true if the caches have each of its bytes'),

@@ -1,4 +1,5 @@
 /** The first lines of `cluster status`: whether the cluster works, and whether it has its data. */
+import { snapshotStatesOf } from '../../../findings/cluster-checks.ts';
 import { shell } from '../../../base/text/shell.ts';
 import { PATH_STATES, type PathCondition } from '../../../base/model/path-state.ts';
 import { spareVoterCount } from '../../../base/model/quorum.ts';
@@ -69,13 +70,12 @@ const STATE_WORDS: Readonly<Record<PathCondition['pathState'], string>> = {
 };
 
 /** How many snapshots and other loaded paths have each state. */
-export function pathsField(
-  { keptPaths = [], unlistedSnapshots = 0 }: ClusterView,
-  { loads = [] }: Facts,
-): Field | false {
-  const all = [...keptPaths, ...loads];
+export function pathsField(view: ClusterView, { loads = [] }: Facts): Field | false {
+  const { unlistedSnapshots = 0 } = view;
+  const snapshots = snapshotStatesOf(view);
+  const all = [...snapshots, ...loads];
   const kinds = [
-    keptPaths.length > 0 ? plural(keptPaths.length, 'snapshot') : [],
+    snapshots.length > 0 ? plural(snapshots.length, 'snapshot') : [],
     loads.length > 0 ? plural(loads.length, 'plain path') : [],
   ].flat();
   const states = PATH_STATES.flatMap((state) => {
