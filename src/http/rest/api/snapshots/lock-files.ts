@@ -28,7 +28,7 @@ export const LOCK_ROUTES = [
   route('GET /v1/snapshots/export', {
     right: { role: 'read', paths: 'partly' },
     summary:
-      'Return the lock file of a snapshot: the names, sizes and versions of the files that the caller may list. For file://, it reads the files for their hashes',
+      'Return the lock file of a snapshot: the names, sizes and versions of the files that the caller may list. In a directory store, it reads the files for their hashes',
     input: {
       path: pathText
         .transform((text) => canonicalRoot(text))
