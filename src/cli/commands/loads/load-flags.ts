@@ -75,7 +75,7 @@ export const LOAD_FLAGS: Flags<
   },
   keepDeleted: {
     flags: '--keep-deleted',
-    description: 'keep deleted files of a path with freshness immutable',
+    description: 'keep deleted files, if the path is immutable',
   },
   evenPinned: {
     flags: '--even-pinned',
