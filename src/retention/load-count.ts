@@ -57,7 +57,7 @@ export async function countLoad(
   const { missing, thin } = await lacksOf(options, load);
   if (missing) return short(missing, `files such as ${missing} are not fully cached`);
   // Further copies are the concern of the load that has asked for them.
-  if (!thin || load.replicaCount === 1) return names;
+  if (!thin || (load.replicaCount === 1 && !load.on)) return names;
   return short(thin, `files such as ${thin} have too few copies`, names.hasAllBytes);
 }
 
