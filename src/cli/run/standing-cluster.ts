@@ -235,7 +235,9 @@ export class StandingCluster implements Peers {
       client.children({ path, limit: 1 }).catch(() => undefined),
       client.isImmutable(path).catch(() => false),
     ]);
-    if (page?.isCached)
+    if (!page)
+      return `${path} is not published, and cannot be listed at present, so the job may get the files of the last load`;
+    if (page.isCached)
       return `the store of ${path} is away or refuses the peers' key, so the job gets the files of the last load`;
     return isImmutable
       ? `${path} is not published, and has the freshness immutable, so its loaded files keep their versions`
