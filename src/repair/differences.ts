@@ -1,5 +1,6 @@
 /** Finds by the sums of the members which names of this peer repair has to read. */
 import type { PeerId } from '../base/ids.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import {
   type FileCatalog,
   JOINT_END,
@@ -79,6 +80,21 @@ export async function hasFewRecords(
 ): Promise<boolean> {
   const limit = RECORDS_PER_REQUEST * (peers.length - FEW_MEMBERS_COUNT);
   return limit > 0 && (await catalog.scan({ root, limit })).length < limit;
+}
+
+/**
+ * Compares among the reachable members. One that goes meanwhile leaves all further ranges open, as in a rolling
+ * restart. So the others then compare again, which costs far less than the names.
+ */
+export async function amongReachable<Found>(
+  { members, isReachable }: Pick<RepairPlacement, 'members' | 'isReachable'>,
+  compare: (peers: readonly PeerId[]) => Promise<Found>,
+): Promise<{ readonly peers: readonly PeerId[]; readonly found: Found }> {
+  const peers = members.filter(isReachable);
+  const found = await compare(peers);
+  return peers.every(isReachable)
+    ? { peers, found }
+    : amongReachable({ members: peers, isReachable }, compare);
 }
 
 /** With their segments. @param files plain ones below a root, or those of snapshots */

@@ -38,7 +38,12 @@ import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import { SpanList } from '../cache/sums/spans.ts';
 import { segmentCountOf } from './copy-plan.ts';
-import { type Difference, type DifferenceQuery, hasFewRecords } from './differences.ts';
+import {
+  amongReachable,
+  type Difference,
+  type DifferenceQuery,
+  hasFewRecords,
+} from './differences.ts';
 import type { Duty, RepairLoop } from './repair-loop.ts';
 import { Requests } from './requests.ts';
 
@@ -341,9 +346,11 @@ export class Repairer {
     const { self, catalog, pins, placement } = this.#options.pages;
     if (!this.#isCurrent(round)) return false;
     const now = placement();
-    const peers = now.members.filter(now.isReachable);
     const isPlainOnly = care === 'count' && !this.#lacks.mayBeInSnapshots;
-    const open = new SpanList(await differences({ root, peers, isPlainOnly }));
+    const { peers, found } = await amongReachable(now, (asked) =>
+      differences({ root, peers: asked, isPlainOnly }),
+    );
+    const open = new SpanList(found);
     if (root === '') this.#lacks = new Lacks();
     if (root === '') this.#progress.startRound(await catalog.count());
     const pages = this.#walks.differences.pages(within(catalog, open), pins());

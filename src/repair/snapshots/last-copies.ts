@@ -9,6 +9,9 @@
  *
  * A peer counts only by its own word that it keeps the copy: by its sum of an equal range, or else by name. One
  * that fails to respond is not asked again in this round.
+ *
+ * Without one member, nearly every range needs work. When all are back, the round compares again and goes on from
+ * where it is. So a restart costs what was copied meanwhile, and no walk through all names.
  */
 import type { Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -110,11 +113,14 @@ interface Held extends RecordSegment, Ownership {
 }
 
 /** The paths of a group that have to be read, and the circumstances of their sums. */
-interface Compared extends SnapshotGroup {
+interface Comparison {
   readonly open: SpanList<RingRange>;
   readonly peers: ReadonlySet<PeerId>;
   readonly epoch: number;
   readonly takenCount: number;
+}
+
+interface Compared extends SnapshotGroup, Comparison {
   /** They have no room to spare, and are offered no further sparing copy. */
   readonly fullPeers: Set<PeerId>;
 }
@@ -146,9 +152,9 @@ export class LastCopies {
       this.#bySpace.set(snapshot.space, tally);
     }
     const groups: Compared[] = [];
-    for await (const [, group] of comparedInBatches(groupsOf(snapshots), (it) =>
-      this.#compare(it),
-    )) {
+    const compare = (group: SnapshotGroup): Promise<Comparison> => this.#compare(group);
+    for await (const [plain, comparison] of comparedInBatches(groupsOf(snapshots), compare)) {
+      const group = { ...plain, ...comparison, fullPeers: new Set<PeerId>() };
       groups.push(group);
       for await (const page of this.#pagesIn(group)) {
         if (!this.#mayGoOn()) return;
@@ -178,7 +184,7 @@ export class LastCopies {
     }
   }
 
-  async #compare(group: SnapshotGroup): Promise<Compared> {
+  async #compare(group: SnapshotGroup): Promise<Comparison> {
     const { epoch, members } = (this.#ring = this.#options.ring.repairPlacement());
     const peers = members.filter((peer) => peer === this.#options.self || this.#mayAsk(peer));
     const takenCount = this.#manner.takenCount();
@@ -193,12 +199,26 @@ export class LastCopies {
       this.#manner.signal.throwIfAborted();
       if (range.sum?.snapshots.some(isDue) ?? true) open.put(range);
     }
-    return { ...group, open, peers: new Set(peers), epoch, takenCount, fullPeers: new Set() };
+    return { open, peers: new Set(peers), epoch, takenCount };
   }
 
   #pagesIn(group: Compared, space = group.space): Pages {
-    const spans = new SpanList(group.open.all.map((span) => spanIn(space, span)));
-    return pagesOf(within(this.#options.catalog, spans), nameOf({ path: group.root, space }));
+    const openPart = (): Pick<FileCatalog, 'scan'> =>
+      within(this.#options.catalog, new SpanList(group.open.all.map((it) => spanIn(space, it))));
+    let [{ open }, part] = [group, openPart()];
+    const scan: FileCatalog['scan'] = async (request) => {
+      if (this.#areAllBack(group)) Object.assign(group, await this.#compare(group));
+      if (open !== group.open) [{ open }, part] = [group, openPart()];
+      return part.scan(request);
+    };
+    return pagesOf({ scan }, nameOf({ path: group.root, space }));
+  }
+
+  /** A peer that stops has no time to wait for the sums of one that starts. */
+  #areAllBack({ peers, open }: Comparison): boolean {
+    if (this.#manner.isLeaving || open.all.length === 0) return false;
+    const others = peersOn(this.#ring).filter((peer) => peer !== this.#options.self);
+    return others.every(this.#mayAsk) && others.some((peer) => !peers.has(peer));
   }
 
   #talliesOf(spaces: readonly string[]): Tally[] {

@@ -51,6 +51,23 @@ test('repair: nothing is copied and nothing sent twice where all is in order', a
   world.close();
 });
 
+test('repair: when a member goes during a comparison, the others compare again and send no record', async (t) => {
+  const { world } = await loaded(NAMES, 20);
+  const compared: { peers: string; handOverCount: number }[] = [];
+  world.onCompare = (peers) => {
+    compared.push({ peers: peers.join(), handOverCount: world.handOvers.length });
+    world.peer('c').reachable = false;
+  };
+  world.peer('a').repairer.request();
+  await world.until('a second comparison', () => compared.length > 1);
+  t.deepEqual(compared, [
+    { peers: 'a,b,c', handOverCount: 0 },
+    { peers: 'a,b', handOverCount: 0 },
+  ]);
+  t.false(world.peer('a').repairer.status.idle, 'it compares again when the member is back');
+  world.close();
+});
+
 test('repair: a file that was refused for its checksum is not missing', async (t) => {
   const world = new RepairWorld(['a']);
   const { catalog, repairer } = world.peer('a');

@@ -68,6 +68,7 @@ export class RepairWorld {
     order: CopyOrder,
   ) => CopyResult | undefined | Promise<CopyResult | undefined> = () => undefined;
   onHandOver: (to: PeerId) => Promise<void> | void = () => undefined;
+  onCompare: (peers: readonly PeerId[]) => void = () => undefined;
   onHolds: (to: PeerId) => Promise<void> | void = () => undefined;
   readonly #rings = new Map<number, RepairPlacement>();
   #epoch = 0;
@@ -276,6 +277,7 @@ export class RepairWorld {
 
   /** All files below the root are one range, whose records are equal if just their homes have them. */
   async #differences(self: PeerId, { root, peers }: DifferenceQuery): Promise<Difference[]> {
+    this.onCompare(peers);
     const ring = this.placementOf(self);
     const pages = await Promise.all(
       peers.map((peer) => this.peer(peer).catalog.scan({ root, limit: Infinity })),
@@ -287,7 +289,7 @@ export class RepairWorld {
     });
     return spansOf(root || '/').map((span) => ({
       ...span,
-      doubt: isEqual ? 'segments' : 'records',
+      doubt: isEqual && peers.every(ring.isReachable) ? 'segments' : 'records',
     }));
   }
 
