@@ -16,4 +16,6 @@ export interface TlsPort {
   readonly files: TlsFiles;
   /** Connections without TLS are refused. */
   readonly isRequired: boolean;
+  /** Except those that do not leave this host. */
+  readonly sparesOwnHost?: boolean;
 }

@@ -177,8 +177,8 @@ export function isRestOpen(trust: Trust): boolean {
 
 /** For ports and connections to other peers; undefined: without TLS. */
 export function tlsOf({ tls }: Pick<RingloadConfig, 'tls'>): TlsPort | undefined {
-  const { required: isRequired, ...files } = tls;
-  return files.certFile === '' ? undefined : { files, isRequired };
+  const { required: isRequired, plainWithinHost: sparesOwnHost, ...files } = tls;
+  return files.certFile === '' ? undefined : { files, isRequired, sparesOwnHost };
 }
 
 /** @throws config_invalid with the setting, the file and the cause */

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import type { ErrorCode } from '../errors.ts';
 import { KEEP_ALIVE_S, sendLastResponse, SILENT_MAX_MS } from '../http/closing.ts';
+import { isWithinHost } from '../net/own-user.ts';
 import type { TlsPort } from '../tls-files.ts';
 import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
 import { SessionTickets } from './session-tickets.ts';
@@ -94,7 +95,8 @@ export class ConnectionForms {
           this.#serverOf(port, isRefused).emit('connection', socket);
           return;
         }
-        if (port.isRequired) sendLastResponse(socket, TLS_ONLY);
+        const isSpared = port.sparesOwnHost === true && isWithinHost(socket);
+        if (port.isRequired && !isSpared) sendLastResponse(socket, TLS_ONLY);
         else this.#use(socket, isRefused);
         socket.resume();
       },

@@ -38,7 +38,7 @@ export interface ClusterPlan extends ClusterAccess {
   readonly isUnique: boolean;
 }
 
-/** Chooses the store's files in a live store. */
+/** Chooses the store's files, in a live store or at a path that is not published. */
 export const NO_SNAPSHOT = 'none';
 
 const OWN_CACHE = 'the job has no cache of its own';
@@ -54,6 +54,7 @@ const REFUSED: Readonly<Record<string, string>> = {
   hub: 'set HF_ENDPOINT to a peer of the cluster instead',
   sharedDir: MEETING,
   interface: MEETING,
+  unencrypted: 'the addresses in --peer say whether the cluster is reached with TLS',
 };
 
 /** @throws invalid_argument */

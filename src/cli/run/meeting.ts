@@ -5,7 +5,7 @@
  *
  * | file      | written when                                        | has                  |
  * |-----------|-----------------------------------------------------|----------------------|
- * | `secrets` | host 0 has made the folder                          | secret and token     |
+ * | `secrets` | host 0 has made the folder                          | secret, token and CA |
  * | `terms`   | the same                                            | what the job loads   |
  * | `peer-N`  | the peer of host N is a member                      | its address          |
  * | `ready-N` | host N has its folders; host 0 has loaded, too      |                      |
@@ -20,8 +20,10 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { lstat, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { get } from 'node:http';
+import { get as getSecurely } from 'node:https';
 import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
+import type { Identity } from '../../base/tls/authority.ts';
 import { systemWords } from '../text/format.ts';
 import { type Plan, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
@@ -29,6 +31,8 @@ import { poll } from './poll.ts';
 export interface Secrets {
   readonly secret: string;
   readonly token: string;
+  /** With it each host makes its certificate. Absent: the job uses no TLS. */
+  readonly authority?: Identity;
 }
 
 export interface Seat {
@@ -246,7 +250,7 @@ function ifRemoved<Value>(thrown: unknown, value: Value): Value {
   throw thrown;
 }
 
-/** Sends no token: the port of a dead peer may be another user's. */
+/** Sends no token: the port of a dead peer may be another user's. A refusal for want of TLS shows life too. */
 async function probe(address: string | undefined): Promise<'alive' | 'gone' | 'silent'> {
   if (address === undefined) return 'gone';
   const status = await statusOf(address, '/healthz');
@@ -254,11 +258,16 @@ async function probe(address: string | undefined): Promise<'alive' | 'gone' | 's
   return status === 'refused' ? 'gone' : 'alive';
 }
 
-/** Undefined: no response. */
-export function statusOf(address: string, target: string): Promise<number | 'refused' | undefined> {
+/** Undefined: no response. @param ca the authority of a peer that is asked with TLS */
+export function statusOf(
+  address: string,
+  target: string,
+  ca?: string,
+): Promise<number | 'refused' | undefined> {
+  const [scheme, send] = ca === undefined ? ['http', get] : ['https', getSecurely];
   return new Promise((done) => {
-    const options = { agent: false, family: 4, signal: AbortSignal.timeout(PROBE_MAX_MS) };
-    get(`http://${address}${target}`, options, (response) => {
+    const options = { agent: false, family: 4, ca, signal: AbortSignal.timeout(PROBE_MAX_MS) };
+    send(`${scheme}://${address}${target}`, options, (response) => {
       done(response.statusCode);
       response.destroy();
     }).on('error', ({ code }: NodeJS.ErrnoException) => {

@@ -1,9 +1,15 @@
-/** The peer that a job without `--cluster` has on this host, and its load. */
+/**
+ * The peer that a job without `--cluster` has on this host, and its load.
+ *
+ * On several hosts, all that crosses the network has TLS, by an authority that ends with the job. The hub's clients
+ * take no further authority, so they alone ask without TLS, and only the peer of their own host.
+ */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { regionSizeFor } from '../../admin/config/small-caches.ts';
 import { hashOf } from '../../auth/access-list.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
+import { issue } from '../../base/tls/authority.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import { PUBLISHES_FIRST } from '../../load/job/snapshots/lock-file.ts';
@@ -57,7 +63,20 @@ export class OwnPeer implements Peers {
   }
 
   get accessVariables(): Record<string, string> {
-    return { RINGLOAD_PEER: this.#address, RINGLOAD_TOKEN: this.#secrets.token };
+    const { token, authority } = this.#secrets;
+    return {
+      RINGLOAD_PEER: authority ? this.#origin : this.#address,
+      RINGLOAD_TOKEN: token,
+      ...(authority && { RINGLOAD_CA_FILE: this.#caFile }),
+    };
+  }
+
+  get #origin(): string {
+    return `${this.#secrets.authority ? 'https' : 'http'}://${this.#address}`;
+  }
+
+  get #caFile(): string {
+    return join(this.#services.options.workspace, 'ca.crt');
   }
 
   /** @param founder undefined: the peer founds the cluster. @returns its address */
@@ -67,13 +86,13 @@ export class OwnPeer implements Peers {
       const folder = join(plan.cacheDir ?? workspace, `cache-${number}`);
       this.#cache = await openCache(folder, plan);
       const peer = await this.#serve(this.#cache, founder);
-      const addressOf = () => /"rest":"http:\/\/([^"]+)"/.exec(textOf(peer.stderr))?.[1];
+      const addressOf = () => /"rest":"https?:\/\/([^"]+)"/.exec(textOf(peer.stderr))?.[1];
       await this.#services.until('the peer', () => peer.exit !== undefined || addressOf());
       if (peer.exit !== undefined && errorOf(peer, 'the peer').code === 'data_dir_locked') continue;
       this.#address = addressOf() ?? '';
       await this.#services.until(`the peer to be ready at ${this.#address}`, async () => {
         if (peer.exit !== undefined) throw errorOf(peer, 'the peer');
-        return (await statusOf(this.#address, '/readyz')) === 200;
+        return (await statusOf(this.#address, '/readyz', this.#secrets.authority?.cert)) === 200;
       });
       this.#services.watch(peer, 'the peer');
       return this.#address;
@@ -152,6 +171,7 @@ export class OwnPeer implements Peers {
         stopTimeoutMs: makesSnapshot(plan) && plan.place.hostCount > 1 ? 2 * HAND_OVER_MAX_MS : 0,
       },
       cluster: { secretFile },
+      tls: await this.#writeCertificates(),
       access: { file: accessFile, metrics: 'token' },
       s3: { enabled: false },
       ufs: { checkIntervalMs: 0 },
@@ -169,11 +189,25 @@ export class OwnPeer implements Peers {
     return this.#services.start(words, threadPoolVariables());
   }
 
+  /** @returns the peer's settings for them */
+  async #writeCertificates(): Promise<object | undefined> {
+    const { plan, workspace } = this.#services.options;
+    const { authority } = this.#secrets;
+    if (!authority) return undefined;
+    const [certFile, keyFile] = [join(workspace, 'tls.crt'), join(workspace, 'tls.key')];
+    const { cert, key } = issue(authority, { names: [plan.place.host] });
+    await writeFile(this.#caFile, authority.cert, { mode: 0o600 });
+    await writeFile(certFile, cert, { mode: 0o600 });
+    await writeFile(keyFile, key, { mode: 0o600 });
+    return { certFile, keyFile, caFile: this.#caFile, required: true, plainWithinHost: plan.hasHub };
+  }
+
   connect(signal: AbortSignal): RingloadClient {
-    const peers = [`http://${this.#address}`];
+    const { token, authority } = this.#secrets;
     return new RingloadClient({
-      token: this.#secrets.token,
-      peers,
+      token,
+      ...(authority && { ca: authority.cert }),
+      peers: [this.#origin],
       signal,
       timeoutMs: CALL_MAX_MS,
     });

@@ -41,6 +41,8 @@ export interface Plan {
   readonly folders: readonly Folder[];
   /** The command's clients of the hub read through the peer. */
   readonly hasHub: boolean;
+  /** Its own peers are on several hosts, and take only connections with TLS from the network. */
+  readonly usesTls: boolean;
   /** Those of this task. */
   readonly cpus: string;
   readonly cacheDir: string | undefined;
@@ -84,8 +86,9 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
   const pause = input.text('maxLogPause');
   if (pause !== undefined && input.list('writeMount').length === 0)
     throw invalidArgument('--max-log-pause needs --write-mount');
+  const place = isCluster ? placeOf(input, env) : await reachablePlaceOf(input, env);
   const plan = {
-    place: isCluster ? placeOf(input, env) : await reachablePlaceOf(input, env),
+    place,
     ...(wanted && { cluster: await clusterPlanOf(input, env, wanted) }),
     stores: storesOf(
       [...ownLoads, ...ownWrites, ...storedLocks.map(({ from }) => namedPathOf('--load', from))],
@@ -95,6 +98,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     locks,
     folders: foldersOf(input, loads, writes),
     hasHub: input.flag('hub'),
+    usesTls: !isCluster && place.hostCount > 1 && !input.flag('unencrypted'),
     cpus: ownCpus(),
     cacheDir: cacheDir === undefined ? undefined : folderOf('--cache-dir', cacheDir),
     cacheBytes,
@@ -162,11 +166,12 @@ function withoutLinks(path: string): string {
 
 /** What all hosts of a job must have in common, in words. The tasks of one host share more. */
 export function termsOf(plan: Plan, among: 'hosts' | 'tasks'): string {
-  const { load, locks, stores, folders, hasHub, cluster } = plan;
+  const { load, locks, stores, folders, hasHub, usesTls, cluster } = plan;
   const common = {
     ...load,
     written: writtenIn(folders),
     hasHub,
+    usesTls,
     cluster: cluster?.paths,
     ...(locks.length > 0 && { locks }),
   };

@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { mkdir, readdir } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
+import { newAuthority } from '../../base/tls/authority.ts';
 import { printable, systemWords } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { Terminal } from '../terminal.ts';
@@ -137,7 +138,7 @@ class Steward {
 
   async #startPeer(services: Services, meeting?: Meeting): Promise<Record<string, string>> {
     const { plan, workspace, signal } = services.options;
-    const peer = new OwnPeer(services, meeting?.secrets ?? newSecrets());
+    const peer = new OwnPeer(services, meeting?.secrets ?? newSecrets(plan));
     this.#mounts = new Mounts(services, peer);
     const address = await peer.start(meeting?.founder);
     await meeting?.arrive(address, signal);
@@ -171,7 +172,7 @@ class Steward {
   async #meet(workspace: string, signal: AbortSignal): Promise<Meeting> {
     const plan = this.#plan;
     const isFirst = plan.place.hostIndex === 0;
-    this.#meeting = await (isFirst ? Meeting.open(plan, newSecrets()) : Meeting.find(plan, signal));
+    this.#meeting = await (isFirst ? Meeting.open(plan, newSecrets(plan)) : Meeting.find(plan, signal));
     this.#traces.seat = this.#meeting.seat;
     noteTraces(workspace, this.#traces);
     return this.#meeting;
@@ -217,9 +218,9 @@ class Steward {
   }
 }
 
-function newSecrets(): Secrets {
+function newSecrets({ usesTls }: Plan): Secrets {
   const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
-  return { secret: draw(), token: `rl_${draw()}` };
+  return { secret: draw(), token: `rl_${draw()}`, ...(usesTls && { authority: newAuthority() }) };
 }
 
 /** A mount that is already there may hang, and has no local files. */

@@ -25,7 +25,7 @@ export const run: CommandSpec = {
     {
       flags: '--load <path>',
       description:
-        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID, or snapshot=none in a live store; from=FILE loads exactly the files of a lock file (repeatable)',
+        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID, or snapshot=none for files that follow the store; from=FILE loads exactly the files of a lock file (repeatable)',
       repeatable: true,
     },
     {
@@ -94,6 +94,11 @@ export const run: CommandSpec = {
     {
       flags: '--interface <name>',
       description: 'the hosts reach each other by their addresses on this interface, such as ib0',
+    },
+    {
+      flags: '--unencrypted',
+      description:
+        'the hosts send data and the token without TLS, which saves CPU time on a network that you trust',
     },
     {
       flags: '--shared-dir <dir>',

@@ -104,6 +104,9 @@ test('run: the tasks of a step have one cluster, which stays for the last of the
   ]);
   t.is((await first.exited).code, 5, first.logs());
   t.regex(first.logs(), /SUCCEEDED.* 2 peers/);
+  const [, scheme, peer] = await said(late, /^started (\w+:\/\/)?(\S+) /m);
+  t.regex(await (await fetch(`http://${peer}/healthz`)).text(), /with TLS only/);
+  t.is(scheme, 'https://');
   const servers = site.processes().filter(({ words }) => / serve | fuse run daemon/.test(words));
   t.deepEqual(
     servers.map(({ pid }) => /Cpus_allowed_list:\s*(\S+)/.exec(site.procText(pid, 'status'))?.[1]),

@@ -265,6 +265,11 @@ export const tls = z.strictObject({
       'Refuse connections without TLS. Set it when all peers have certificates and all clients use https.',
     default: false,
   }),
+  plainWithinHost: toggle({
+    description:
+      'With `tls.required`, still accept connections without TLS from programs on the host of this peer.',
+    default: false,
+  }),
 });
 
 export const raft = z.strictObject({
