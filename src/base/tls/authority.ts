@@ -93,7 +93,7 @@ function certify(
 
 /** Another one for each key: OpenSSL finds the issuer of a certificate by its name. */
 function authorityNameOf(key: KeyObject): string {
-  return `ringload authority ${idOf(key).toString('hex')}`;
+  return `Ringload CA ${idOf(key).toString('hex')}`;
 }
 
 function pemOf(key: KeyObject): string {

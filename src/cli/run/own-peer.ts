@@ -199,7 +199,13 @@ export class OwnPeer implements Peers {
     await writeFile(this.#caFile, authority.cert, { mode: 0o600 });
     await writeFile(certFile, cert, { mode: 0o600 });
     await writeFile(keyFile, key, { mode: 0o600 });
-    return { certFile, keyFile, caFile: this.#caFile, required: true, plainWithinHost: plan.hasHub };
+    return {
+      certFile,
+      keyFile,
+      caFile: this.#caFile,
+      required: true,
+      plainWithinHost: plan.hasHub,
+    };
   }
 
   connect(signal: AbortSignal): RingloadClient {

@@ -172,7 +172,9 @@ class Steward {
   async #meet(workspace: string, signal: AbortSignal): Promise<Meeting> {
     const plan = this.#plan;
     const isFirst = plan.place.hostIndex === 0;
-    this.#meeting = await (isFirst ? Meeting.open(plan, newSecrets(plan)) : Meeting.find(plan, signal));
+    this.#meeting = await (isFirst
+      ? Meeting.open(plan, newSecrets(plan))
+      : Meeting.find(plan, signal));
     this.#traces.seat = this.#meeting.seat;
     noteTraces(workspace, this.#traces);
     return this.#meeting;

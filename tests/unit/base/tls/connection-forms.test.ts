@@ -59,6 +59,8 @@ test('connection-forms: one port takes requests with TLS and without, until TLS 
   const [status, refusal] = await post(request, { port: secure }, 'short');
   t.is(status, 400);
   t.regex(refusal, /takes connections with TLS only/);
+  const sparing = await listen(t, { files, isRequired: true, sparesOwnHost: true });
+  t.deepEqual(await post(request, { port: sparing }, 'short'), [200, 'short']);
 });
 
 test('connection-forms: a caller that refuses the certificate leaves nothing open', async (t) => {
