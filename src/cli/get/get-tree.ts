@@ -8,7 +8,6 @@ import { Peers } from '../../client/peers.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
 import { requireAllMembers } from '../partial.ts';
 import { formatCount, formatSize, plural, printable } from '../text/format.ts';
-import { printWarnings } from '../text/warn.ts';
 import { FileDownloader, type FileDownload } from './file-downloader.ts';
 import { allFiles, isDeleted, listedFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
@@ -22,6 +21,8 @@ export interface TreeRequest {
 }
 
 const FAILURES_KEPT_MAX = 1_000;
+const UNCOPIED_LINK =
+  'it is a symbolic link that leads outside the store or your paths, to nothing, or to a directory above it';
 
 export async function getTree(context: CliContext, request: TreeRequest): Promise<number> {
   const { root, directory, syncs, deletes } = request;
@@ -62,12 +63,8 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
       fail(listed.path, thrown);
     }
   }
-  // A reader is not told whether such a link has a target, so it cannot count as a missing file.
-  for (const link of notes.gaps.links.slice(0, FAILURES_KEPT_MAX))
-    printWarnings(
-      terminal,
-      `${link} is not copied: it is a symbolic link that leads outside the store or your paths, to nothing, or to a directory above it`,
-    );
+  // A reader is not told whether such a link has a target, so the copy may lack files.
+  for (const link of notes.gaps.links) notes.onMissing(link, UNCOPIED_LINK);
   // Some tools leave an empty object with the name of each directory.
   const directories = directoriesOf([...all, ...folders]);
   const files = all.filter(({ node: { path, sizeBytes } }) => {

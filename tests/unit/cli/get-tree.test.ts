@@ -96,7 +96,7 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     await rename(at('store/volume'), at('volume'));
     const unmounted = await get('m', 'm', '--sync', '--delete');
     t.like(unmounted, { exitCode: 1, deleted: 1 });
-    t.deepEqual(failedIn(unmounted), ['l', 'p', 'uncached']);
+    t.deepEqual(failedIn(unmounted), ['l', 'link', 'p', 'uncached']);
     t.deepEqual(await namesIn(at('m')), [
       'kept',
       'link',
@@ -105,9 +105,9 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
       'point/p',
       'point/uncached',
     ]);
-    t.deepEqual(failedIn(await get('m', 'fresh', '--sync')), ['l', 'p']);
-    const linked = await runInside(['get', '-r', `${mount}/m`, at('linked')], { env });
-    t.regex(linked.stderr, /warning: \S+\/m\/link is not copied/);
+    t.deepEqual(failedIn(await get('m', 'fresh', '--sync')), ['l', 'link', 'p']);
+    const linked = await get('m', 'linked');
+    t.deepEqual([linked['exitCode'], failedIn(linked)], [1, ['link']]);
     const checked = await runInside(['cache', 'check', `${mount}/m`, '--json'], { env });
     t.like(JSON.parse(checked.stdout), {
       report: { states: { loaded: 1, unchecked: 2 } },
