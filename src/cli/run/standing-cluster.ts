@@ -154,10 +154,27 @@ export class StandingCluster implements Peers {
     // Whatever has become of the path, a job that resumes loads nothing.
     const kept = (await this.#named?.hasSnapshotOf(path)) && (await this.#named?.takeCurrent(path));
     if (kept) return kept;
+    // Before a plain load begins, which would be in the way of the publication.
+    if (!isLive && !snapshot && this.#named?.needsSnapshot && !(await this.#mayGetSnapshot(path)))
+      await this.#named.requireSame(path, undefined);
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
     await this.#named?.requireSame(path, current);
     if (current === undefined) return current;
     return (await this.#named?.takeCurrent(path)) ?? this.#jobHold.join(path, current);
+  }
+
+  /** The snapshots are asked for last, because a publisher may end meanwhile. */
+  async #mayGetSnapshot(path: string): Promise<boolean> {
+    if (this.#options.plan.load.snapshot) return true;
+    const client = this.#client;
+    const coming = await Promise.all([
+      client.jobs({ state: 'WAITING,RUNNING,VERIFYING' }),
+      client.schedules.list(),
+    ]);
+    return (
+      coming.flat().some(({ spec }) => spec.snapshot && isAtOrBelow(spec.path, path)) ||
+      (await client.snapshots.named(path, 'current')) !== undefined
+    );
   }
 
   async #tellAge(path: string, id: string): Promise<void> {
@@ -186,12 +203,16 @@ export class StandingCluster implements Peers {
     return found?.id ?? name;
   }
 
-  /** @returns the id of a snapshot whose tag is that word @throws unless the store is live */
+  /** @returns the id of a snapshot whose tag is that word @throws if the path shows a snapshot */
   async #withoutSnapshot(path: string): Promise<string | undefined> {
     const tagged = await this.#client.snapshots.named(path, NO_SNAPSHOT);
     if (tagged) return tagged.id;
     if (await this.#client.isLive(path)) return this.#prefetch(path);
-    throw invalidArgument(`snapshot=${NO_SNAPSHOT} needs a live store, and ${path} is in none`);
+    const id = await startPlainly(this.#context, this.#client, this.#startOf(path));
+    if (id === undefined) return this.#tellPlain(path);
+    throw invalidArgument(
+      `${path} is published, and shows only its snapshots: leave out snapshot=${NO_SNAPSHOT}`,
+    );
   }
 
   /** The ordinary path of a live store does not show its snapshot, and either may be meant. */
@@ -221,8 +242,11 @@ export class StandingCluster implements Peers {
         'not_found',
         `${path} has no snapshot: publish it, or leave out snapshot=${named}`,
       );
+    return this.#tellPlain(path);
+  }
+
+  async #tellPlain(path: string): Promise<undefined> {
     this.#context.terminal.message(printable(await this.#plainTextOf(path)));
-    return undefined;
   }
 
   /** Which files the job gets at a path that is not published. */

@@ -11,7 +11,7 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
-import type { JobIdentity, WantedPath } from '../run/cluster-plan.ts';
+import { type JobIdentity, NO_SNAPSHOT, type WantedPath } from '../run/cluster-plan.ts';
 import type { JobHold } from './job-hold.ts';
 import type { PlaceInJob } from '../run/place.ts';
 
@@ -46,6 +46,12 @@ export class NamedJob {
     this.#options = options;
   }
 
+  /** `--job` asks for the same files at each start. An id of Slurm comes unasked. */
+  get needsSnapshot(): boolean {
+    const { name, batch } = this.#options.identity;
+    return name !== batch;
+  }
+
   /** Whether an earlier start has taken what was current then. */
   async hasSnapshotOf(path: string): Promise<boolean> {
     return (await this.#earlier(path)).jobs.some(({ choice }) => choice === CURRENT);
@@ -78,12 +84,12 @@ export class NamedJob {
    * A name of `--job` stays on its snapshot, however a later start spells its `--load`. The steps of a job in Slurm
    * share a name, and may read different snapshots.
    * @param id what this start would get; undefined: the path is not published
-   * @throws conflict
+   * @throws conflict; not_found if there is no snapshot to stay on
    */
   async requireSame(path: string, id: string | undefined): Promise<void> {
-    const { context, identity, paths } = this.#options;
-    const { name, batch } = identity;
-    if (name === batch) return;
+    const { identity, paths } = this.#options;
+    const { name } = identity;
+    if (!this.needsSnapshot) return;
     const open = (await this.#earlier(path)).jobs.filter(({ state }) => state !== 'succeeded');
     const isAsked = ({ root, choice }: NamedJobList['jobs'][number]): boolean =>
       paths.some((it) => isAtOrBelow(root, it.path) && choiceOf(it) === choice);
@@ -93,8 +99,8 @@ export class NamedJob {
       throw new RingloadError('conflict', text);
     }
     if (id !== undefined) return;
-    const text = `job ${name} cannot resume on the same files, because ${path} has no snapshot: publish it first`;
-    printWarnings(context.terminal, text);
+    const text = `job ${name} could not resume on the same files, because ${path} has no snapshot: publish it first, or add --snapshot; if its files may change, write ${shell`--load ${`${path},snapshot=${NO_SNAPSHOT}`}`}`;
+    throw new RingloadError('not_found', text);
   }
 
   /** After all paths are taken: says where an earlier start has asked for other data. */
