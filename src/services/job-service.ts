@@ -126,8 +126,8 @@ export class JobService {
   }
 
   /** See `LockFiles.receive`. */
-  receiveLock(bytes: Uint8Array): Promise<string> {
-    return this.#options.lockFiles.receive(bytes);
+  receiveLock(bytes: Uint8Array, isOfReader: boolean): Promise<string> {
+    return this.#options.lockFiles.receive(bytes, isOfReader);
   }
 
   async #start(spec: JobSpec, start: Start): Promise<Submitted> {

@@ -40,12 +40,12 @@ export class LockFiles {
    * Checks the file of a client, and has members keep it.
    * @returns what a load names as `from` @throws invalid_argument, payload_too_large, and as `SentLocks.put`
    */
-  async receive(bytes: Uint8Array): Promise<string> {
+  async receive(bytes: Uint8Array, isOfReader: boolean): Promise<string> {
     const chunks = async function* (): AsyncGenerator<Uint8Array> {
       yield bytes;
     };
     for await (const _entries of this.#read(new LockReader(SENT_NAME, true), chunks()));
-    return this.#options.sent.put(bytes);
+    return this.#options.sent.put(bytes, isOfReader);
   }
 
   /**

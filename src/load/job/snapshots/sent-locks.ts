@@ -4,6 +4,9 @@
  *
  * A peer keeps a file while an active job names it, and for ten minutes after its last use. The name of a file is the
  * hash of its bytes and their number, so a file that is sent again takes no more room.
+ *
+ * The role `read` sends files too, to find an import that the cluster has. Their pieces are *spare*, and so are the
+ * copies that a peer fetches for no job: they have a small share of the room, and never push out another piece.
  */
 import { hash } from 'node:crypto';
 import type { Call } from '../../../base/calls/peer-call.ts';
@@ -33,6 +36,7 @@ export interface LockPiece {
   /** `HASH.INDEX` */
   readonly name: string;
   readonly base64: string;
+  readonly isSpare?: boolean;
 }
 
 export interface SentLocksOptions {
@@ -51,6 +55,7 @@ interface Kept {
   readonly sizeBytes: number;
   readonly written: Promise<void>;
   usedMs: number;
+  isSpare: boolean;
 }
 
 const PIECE_BYTES = MIB;
@@ -58,6 +63,8 @@ const COPY_COUNT = 3;
 const KEPT_MS = 600_000;
 const SWEEP_MS = 60_000;
 const SHELF_MAX_BYTES = 512 * MIB;
+/** Two of the largest files. */
+const SPARE_MAX_BYTES = 64 * MIB;
 /** A piece counts with at least this size, which bounds their number. */
 const PIECE_MIN_BYTES = 64 * 1024;
 
@@ -70,9 +77,9 @@ export class SentLocks {
   constructor(options: SentLocksOptions) {
     this.#options = options;
     for (const [name, sizeBytes] of options.shelf.found)
-      this.#note(name, sizeBytes, Promise.resolve());
-    options.calls.lockPut.handle(({ name, base64 }) =>
-      this.#keep(name, Buffer.from(base64, 'base64')),
+      this.#note(name, sizeBytes, Promise.resolve(), false);
+    options.calls.lockPut.handle(({ name, base64, isSpare = false }) =>
+      this.#keep(name, Buffer.from(base64, 'base64'), isSpare),
     );
     options.calls.lockGet.handle(async (name) => {
       const bytes = await this.#own(name);
@@ -81,7 +88,7 @@ export class SentLocks {
   }
 
   /** @returns the name by which a load finds the file @throws peer_unreachable, overloaded */
-  async put(bytes: Uint8Array): Promise<string> {
+  async put(bytes: Uint8Array, isSpare: boolean): Promise<string> {
     const id = hash('sha256', bytes).slice(0, 32);
     const members = this.#membersFor(id);
     const failures: RingloadError[] = [];
@@ -89,7 +96,7 @@ export class SentLocks {
     const next = members.values();
     const makeCopy = async (): Promise<void> => {
       for (let peer = next.next().value; peer; peer = next.next().value) {
-        const failure = await this.#send(peer, id, bytes).catch(toRingloadError);
+        const failure = await this.#send(peer, id, bytes, isSpare).catch(toRingloadError);
         if (!failure) {
           copyCount += 1;
           return;
@@ -121,10 +128,10 @@ export class SentLocks {
     return firstOnRing(placement, place, placement.members.length, placement.isReachable);
   }
 
-  async #send(peer: PeerId, id: string, bytes: Uint8Array): Promise<undefined> {
+  async #send(peer: PeerId, id: string, bytes: Uint8Array, isSpare: boolean): Promise<undefined> {
     for (let index = 0; index * PIECE_BYTES < bytes.length; index++) {
       const base64 = base64Of(bytes.subarray(index * PIECE_BYTES, (index + 1) * PIECE_BYTES));
-      await this.#options.calls.lockPut.ask(peer, { name: `${id}.${index}`, base64 });
+      await this.#options.calls.lockPut.ask(peer, { name: `${id}.${index}`, base64, isSpare });
     }
   }
 
@@ -137,7 +144,7 @@ export class SentLocks {
       const base64 = await calls.lockGet.ask(peer, name).catch(() => void (isSure = false));
       if (base64 === undefined) continue;
       const bytes = Buffer.from(base64, 'base64');
-      await this.#keep(name, bytes).catch(() => undefined);
+      await this.#keep(name, bytes, !this.#idsOfJobs().has(id)).catch(() => undefined);
       return bytes;
     }
     const message = `no ${isSure ? '' : 'reachable '}peer has the lock file that was sent: send it again, as 'ringload load --from' does`;
@@ -154,13 +161,14 @@ export class SentLocks {
     return bytes;
   }
 
-  /** @throws overloaded while the files of active jobs take all room */
-  async #keep(name: string, bytes: Uint8Array): Promise<void> {
+  /** @throws overloaded while the files that it may not push out take all room */
+  async #keep(name: string, bytes: Uint8Array, isSpare: boolean): Promise<void> {
     const { shelf, clock } = this.#options;
     let kept = this.#kept.get(name);
-    if (!kept && !this.#sweep(bytes.length))
+    if (!kept && !this.#sweep(Math.max(bytes.length, PIECE_MIN_BYTES), isSpare))
       throw new RingloadError('overloaded', 'the lock files of other loads take all room for them');
-    kept ??= this.#note(name, bytes.length, shelf.write(name, bytes));
+    kept ??= this.#note(name, bytes.length, shelf.write(name, bytes), isSpare);
+    kept.isSpare &&= isSpare;
     kept.usedMs = clock.nowMs();
     await kept.written.catch((thrown: unknown) => {
       this.#kept.delete(name);
@@ -168,33 +176,47 @@ export class SentLocks {
     });
   }
 
-  #note(name: string, sizeBytes: number, written: Promise<void>): Kept {
+  #note(name: string, sizeBytes: number, written: Promise<void>, isSpare: boolean): Kept {
     const { clock } = this.#options;
     const kept = {
       sizeBytes: Math.max(sizeBytes, PIECE_MIN_BYTES),
       written,
       usedMs: clock.nowMs(),
+      isSpare,
     };
     this.#kept.set(name, kept);
-    this.#timer ??= repeat(clock, SWEEP_MS, () => void this.#sweep(0));
+    this.#timer ??= repeat(clock, SWEEP_MS, () => void this.#sweep(0, false));
     return kept;
   }
 
   /** Removes the pieces that are unused for long, and further unused ones for room. @returns whether there is room */
-  #sweep(neededBytes: number): boolean {
-    const { state, clock, shelf } = this.#options;
-    const nowMs = clock.nowMs();
-    const used = new Set(snapshotJobs(state()).map(({ spec }) => sentLockOf(spec.from?.file)?.id));
-    let bytes = [...this.#kept.values()].reduce((sum, it) => sum + it.sizeBytes, neededBytes);
-    for (const [name, kept] of [...this.#kept].sort(([, a], [, b]) => a.usedMs - b.usedMs)) {
-      if (used.has(name.split('.')[0])) kept.usedMs = nowMs;
-      else if (nowMs - kept.usedMs >= KEPT_MS || bytes > SHELF_MAX_BYTES) {
-        this.#kept.delete(name);
-        bytes -= kept.sizeBytes;
-        void shelf.remove(name);
-      }
+  #sweep(neededBytes: number, isForSpare: boolean): boolean {
+    const { clock, shelf } = this.#options;
+    const [nowMs, used] = [clock.nowMs(), this.#idsOfJobs()];
+    let [bytes, spareBytes] = [neededBytes, isForSpare ? neededBytes : 0];
+    const unused: [string, Kept][] = [];
+    for (const [name, kept] of this.#kept) {
+      if (used.has(name.split('.')[0])) [kept.usedMs, kept.isSpare] = [nowMs, false];
+      else unused.push([name, kept]);
+      bytes += kept.sizeBytes;
+      if (kept.isSpare) spareBytes += kept.sizeBytes;
     }
-    return bytes <= SHELF_MAX_BYTES;
+    const hasRoom = (): boolean => bytes <= SHELF_MAX_BYTES && spareBytes <= SPARE_MAX_BYTES;
+    unused.sort(([, a], [, b]) => Number(b.isSpare) - Number(a.isSpare) || a.usedMs - b.usedMs);
+    for (const [name, kept] of unused) {
+      const givesWay = !hasRoom() && (kept.isSpare || !isForSpare);
+      if (!givesWay && nowMs - kept.usedMs < KEPT_MS) continue;
+      this.#kept.delete(name);
+      bytes -= kept.sizeBytes;
+      if (kept.isSpare) spareBytes -= kept.sizeBytes;
+      void shelf.remove(name);
+    }
+    return hasRoom();
+  }
+
+  #idsOfJobs(): Set<string | undefined> {
+    const jobs = snapshotJobs(this.#options.state());
+    return new Set(jobs.map(({ spec }) => sentLockOf(spec.from?.file)?.id));
   }
 }
 

@@ -53,14 +53,14 @@ export const LOCK_ROUTES = [
     summary:
       'Send a lock file for a load with `from`. The body is the file, with or without gzip: up to 250,000 entries and 32 MiB',
     output: { 200: json(lockReceived, 'the file is valid, and several members have it') },
-    run: async (_input, { ctx, deps }) => {
+    run: async (_input, { ctx, deps, caller }) => {
       const limits = { maxBytes: SENT_LOCK_LIMITS.maxBytes, timeoutMs: SEND_TIMEOUT_MS };
       const bytes = await receiveBody(ctx, deps, limits).catch((thrown: unknown) => {
         throw toRingloadError(thrown).code === 'payload_too_large'
           ? tooLarge('the lock file')
           : thrown;
       });
-      return { from: await deps.loads.receiveLock(bytes) };
+      return { from: await deps.loads.receiveLock(bytes, caller.role === 'read') };
     },
   }),
 ] satisfies readonly Route[];
