@@ -113,7 +113,9 @@ export class PlanService {
       const refusal = this.#refusalOfLimit(load, keepMs, plan.counters);
       const ofCopies = plannedCopyWarnings(load, inherited.wantedCount);
       const warnings = [foreign ?? [], refusal ?? [], plan.warnings, ofCopies].flat();
-      return { ...plan, fits: plan.fits && !refusal, warnings };
+      const { wantedCount = 1 } = inherited;
+      const fewer = load.replicaCount < wantedCount && { wantedReplicaCount: wantedCount };
+      return { ...plan, fits: plan.fits && !refusal, ...fewer, warnings };
     };
     let plan = await planOf(inherited.spec, withinMs);
     for (;;) {
@@ -194,7 +196,8 @@ export class PlanService {
     const submitted = apply(this.#stateFor(spec), {
       kind: 'job.submit',
       jobId: jobId(newId()),
-      spec,
+      // Its copies are settled, and must not be inherited again.
+      spec: spec.replicaCount === 1 ? { ...spec, hasOneCopy: true } : spec,
       activeMaxCount: Infinity,
       ...inLiveOf(spec, this.#options.rules.live),
       ...(keepMs !== undefined && { keepUntilMs: atMs + keepMs }),

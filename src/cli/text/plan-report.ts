@@ -32,7 +32,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
   const filtered = plan.filtered.filter(({ files }) => files > 0);
   const copies = formatCopies(spec);
   return [
-    ['fits', fits ? 'yes' : 'no, so the load would fail'],
+    ['fits', fitsText(plan)],
     ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
     lacksRoom(plan) && ['to do', `${MORE_ROOM}, or load fewer files`],
     ...caveatFields(plan),
@@ -60,6 +60,12 @@ function fields(plan: LoadPlan): (Field | false)[] {
     fits && ['requests', requestsText(plan)],
     time !== undefined && ['time', timeText(time)],
   ];
+}
+
+function fitsText({ fits, spec, wantedReplicaCount }: LoadPlan): string {
+  if (!fits) return 'no, so the load would fail';
+  if (wantedReplicaCount === undefined) return 'yes';
+  return `only with ${spec.replicaCount} of the ${wantedReplicaCount} copies`;
 }
 
 function exampleLines({ changes }: LoadPlan): string[] {

@@ -1,5 +1,6 @@
 /** The two copies of a published directory, on simulated peers: what a plan counts, and what a lack leaves behind. */
 import test from 'ava';
+import { planReportLines } from '../../../src/cli/text/plan-report.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN } from './stage.ts';
 
@@ -46,7 +47,9 @@ test.serial(
     };
     t.deepEqual(await publish(speech), ['SUCCEEDED', 1, 2, true]);
     t.deepEqual(await publish(speech), ['SUCCEEDED', 1, 2, true]);
-    const { warnings } = await scene.ask(speech, 'POST /v1/plan', {}, { path, snapshot: true });
+    const plan = await scene.ask(speech, 'POST /v1/plan', {}, { path, snapshot: true });
+    t.regex(planReportLines(plan)[0] ?? '', /^fits +only with 1 of the 2 copies$/);
+    const { warnings } = plan;
     t.regex(warnings.join(), /1 of the 2 copies/);
     t.notRegex(warnings.join(), /--replicas 2/);
     t.deepEqual(await publish(ADMIN), ['SUCCEEDED', 2, undefined, false]);

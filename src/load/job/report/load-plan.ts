@@ -44,6 +44,10 @@ export const loadPlan = named('LoadPlan', {
   coveredTo: optional(path, 'the last path of an incomplete plan'),
   fit,
   fits: described(flag, 'false if the load cannot succeed as the cluster is'),
+  wantedReplicaCount: optional(
+    count,
+    'present if the load makes fewer copies than this, for lack of peers or room',
+  ),
   warnings: listOf(text, 'if the load does not fit, the first ones say why'),
   caveats: optional(listOf(text), 'as in the status of the job'),
   counters: described(
