@@ -24,6 +24,7 @@ import { smallCachesAmong } from '../base/model/weights.ts';
 import { isReplaced } from '../cluster/state/records/member.ts';
 import { formatSize } from '../base/units.ts';
 import { pathStateText, NO_ROOM, type SnapshotCondition } from '../base/model/path-state.ts';
+import type { PathLoad } from '../load/job/report/path-load.ts';
 import { shortageText } from '../base/model/disk-shortage.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
@@ -52,12 +53,16 @@ export function leastOffset(seenMs: number, travelMs: number): number {
 }
 
 /** @param offsets by the address of each peer that responded */
-export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly CheckResult[] {
+export function checkCluster(
+  view: ClusterView,
+  offsets: ClockOffsets,
+  loads: readonly PathLoad[] = [],
+): readonly CheckResult[] {
   return [
     ...checkLeader(view),
     ...checkMembers(view),
     ...checkAilments(view, offsets),
-    ...checkCopies(view),
+    ...checkCopies(view, loads),
     ...checkWeights(view),
     ...checkGuests(view),
     ...checkSnapshots(view),
@@ -240,18 +245,30 @@ export function checkReports(view: ClusterView): readonly CheckResult[] {
   ];
 }
 
+/** Repair counts segments without their names. */
+function shortPathsText(view: ClusterView, loads: readonly PathLoad[]): string {
+  const short = [...snapshotStatesOf(view).map((it) => ({ ...it, paths: [it.path] })), ...loads]
+    .filter(({ pathState }) => pathState === 'short' || pathState === 'restoring')
+    .flatMap(({ paths }) => paths);
+  const paths = [...new Set(short)];
+  if (paths.length === 0) return '';
+  const more = paths.length > 3 ? ` and ${String(paths.length - 3)} more` : '';
+  return `; files are missing in ${paths.slice(0, 3).join(', ')}${more}`;
+}
+
 function checkWeights({ members }: ClusterView): readonly CheckResult[] {
   const small = smallCachesAmong(members.filter(({ share }) => share > 0));
   return small.map(({ text, remedy }) => hint(CLUSTER, `${text}: it fills first`, remedy));
 }
 
-function checkCopies({ repair }: ClusterView): readonly CheckResult[] {
+function checkCopies(view: ClusterView, loads: readonly PathLoad[]): readonly CheckResult[] {
+  const { repair } = view;
   const results: CheckResult[] = [];
   if (repair.some(({ idle, leftBytes }) => !idle && leftBytes > 0))
     results.push(hint(CLUSTER, 'copies are moving to their new places; reads and loads go on'));
   const missingCount = repair.reduce((sum, { missingSegments }) => sum + missingSegments, 0);
   if (missingCount > 0) {
-    const text = `${String(missingCount)} segments have no copy any more; reads get them from the store, unless they belong to a snapshot`;
+    const text = `${String(missingCount)} segments have no copy any more; reads get them from the store, unless they belong to a snapshot${shortPathsText(view, loads)}`;
     results.push(hint(CLUSTER, text));
   }
   const leftOutCount = repair.reduce((sum, { leftOutCopies = 0 }) => sum + leftOutCopies, 0);

@@ -58,7 +58,7 @@ export function findingsOf({
     ...readers
       .filter(({ kind, figures }) => kind === 'fuse' && !figures)
       .map(({ name }) => note(READERS, `${name} has fallen silent`, 'if it is dead, mount again')),
-    ...(view ? [...checkCluster(view, new Map()), ...checkReports(view)] : []),
+    ...(view ? [...checkCluster(view, new Map(), loads), ...checkReports(view)] : []),
     // A probe may be older than the view.
     ...probed.filter(({ subject }) => !view || subject !== CLUSTER),
     ...jobs.flatMap(jobChecks),

@@ -139,7 +139,16 @@ function failuresOf(activity: Activity, around: Surroundings, path = '') {
   const { message = '', subject, directory } = failed[0];
   const count = sumOf(failed, 'amount');
   const setback = subject === 'ufs_throttled' && around.storeOf?.(directory).setback;
-  const text = `${count} failed request${count === 1 ? '' : 's'}: ${message.replace(/\.$/, '')}${setback ? `; the store ${setback}` : ''}`;
+  const requests = `${count} failed request${count === 1 ? '' : 's'}`;
+  // The message of such an error says that the store is down.
+  const isOver = failed.every((each) => {
+    const { isBack, failsAt } = around.storeOf?.(each.directory) ?? {};
+    return each.subject === 'ufs_unavailable' && isBack && !failsAt;
+  });
+  const text =
+    isOver && !around.isPast
+      ? `had ${requests} while a store was away, which has responded since`
+      : `${requests}: ${message.replace(/\.$/, '')}${setback ? `; the store ${setback}` : ''}`;
   return { text, isCommon: count >= FAILING_SHARE * ended, isAbsence: subject === 'ufs_not_found' };
 }
 

@@ -42,6 +42,8 @@ export interface LackingLoad {
   readonly path: string;
   /** What it has listed, and not stored. 0 if it was refused before its counters began. */
   readonly bytes: number;
+  /** What it has listed and not found cached, in all its copies. A load that ends early needs more. */
+  readonly neededBytes?: number;
 }
 
 /**
@@ -49,8 +51,12 @@ export interface LackingLoad {
  * the largest directory is the measure.
  */
 const HELPFUL_SHARE = 0.1;
+const UNKNOWN_LACK = 'this may free too little, so first see what the load lacks with --plan: ';
 
-/** Never advises to remove all snapshots of the load's own directory. Undefined unless snapshots take room. */
+/**
+ * Never advises a removal that is known to be too small, or that of all snapshots of the load's own directory.
+ * Undefined unless snapshots take room.
+ */
 export function loadRemedyOf(
   usage: Room,
   {
@@ -60,14 +66,23 @@ export function loadRemedyOf(
   load: LackingLoad,
 ): string | undefined {
   const isOwn = ({ path }: { readonly path: string }): boolean => isAtOrBelow(path, load.path);
+  const lackBytes = (load.neededBytes ?? 0) - (usage.room?.freeBytes ?? Infinity);
   const leastBytes = HELPFUL_SHARE * (load.bytes > 0 ? load.bytes : (largest?.bytes ?? 0));
-  const unread = (usage.unread ?? []).filter((it) => !isOwn(it) && it.bytes > leastBytes);
-  if (!largest || unread.length > 0) return snapshotRemedyOf({ ...usage, unread });
-  if (spare && spare.bytes > leastBytes)
-    return `an earlier snapshot of ${spare.path} alone keeps ${formatSize(spare.bytes)}; to remove it, run: ${shell`ringload snapshot remove ${spare.path} ${spare.id}`}`;
+  const helps = ({ bytes }: { readonly bytes: number }): boolean =>
+    bytes > leastBytes && bytes >= lackBytes;
+  const doubt = load.bytes > 0 ? '' : UNKNOWN_LACK;
+  const unread = (usage.unread ?? []).filter((it) => !isOwn(it) && helps(it));
+  if (unread.length > 0) return doubt + (snapshotRemedyOf({ ...usage, unread }) ?? '');
+  if (!largest) return snapshotRemedyOf({ ...usage, unread });
+  if (spare && helps(spare))
+    return `${doubt}an earlier snapshot of ${spare.path} alone keeps ${formatSize(spare.bytes)}; to remove it, run: ${shell`ringload snapshot remove ${spare.path} ${spare.id}`}`;
   const text = `the snapshots of ${largest.path} take the most room (${formatSize(largest.bytes)})`;
   const remedy = isOwn(largest) ? MORE_ROOM : snapshotRemedyOf({ ...usage, unread: [] });
-  return `${text}: ${remedy ?? MORE_ROOM}`;
+  const lack =
+    lackBytes > largest.bytes
+      ? `the load lacks at least ${formatSize(lackBytes)}, which no single removal frees; `
+      : '';
+  return `${lack}${text}: ${remedy ?? MORE_ROOM}`;
 }
 
 export function checkRoom(usage: Room, hasLacked: boolean): CheckResult[] {

@@ -33,6 +33,8 @@ interface Told extends Station {
   readonly dataEndpoint?: string;
   /** The stores that the peer cannot use. */
   readonly failingStores?: readonly string[];
+  /** Those that it lately could not use, and now can. */
+  readonly backStores?: readonly string[];
   /** By store: see {@link StoreFacts.setback}. */
   readonly setbacks?: readonly (readonly [store: string, text: string])[];
   /** Some names that its clients have missed in snapshots. */
@@ -68,7 +70,7 @@ export interface ReaderServiceOptions {
   readonly limit: StoreFacts['limit'];
   readonly troubles: (
     span: Span,
-  ) => Pick<Told, 'failingStores' | 'setbacks' | 'leftOutBytes' | 'lacked'>;
+  ) => Pick<Told, 'failingStores' | 'backStores' | 'setbacks' | 'leftOutBytes' | 'lacked'>;
   readonly behind: Pick<BehindSnapshots, 'judgeOf'>;
   readonly clock: Clock;
 }
@@ -219,6 +221,7 @@ export class ReaderService {
       slow: this.#options.members().flatMap(({ slow, address }) => (slow ? address : [])),
       storeOf: (path) => ({
         failsAt: stations.find(({ failingStores = [] }) => isAmong(failingStores, path))?.name,
+        isBack: stations.some(({ backStores = [] }) => isAmong(backStores, path)),
         setback: setbacks.find(([store]) => isAmong([store], path))?.[1],
         limit: this.#options.limit,
       }),

@@ -45,6 +45,8 @@ export class MountHealth {
   readonly #heard = new Map<string, Heard>();
   /** By mount: the last few, the oldest first. */
   readonly #setbacks = new Map<string, readonly { code: ErrorCode; atMs: number }[]>();
+  /** By mount: when a call has last found its store away. */
+  readonly #awayAtMs = new Map<string, number>();
   readonly #probes = new Map<UnderStore, Promise<void>>();
   /** By mount: what its newest store reports to. */
   readonly #reporters = new Map<string, unknown>();
@@ -74,6 +76,7 @@ export class MountHealth {
     this.#reporters.set(mount, report);
     this.#heard.delete(mount);
     this.#setbacks.delete(mount);
+    this.#awayAtMs.delete(mount);
     return report;
   }
 
@@ -85,6 +88,7 @@ export class MountHealth {
     if (error?.code === 'ufs_throttled') this.noteSetback(mount, error);
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();
+    if (isAway) this.#awayAtMs.set(mount, atMs);
     if (error?.code === 'ufs_forbidden' && this.#heard.get(mount)?.isRefused) return;
     this.#heard.set(
       mount,
@@ -105,6 +109,14 @@ export class MountHealth {
     if (late.some(({ code }) => code === 'ufs_throttled'))
       return 'limits requests (it asks to slow down)';
     return late.length < SETBACK_MIN_COUNT ? undefined : 'fails requests, which are then repeated';
+  }
+
+  /** The mounts whose stores were away within that time, and have responded since. */
+  backWithin(ms: number): string[] {
+    const sinceMs = this.#clock.nowMs() - ms;
+    return [...this.#awayAtMs].flatMap(([mount, atMs]) =>
+      atMs > sinceMs && this.#heard.get(mount)?.isReachable ? mount : [],
+    );
   }
 
   /** Undefined before the first response of the store. */

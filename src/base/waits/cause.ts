@@ -36,6 +36,8 @@ export interface Need {
 export interface StoreFacts {
   /** The name of a peer that cannot use it. */
   readonly failsAt?: string | undefined;
+  /** A peer that lately could not use it has had a response since. */
+  readonly isBack?: boolean;
   /** How it has lately treated requests. It follows "the store". */
   readonly setback?: string | undefined;
   /** The setting that limits what a peer fetches, and its value. */

@@ -153,6 +153,14 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'failing',
     /its peer guest has 9 failed/,
   ],
+  'an outage that has ended': [
+    {
+      mount: activityOf([entry('read', 9, taking(1)), failed('ufs_unavailable', 9)]),
+      store: { isBack: true },
+    },
+    'failing',
+    /^gpu7 has had 9 failed requests while a store was away, which has responded since\.$/,
+  ],
   'a file that need not exist': [
     { mount: activityOf([entry('read', 9, taking(1)), failed('ufs_not_found', 2)]) },
     'program',

@@ -3,6 +3,7 @@ import { FAKE_READERS } from '../http/rest/fake-readers.ts';
 import { peerId } from '../../../src/base/ids.ts';
 import type { ClusterView, MemberView } from '../../../src/contract/values.ts';
 import { ZERO_COUNTERS } from '../../../src/load/job/report/job-status.ts';
+import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { isLeading } from '../../../web/words/standing.ts';
 import { findingsOf, isUrgent } from '../../../src/findings/findings.ts';
@@ -83,4 +84,18 @@ test('console: a leader that is dead, or that nobody confirms, is not shown as l
 test('a mount that has fallen silent is a finding', (t) => {
   const readers = [{ kind: 'fuse', name: 'gpu7:/mnt', cause: 'unknown', sentence: '' }] as const;
   t.like(findingsOf({ readers }), [{ level: 'note', text: 'gpu7:/mnt has fallen silent' }]);
+});
+
+test('findings: lost segments come with the paths that lack files', (t) => {
+  const repair = [
+    { missingSegments: 7, idle: true, leftBytes: 0 },
+  ] as unknown as ClusterView['repair'];
+  const loadOf = (path: string, pathState: string) =>
+    ({ paths: [path], pathState }) as unknown as PathLoad;
+  const loads = [loadOf('s3://b/whole', 'whole'), loadOf('s3://b/short', 'short')];
+  t.regex(
+    findingsOf({ view: view([{}], { repair }), loads }).find(({ text }) => text.startsWith('7 '))
+      ?.text ?? '',
+    /; files are missing in s3:\/\/b\/short$/,
+  );
 });

@@ -97,6 +97,25 @@ test('room: a load is advised what would help, and never to remove all of its ow
   t.regex(remedy('s3://b/train', 20), /run: ringload snapshot remove s3:\/\/b\/tiny --all$/);
   t.regex(remedy('s3://b/train', 900), /^the snapshots of s3:\/\/b\/train take (?!.*remove)/);
   t.regex(remedy('s3://b/train', 900, 100), /alone keeps 100 B; .* remove s3:\/\/b\/train old$/);
+  // Its 900 bytes need 1,800 in two copies, and 100 are free.
+  const room = {
+    capacityBytes: 1104,
+    usedBytes: 1004,
+    freeBytes: 100,
+    protectedBytes: 1004,
+    snapshotBytes: 1004,
+    fullestPercent: 91,
+  };
+  const needing = (neededBytes: number): string => {
+    const load = { path: 's3://b/other', bytes: 900, neededBytes };
+    return loadRemedyOf({ ...usage, room }, { largest, spare: undefined }, load) ?? '';
+  };
+  t.regex(
+    needing(1800),
+    /^the load lacks at least 1.66 KiB, which no single removal frees; (?!.*run:)/,
+  );
+  t.regex(needing(900), /run: ringload snapshot remove s3:\/\/b\/train --all$/);
+  t.regex(remedy('s3://b/other', 0), /^this may free too little, .*--plan.* run: /);
   // A load that is refused at once has listed nothing.
   t.regex(remedy('s3://b/train', 0), /^the snapshots of s3:\/\/b\/train take (?!.*remove)/);
 });

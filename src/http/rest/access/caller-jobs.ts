@@ -161,7 +161,8 @@ export class CallerJobs {
       return status;
     const { listedBytes, loadedBytes, skippedBytes } = status.counters;
     const bytes = Math.max(0, listedBytes - loadedBytes - skippedBytes);
-    const lacking = { path: status.spec.path, bytes };
+    const neededBytes = Math.max(0, listedBytes - skippedBytes) * status.spec.replicaCount;
+    const lacking = { path: status.spec.path, bytes, neededBytes };
     const remedy = await this.#usage.roomRemedy(this.#use.caller, lacking, failure);
     if (remedy === undefined) return status;
     const withRemedy = <Failure extends { readonly message: string }>(it: Failure): Failure => ({

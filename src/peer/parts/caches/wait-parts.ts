@@ -13,6 +13,8 @@ import { WaitSampler } from '../../../read/engine/sources/wait-sampler.ts';
 const LAG_MS = 1250;
 /** Covers the recent figures, with their lag. */
 const SETBACK_MS = { recent: 8000, total: Infinity };
+/** A peer may have last asked a store long before it responds again. */
+const BACK_MS = 60_000;
 
 export function openWaitBook({ platform, local: { clock, loader }, closer }: Wiring): WaitBook {
   const cpuMs = platform.machine.busiestThreadMeter();
@@ -55,6 +57,7 @@ export function openReaders(
       failingStores: local.health
         .states()
         .flatMap(({ path, isReachable }) => (isReachable ? [] : path)),
+      backStores: local.health.backWithin(BACK_MS),
       lacked: files.lacked.ofLast(SETBACK_MS[span]),
       leftOutBytes: later.guest.usage().leftOutBytes,
     }),
