@@ -51,7 +51,7 @@ import { sparedWithin } from '../cluster/state/spared-pins.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import { snapshotSettingsOf } from '../cluster/state/snapshots/snapshot-settings.ts';
 import type { Submitted } from '../contract/values.ts';
-import { filtersText } from '../load/job/report/warnings.ts';
+import { filtersText } from '../load/job/report/filters-text.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { Attempt } from '../write/once/attempt.ts';
 import { untilCaughtUp, type CatchUpOptions } from './catch-up.ts';

@@ -13,7 +13,10 @@ import { type AnswerParts, answerOf, type Answer } from './load-answer.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../load/job/spec/spec.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import { inLiveOf } from '../cluster/state/snapshots/published.ts';
-import { withRemembered } from '../cluster/state/snapshots/snapshot-settings.ts';
+import {
+  withRemembered,
+  withScheduledCount,
+} from '../cluster/state/snapshots/snapshot-settings.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
 import { rootsOf, type JobRecord, type RecordedSpec } from '../cluster/state/records/job-record.ts';
 import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
@@ -68,7 +71,10 @@ export class ScheduleService {
   ): Promise<Answer & { readonly schedule: ScheduleStatus }> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
     if (request.spec.snapshot) await untilCaughtUp(this.#options);
-    const { asOwner, ...stored } = withRemembered(this.#options.state(), request.spec);
+    const state = this.#options.state();
+    // A load since the schedule's last run has the newer number.
+    const asked = withScheduledCount(state, request.spec, undefined);
+    const { asOwner, ...stored } = withRemembered(state, asked);
     const settings = { ...request, spec: stored };
     let spec: JobSpec = stored;
     let lowered: readonly string[] = [];

@@ -7,6 +7,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../../base/erro
 import { RULE_FIELDS, type PathRule, type RuleChanges } from '../../base/model/path-rule.ts';
 import { formatExactSize } from '../../base/units.ts';
 import { scheduleOf } from '../../cluster/state/apply/apply-schedule.ts';
+import { withScheduledCount } from '../../cluster/state/snapshots/snapshot-settings.ts';
 import { apply } from '../../cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
@@ -236,7 +237,8 @@ class SetupPlan {
     const known = scheduleOf(this.#state, spec) as ScheduleRequest | undefined;
     const isAdopted = spec.snapshot ?? (!known && by !== ANYONE.name);
     const owner = spec.owner ?? known?.spec.owner ?? (isAdopted ? by : undefined);
-    const settings = owner ? { ...given, spec: { ...spec, owner } } : given;
+    const owned = owner ? { ...spec, owner } : spec;
+    const settings = { ...given, spec: withScheduledCount(this.#state, owned, known?.spec) };
     const before = known && entries.scheduleEntry(known);
     const change = changeOf('schedule', spec.path, before, entries.scheduleEntry(settings));
     if (!change) return;

@@ -72,7 +72,7 @@ test.serial(
     );
     const ofSetup = changes[0]?.warnings ?? [];
     t.deepEqual([plan.warnings.slice(0, 2), ofSetup.slice(0, 2)], [warnings, warnings]);
-    t.regex(ofSetup.slice(2).join(), /lowers the number of snapshots of \S+ from 5 to 2/);
+    t.deepEqual(ofSetup.slice(2), []);
     t.like(await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' }), {
       state: 'SUCCEEDED',
       warning: warnings.join('; '),
@@ -80,7 +80,7 @@ test.serial(
 
     const schedule = { path: ROOT, snapshot: true, every: '1h' };
     const scheduled = await scene.ask(ADMIN, 'POST /v1/schedules', {}, schedule);
-    t.is(scheduled.schedule.spec.keepSnapshots, 2);
+    t.is(scheduled.schedule.spec.keepSnapshots, 5);
     t.like(scheduled.schedule.spec, { include: ['a'], exclude: undefined, when: undefined });
   }),
 );

@@ -53,12 +53,16 @@ test.serial(
     const command = `${load} --replicas 2 --when _SUCCESS --keep-snapshots 5 --segment-size 1KiB --every 10m`;
     t.is(schedules[0]?.command, command);
 
-    const [first, current, rejected] = await ids();
+    const { warning } = await scene.publish(usual);
+    t.regex(warning ?? '', /^the schedule of \S+ stays paused by the rollback: .* --every$/);
+
+    const before = await ids();
     scene.store({ a: 4 });
-    t.deepEqual(await schedule({ ...usual, keepSnapshots: undefined }), [
-      `the schedule lowers the number of snapshots of ${ROOT} from 5 to 2, so its next version ends ${first}, ${rejected}: to keep the number, set it with --keep-snapshots 5`,
-    ]);
-    t.like(await ids(), { length: 2, 0: current });
+    t.is(await schedule({ ...usual, keepSnapshots: undefined }), undefined);
+    t.deepEqual((await ids()).slice(0, -1), before);
+    scene.store({ a: 5 });
+    t.regex(String(await schedule({ ...usual, keepSnapshots: 2 })), /lowers .* from 5 to 2, so/);
+    t.like(await ids(), { length: 2 });
   }),
 );
 

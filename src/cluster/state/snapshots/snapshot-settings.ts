@@ -35,6 +35,21 @@ export function withKeptCount(
 }
 
 /**
+ * A schedule that omits the number of its snapshots lowers none: it has the number of the schedule that it replaces, or
+ * else that of a load. The peer that takes the request asks here.
+ */
+export function withScheduledCount<Spec extends Asked>(
+  state: Pick<ClusterState, 'jobs' | 'snapshots'>,
+  { omitsKeptCount, ...own }: Spec,
+  replaced: RecordedSpec | undefined,
+): Spec {
+  const spec = own as Spec;
+  if (!omitsKeptCount) return spec;
+  const earlier = replaced?.keepSnapshots ?? keptCountOf(state, spec);
+  return { ...spec, keepSnapshots: Math.max(spec.keepSnapshots ?? 1, earlier) };
+}
+
+/**
  * A request to publish takes each filter and the marker that it omits, unless it has `reset`. They are those of the
  * newest active publication, or else of the current snapshot. The peer that takes the request asks here.
  * @throws invalid_argument

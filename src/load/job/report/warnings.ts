@@ -3,15 +3,20 @@
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import type { WireError } from '../../../base/errors.ts';
-import type { LoadFilters } from '../../../base/model/load-filters.ts';
-import { formatIsoTime } from '../../../base/text/iso-time.ts';
 import { formatSize } from '../../../base/units.ts';
-import type { Fit, KeptFiles, RecordedSpec } from '../../../cluster/state/records/job-record.ts';
+import type {
+  Fit,
+  JobRecord,
+  KeptFiles,
+  RecordedSpec,
+} from '../../../cluster/state/records/job-record.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
+import { filtersText } from './filters-text.ts';
 import type { JobCounters } from './job-status.ts';
 import { hasSeveralCopies } from '../../../base/model/copies.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { scheduleOfRoot } from '../../../cluster/state/snapshots/directory-owners.ts';
 import { nextSnapshotText } from '../../../cluster/state/snapshots/next-snapshot.ts';
 import { currentOf } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { LiveStores } from '../../../cluster/state/live-stores.ts';
@@ -58,28 +63,6 @@ function mistakeIn(glob: string, path: string): string | undefined {
     return said(`has to match a whole name; a directory is '${glob}/', an extension '*.${glob}'`);
   }
   return undefined;
-}
-
-/** Empty if there is no filter. */
-export function filtersText(spec: LoadFilters): string {
-  const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
-  const { modifiedAfterMs, modifiedBeforeMs } = spec;
-  const times = Object.entries({ after: modifiedAfterMs, before: modifiedBeforeMs }).flatMap(
-    ([word, ms]) => (ms === undefined ? [] : `${word} ${formatIsoTime(ms)}`),
-  );
-  const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
-  return [
-    include && `include ${globs(include)}`,
-    exclude && `exclude ${globs(exclude)}`,
-    fileFilterRegex !== undefined &&
-      `the regex '${fileFilterRegex}' (it has to match a whole name)`,
-    minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
-    maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
-    (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
-      `the limits for the time of modification (${times.join(', ')})`,
-  ]
-    .filter((condition) => typeof condition === 'string')
-    .join(' and ');
 }
 
 /** What the stores of a load cannot promise. @param listed paths that its index file reaches */
@@ -148,6 +131,17 @@ export function hiddenWarnings(
       (set) =>
         `readers of ${set.root} stay on snapshot ${currentOf(set).id}; ${nextSnapshotText(state, set)}`,
     );
+}
+
+/** For the load that has published after a rollback, whose author may take the schedule for resumed. */
+export function pausedScheduleWarnings(state: ClusterState, { id, spec }: JobRecord): string[] {
+  const set = spec.snapshot ? state.snapshots.get(spec.path) : undefined;
+  const newest = set?.snapshots.at(-1);
+  if (newest?.jobId !== id || newest.id !== set?.current) return [];
+  if (!scheduleOfRoot(state, spec.path)?.isPaused) return [];
+  return [
+    `the schedule of ${spec.path} stays paused by the rollback: to resume it, repeat this load with --every`,
+  ];
 }
 
 export const LACK_OF_ROOM = 'for lack of peers or room';

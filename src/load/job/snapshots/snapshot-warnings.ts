@@ -19,7 +19,7 @@ import {
   keptCountOf,
 } from '../../../cluster/state/snapshots/snapshot-settings.ts';
 import { JOB_DEFAULTS } from '../spec/spec.ts';
-import { filtersText } from '../report/warnings.ts';
+import { filtersText } from '../report/filters-text.ts';
 
 type State = Pick<ClusterState, 'jobs' | 'snapshots'>;
 
@@ -56,7 +56,7 @@ function filtersOrNone(filters: LoadFilters): string {
   return filtersText(filters) || 'no filter';
 }
 
-/** A schedule inherits no number of snapshots, so its author may lower it unawares. Ask before it is set. */
+/** Says what a schedule ends that names a lower number of snapshots. Ask before it is set. */
 export function loweredCountWarnings(state: State, spec: RecordedSpec): string[] {
   const { path, snapshot, keepSnapshots = 1 } = spec;
   const earlier = snapshot ? keptCountOf(state, spec) : 0;

@@ -87,8 +87,7 @@ export function parseSchedule(
   { every: interval, ...load }: Input,
   bounds: SpecBounds,
 ): { readonly spec: JobSpec; readonly everyMs: number } {
-  // A schedule states all that it wants.
-  const { omitsKeptCount: _, ...spec } = parseJobSpec(load, bounds);
+  const spec = parseJobSpec(load, bounds);
   if (spec.keepMs !== undefined) {
     throw invalidArgument('keep and every exclude each other: pin the path with a cache rule');
   }

@@ -171,7 +171,7 @@ const LOAD_FIELDS = {
   keepSnapshots: upTo(JOB_LIMITS.keptSnapshotMaxCount)
     .prefault(JOB_DEFAULTS.keepSnapshots)
     .describe(
-      'number of snapshots that are kept. A load that omits it inherits a higher number from the last snapshot of its principal, but a schedule does not',
+      'number of snapshots that are kept. A load or a schedule that omits it inherits a higher number from the last snapshot of its principal',
     ),
   when: text.optional().describe('the snapshot waits until the store has this file below the path'),
   reset: mode.describe(

@@ -32,6 +32,7 @@ import {
   markerWarning,
   noMatchWarning,
   partWarning,
+  pausedScheduleWarnings,
   refusalWarning,
   setbackWarning,
   storeWaitWarning,
@@ -112,6 +113,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     hiddenWarnings(job.spec as JobSpec, context.state, context.live),
     departureWarningsOfJob(context.state, job),
     keptCountWarnings(job),
+    pausedScheduleWarnings(context.state, job),
     awaitedMarker === undefined ? [] : markerWarning(job.spec.path, awaitedMarker),
   ].flat();
   return {
