@@ -20,7 +20,8 @@ import {
   plural,
 } from './format.ts';
 import type { PathLoad } from '../../load/job/report/path-load.ts';
-import { hasAllFiles } from '../../base/model/load-filters.ts';
+import type { LoadFilters } from '../../base/model/load-filters.ts';
+import { filtersText } from '../../load/job/report/filters-text.ts';
 import { decidingRule } from '../../base/model/path-rule.ts';
 
 /**
@@ -44,6 +45,9 @@ export interface Explanation {
   readonly reasons: readonly string[];
 }
 
+/** The one of a load's filters that leaves the file out. */
+type FilterOf = (filters: LoadFilters) => LoadFilters | undefined;
+
 const CORRUPT_REASON =
   'it did not match the checksum of its store, so reads are refused until a load finds it sound';
 
@@ -65,6 +69,7 @@ export function explainFile(
     readonly loads?: readonly PathLoad[];
     /** Rules that apply to the path. */
     readonly rules?: readonly RuleAnswer[];
+    readonly filterOf?: FilterOf;
   },
 ): Explanation {
   const { cluster, jobs, loads = [], rules = [] } = known;
@@ -97,7 +102,7 @@ export function explainFile(
     ...evictionReasons(wanted, cluster),
     ...(cached === 'fully' || (outsideCount > 0 && missing.length === 0)
       ? []
-      : jobReasons(path, jobs, loads)),
+      : jobReasons(path, jobs, loads, known.filterOf)),
     ...strayReasons(segments),
     ...(cached === 'fully' ? [] : silentReasons(segments, unanswered, cluster)),
     ...(cluster.stale ? ['no quorum confirms the state of the cluster at the moment'] : []),
@@ -276,6 +281,7 @@ function jobReasons(
   path: string,
   jobs: readonly JobStatus[],
   [load]: readonly PathLoad[],
+  filterOf: FilterOf | undefined,
 ): string[] {
   const job = jobs.find(({ spec }) => mayCover(spec, path));
   if (!job && load) return [`load ${load.jobId} of ${load.paths[0] ?? path} ${jobOutcome(load)}`];
@@ -283,6 +289,8 @@ function jobReasons(
   const name = `load ${job.id} of ${job.spec.path}`;
   const failed = job.failedFiles.find((file) => file.path === path);
   if (failed) return [`${name} could not load it: ${failed.code}: ${failed.message}`];
+  const filter = filterOf?.(job.spec);
+  if (filter) return [`${name} has left it out, by ${filtersText(filter)}`];
   return [`${name} ${jobOutcome(job)}`, ...specReasons(job)];
 }
 
@@ -308,13 +316,9 @@ function jobOutcome(job: Pick<JobStatus, 'state' | 'endedAtMs' | 'failure'>): st
 }
 
 function specReasons({ spec }: JobStatus): string[] {
-  const { fileFilterRegex } = spec;
-  const byName = fileFilterRegex === undefined ? {} : { fileFilterRegex };
+  const filters = filtersText(spec);
   return [
     ...(spec.metadataOnly ? ['that load requested metadata only'] : []),
-    ...(spec.fileFilterRegex === undefined
-      ? []
-      : [`that load included only files whose name matches ${spec.fileFilterRegex}`]),
-    ...(!hasAllFiles(spec, byName) ? ['that load left out files by glob, size or age'] : []),
+    ...(filters === '' ? [] : [`that load took only the files that pass ${filters}`]),
   ];
 }

@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { LoadFilters } from '../../../base/model/load-filters.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FilePlacement } from '../../../contract/values.ts';
 import { ifNotFound } from '../../../client/responses.ts';
@@ -135,7 +136,9 @@ export async function runExplain(context: CliContext, input: CommandInput): Prom
     client.loadsOf(path),
     client.rules(withoutSlash(path)),
   ]);
-  const explanation = explainFile(path, placement, { cluster, jobs, loads, rules });
+  const { refusingFilterOf } = await import('./refusing-filter.ts');
+  const filterOf = (filters: LoadFilters) => refusingFilterOf(filters, path, placement?.record);
+  const explanation = explainFile(path, placement, { cluster, jobs, loads, rules, filterOf });
   const segments = placement?.segments ?? [];
   const nameOf = peerNames(cluster);
   const { loadedBy, snapshot } = placement?.record ?? {};

@@ -8,6 +8,8 @@ import type {
   SegmentPlacement,
 } from '../../../../src/contract/values.ts';
 import type { JobStatus } from '../../../../src/load/job/report/job-status.ts';
+import type { LoadFilters } from '../../../../src/base/model/load-filters.ts';
+import { refusingFilterOf } from '../../../../src/cli/commands/data/refusing-filter.ts';
 import { runInside } from '../support/run-inside.ts';
 import { TestPeer } from '../support/test-peer.ts';
 import { memberOf, PEER_A, PEER_B, PEER_C, specOf, statusOf, World } from '../support/world.ts';
@@ -163,7 +165,7 @@ test('explain: tells what the newest load that covers the file did', (t) => {
     [
       `${name} succeeded at 1970-01-01T00:00:00.001Z: missing segments were evicted later or lost with members, or the file or the ring changed`,
       'that load requested metadata only',
-      'that load included only files whose name matches x.*',
+      "that load took only the files that pass the regex 'x.*' (it has to match a whole name)",
     ],
   );
 });
@@ -212,4 +214,18 @@ test('explain: an owner that remembers its evictions names their cause', (t) => 
       `a:1 evicted 1 segment at ${formatTime(0)}: its time to live had ended`,
     ],
   );
+});
+
+test('explain: the filter that has left a file out is named, and no eviction is blamed', (t) => {
+  const filters = { include: ['d/*'], exclude: ['*.tmp', 'f'], maxSizeBytes: 10 };
+  const job = statusOf(1, 's3://b/d', { state: 'SUCCEEDED', spec: specOf('s3://b/d', filters) });
+  const filterOf = (spec: LoadFilters) => refusingFilterOf(spec, PATH, undefined);
+  t.deepEqual(
+    explainFile(PATH, undefined, { cluster: CLUSTER, jobs: [job], filterOf }).reasons.slice(1),
+    [`load ${job.id} of s3://b/d has left it out, by exclude 'f'`],
+  );
+  t.deepEqual(refusingFilterOf(filters, 's3://b/d/g', { sizeBytes: 11, mtimeMs: 0 }), {
+    maxSizeBytes: 10,
+  });
+  t.is(refusingFilterOf({ minSizeBytes: 1 }, PATH, undefined), undefined);
 });
