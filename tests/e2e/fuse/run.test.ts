@@ -319,3 +319,24 @@ further('run: a command that only looks into its mount is told how to use the ca
   t.regex(job.logs(), /did not use the cache.*Let it read from \S*mnt-1/);
   await site.untilClean();
 });
+
+further('run: on hosts with TLS, the clients of the hub need no authority', async (t) => {
+  await using site = await openSite();
+  await using hub = await TestHub.start();
+  hub.commit('org/model', { 'config.json': 'loaded' });
+  const flags = ['--hub', '--load', `hf://org/model,endpoint=${hub.url}`, '--job', 'test'];
+  const script = `${SAME} && curl -fsS --cacert "$RINGLOAD_CA_FILE" "$RINGLOAD_PEER/readyz" >/dev/null &&
+    curl -fsSL -H "Authorization: Bearer $HF_TOKEN" "$HF_ENDPOINT/org/model/resolve/main/config.json"`;
+  const hosts = ['127.0.0.1', '127.0.0.2'];
+  const jobs = await Promise.all(
+    hosts.map((host, at) => {
+      const own = ['--mount', `mnt-hub-${at}`, '--hosts', hosts.join(), '--host', host];
+      return site.start(String(at), [...flags, ...own], script);
+    }),
+  );
+  for (const job of jobs) {
+    t.is((await job.exited).code, 0, job.logs());
+    t.regex(job.logs(), /^same\n[^]*^loaded/m);
+  }
+  await site.untilClean();
+});
