@@ -100,12 +100,13 @@ export async function amongReachable<Found>(
 /** With their segments. @param files plain ones below a root, or those of snapshots */
 export async function* rangesOf(
   { catalog, ranges }: DifferenceParts,
-  files: Partial<SnapshotGroup> & { readonly root: string },
-  query: Pick<RangeQuery, 'peers'>,
+  { root, space, spaces }: Partial<SnapshotGroup> & { readonly root: string },
+  { peers }: Pick<RangeQuery, 'peers'>,
 ): AsyncGenerator<RingRange> {
-  const root = files.space ? nameOf({ space: files.space, path: files.root }) : files.root;
-  const hasFew = await hasFewRecords(catalog, root, query.peers);
-  yield* hasFew ? spansOf(files.root) : ranges({ ...query, ...files, needsSegments: true });
+  const hasFew = await hasFewRecords(catalog, space ? nameOf({ space, path: root }) : root, peers);
+  yield* hasFew
+    ? spansOf(root)
+    : ranges({ root, peers, needsSegments: true, ...(spaces && { spaces }) });
 }
 
 /** Of plain files and snapshots at and below the root. Members know later segments only of snapshots. */

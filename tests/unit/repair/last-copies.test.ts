@@ -88,7 +88,7 @@ test('rescue: once all members are back, a round reads only the ranges that stil
     away: { isAway: (peer) => isAway && peer === 'c', isDown: () => false },
     async *ranges({ peers }) {
       yield { ...exact!, sum };
-      if (peers.length < 3) yield below!;
+      if (peers.length !== 3) yield below!;
       else
         yield* [
           { ...below!, to: differing, sum },
