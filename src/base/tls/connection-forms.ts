@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import type { ErrorCode } from '../errors.ts';
 import { KEEP_ALIVE_S, sendLastResponse, SILENT_MAX_MS } from '../http/closing.ts';
-import { isWithinHost } from '../net/own-user.ts';
+import { isWithinHost } from '../connection-ends.ts';
 import type { TlsPort } from '../tls-files.ts';
 import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
 import { SessionTickets } from './session-tickets.ts';

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
 import { type Koffi, loadKoffi } from '../../io/koffi.ts';
-import { isWithinHost } from '../own-user.ts';
+import { isWithinHost } from '../../connection-ends.ts';
 
 export interface End {
   /** 4 or 16 bytes. */

@@ -1,5 +1,5 @@
 /** One request's use of the services: who sent it, what right it needs, and what is noted of its changes. */
-import { type Ends, isWithinHost } from '../../../base/net/own-user.ts';
+import { type Ends, isWithinHost } from '../../../base/connection-ends.ts';
 import type { LinkRights } from '../../../read/rights/link-rights.ts';
 import {
   requireLoad,

@@ -13,7 +13,7 @@ import {
 import { EARLIER_MAX_COUNT } from '../../../base/net/append.ts';
 import { LOAN } from '../../../base/net/loans.ts';
 import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-path.ts';
-import { isOverLoopback } from '../../../base/net/own-user.ts';
+import { isOverLoopback } from '../../../base/connection-ends.ts';
 import type { HttpContext } from '../context.ts';
 import { senderOf, threadOf } from '../doors/send.ts';
 import { clientGone } from '../reply.ts';

@@ -5,7 +5,8 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import type { Ends, UserMark } from '../../../base/net/own-user.ts';
+import type { Ends } from '../../../base/connection-ends.ts';
+import type { UserMark } from '../../../base/net/own-user.ts';
 
 /** `taken` acknowledges a chunk. A port that closes destroys the connection. */
 type RelayMessage = Uint8Array | 'taken' | 'end';
