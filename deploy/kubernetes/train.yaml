@@ -1,6 +1,5 @@
-# A job that trains on loaded data: its program starts when all of the path is cached. It loads the path
-# only if the cluster does not have it, so it changes nothing for other jobs. The program stays on one
-# snapshot if it reads the keys below train/.snapshot/$RINGLOAD_SNAPSHOT/ at the S3 port.
+# A job that trains on a published path. It loads nothing, so it changes nothing for other jobs. The program
+# stays on one snapshot if it reads the keys below train/.snapshot/$RINGLOAD_SNAPSHOT/ at the S3 port.
 # The Job's uid is its name, so each of its pods gets the same snapshot.
 # The image needs the ringload command: install its wheel with pip.
 # It meets the Pod Security level `restricted`.

@@ -143,7 +143,7 @@ const SETTINGS = { ufs: { mounts: [{ path: 's3://datasets', endpoint: 'http://st
 const VALUES = {
   settings: SETTINGS,
   secrets: { access: 'ringload-access', store: 'ringload-store' },
-  loads: [{ name: 'train', path: 's3://datasets/train', options: ['--replicas', '2'] }],
+  loads: [{ name: 'train', path: 's3://datasets/train', options: ['--snapshot'] }],
   loadToken: 'ringload-trainer',
 };
 
@@ -308,7 +308,7 @@ requires(missing)('chart: its pods found a cluster, and its jobs wait for the da
     // The project's image has no Python.
     const command = [...trainer!.command!.slice(0, -2), 'true'];
     const start = `exec 2>&1\n${podLines({ containers: [{ ...trainer!, command }] }, known)}`;
-    t.regex(await hosts.run('job', start), /the cluster has s3:\/\/datasets\/train/);
+    t.regex(await hosts.run('job', start), /the job reads snapshot \S+ of s3:\/\/datasets\/train/);
   } catch (error) {
     for (const host of pods) t.log(await hosts.run(host, 'tail -n 20 /var/log/peer'));
     throw error;
