@@ -72,8 +72,11 @@ async function statusBytes(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<numbe
   return 1024 * Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0);
 }
 
-/** Peers rest when each has used less CPU than this in one pause, on average. */
-const REST = { cpuSeconds: 0.05, pauseMs: 2500 };
+/**
+ * Peers rest when each has used less CPU than this in one pause, on average. On a virtual machine whose idle cores
+ * wake slowly, heartbeats alone take half of it.
+ */
+const REST = { cpuSeconds: 0.125, pauseMs: 2500 };
 
 export async function untilAtRest(pids: readonly number[]): Promise<void> {
   for (let usedSeconds = Infinity; usedSeconds > REST.cpuSeconds * pids.length;) {
