@@ -23,7 +23,7 @@ import { get } from 'node:http';
 import { get as getSecurely } from 'node:https';
 import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
-import type { Identity } from '../../base/tls/authority.ts';
+import type { Identity } from './authority.ts';
 import { systemWords } from '../text/format.ts';
 import { type Plan, termsOf } from './plan.ts';
 import { poll } from './poll.ts';

@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { regionSizeFor } from '../../admin/config/small-caches.ts';
 import { hashOf } from '../../auth/access-list.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
-import { issue } from '../../base/tls/authority.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
 import { PUBLISHES_FIRST } from '../../load/job/snapshots/lock-file.ts';
@@ -195,7 +194,8 @@ export class OwnPeer implements Peers {
     const { authority } = this.#secrets;
     if (!authority) return undefined;
     const [certFile, keyFile] = [join(workspace, 'tls.crt'), join(workspace, 'tls.key')];
-    const { cert, key } = issue(authority, { names: [plan.place.host] });
+    const { issue } = await import('./authority.ts');
+    const { cert, key } = await issue(authority, plan.place.host);
     await writeFile(this.#caFile, authority.cert, { mode: 0o600 });
     await writeFile(certFile, cert, { mode: 0o600 });
     await writeFile(keyFile, key, { mode: 0o600 });

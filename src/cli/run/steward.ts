@@ -8,7 +8,6 @@ import { once } from 'node:events';
 import { mkdir, readdir } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
-import { newAuthority } from '../../base/tls/authority.ts';
 import { printable, systemWords } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { Terminal } from '../terminal.ts';
@@ -138,7 +137,7 @@ class Steward {
 
   async #startPeer(services: Services, meeting?: Meeting): Promise<Record<string, string>> {
     const { plan, workspace, signal } = services.options;
-    const peer = new OwnPeer(services, meeting?.secrets ?? newSecrets(plan));
+    const peer = new OwnPeer(services, meeting?.secrets ?? (await newSecrets(plan)));
     this.#mounts = new Mounts(services, peer);
     const address = await peer.start(meeting?.founder);
     await meeting?.arrive(address, signal);
@@ -173,7 +172,7 @@ class Steward {
     const plan = this.#plan;
     const isFirst = plan.place.hostIndex === 0;
     this.#meeting = await (isFirst
-      ? Meeting.open(plan, newSecrets(plan))
+      ? Meeting.open(plan, await newSecrets(plan))
       : Meeting.find(plan, signal));
     this.#traces.seat = this.#meeting.seat;
     noteTraces(workspace, this.#traces);
@@ -220,9 +219,12 @@ class Steward {
   }
 }
 
-function newSecrets({ usesTls }: Plan): Secrets {
+async function newSecrets({ usesTls }: Plan): Promise<Secrets> {
   const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
-  return { secret: draw(), token: `rl_${draw()}`, ...(usesTls && { authority: newAuthority() }) };
+  const secrets = { secret: draw(), token: `rl_${draw()}` };
+  if (!usesTls) return secrets;
+  const { newAuthority } = await import('./authority.ts');
+  return { ...secrets, authority: await newAuthority() };
 }
 
 /** A mount that is already there may hang, and has no local files. */
