@@ -14,6 +14,7 @@
  * | time passes (`output-pauses.ts`)                | stored |                                         |
  *
  * A child leaves all that to the process from which it has the descriptor, as long as that one has it.
+ * No signal reaches a process that exits, so it does not sit out an outage for its output, which is stored later anyway.
  * An abandoned file is stored only for a further change. A spoiled one fails every call until it is
  * emptied. SQLite's journals have a rule of their own (`journals.ts`).
  *
@@ -37,6 +38,7 @@ import {
 } from '../kernel/processes.ts';
 import type { Ledger } from './ledger.ts';
 import { usualPauseMs } from './output-pauses.ts';
+import { unlessOutage } from './patience.ts';
 import type { WrittenBytes } from './spool.ts';
 import { Turns } from './turns.ts';
 
@@ -265,7 +267,8 @@ export class Draft implements Attributes {
         if (fate === 'killed' && !this.#isOutput && this.#authors.has(closer)) this.#spoil(closer);
       } else if (this.#isOutput || fate === 'running' || fate === 'exited') {
         this.#isHeeded ||= fate === 'running' && !this.#isOutput;
-        await this.#storeFor(closer);
+        const stored = this.#storeFor(closer);
+        await (this.#isOutput && fate !== 'running' ? unlessOutage(stored) : stored);
       } else if (this.#authors.has(closer)) {
         if (this.#replacer === closer && this.sizeBytes > 0) this.#spoil(closer);
         else this.#isAbandoned = this.content.isDirty;

@@ -6,7 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { retried } from '../../client/retried.ts';
-import type { FuseSettings } from '../settings.ts';
+import { type FuseSettings, TIMEOUT_DEFAULT_MS } from '../settings.ts';
 
 interface Parts {
   readonly settings: Pick<FuseSettings, 'timeoutMs'>;
@@ -14,6 +14,8 @@ interface Parts {
 }
 
 const callers = new AsyncLocalStorage<() => boolean>();
+/** Ends the waits of {@link unlessOutage}. */
+const onOutage = new Set<() => void>();
 
 /** Runs the work of a request of the kernel. */
 export function forCaller<T>(hasLeft: () => boolean, work: () => T): T {
@@ -32,8 +34,18 @@ export function patiently<T>(
   attempt: (round: number) => Promise<T>,
   deadline: Parameters<typeof retried>[0] = performance.now() + settings.timeoutMs,
 ): Promise<T> {
+  const beganMs = performance.now();
   return retried(deadline, logger, (round) => {
-    if (round > 1) requireCaller();
+    if (round === 1) return attempt(round);
+    if (performance.now() - beganMs >= TIMEOUT_DEFAULT_MS) for (const end of onOutage) end();
+    requireCaller();
     return attempt(round);
   });
+}
+
+/** Waits for the work, but not once some call has failed for as long as a read would wait. The work goes on. */
+export async function unlessOutage(work: Promise<void>): Promise<void> {
+  const { promise: outage, resolve: end } = Promise.withResolvers<void>();
+  onOutage.add(end);
+  await Promise.race([work, outage]).finally(() => onOutage.delete(end));
 }

@@ -223,10 +223,15 @@ further('run: the end waits for a log, and names one that the store does not tak
     saving('succeeded', loseLog),
   ]);
   const [, pid] = await said(succeeded, /^pid (\d+)$/m);
-  await waitFor(() => site.procText(Number(pid), 'stat') === '', { what: 'its command to end' });
+  // Its exit waits for the log, but far less than the 15 minutes of other calls.
+  await waitFor(() => site.procText(Number(pid), 'stat') === '', {
+    what: 'its command to end',
+    deadlineMs: 90_000,
+  });
   // A signal shortens the wait, once `run` knows that the command has ended.
   const signalling = setInterval(() => succeeded.kill('SIGTERM'), 200);
-  t.teardown(() => clearInterval(signalling));
+  // One that comes while `run` itself exits would replace its exit code.
+  await said(succeeded, /waited 10s/).finally(() => clearInterval(signalling));
   t.is((await failed.exited).code, 3, failed.logs());
   t.is((await succeeded.exited).code, 6, succeeded.logs());
   for (const job of [failed, succeeded])
