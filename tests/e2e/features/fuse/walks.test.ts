@@ -77,9 +77,12 @@ withFuse('so does a walk under a freshness rule', async (t) => {
   await cluster.peers[0]!.api.json('POST', '/v1/cache/rules', { path: root, freshness: 'always' });
 
   let listingCount = 0;
+  // A lookup of a directory asks for two names. How many there are depends on the host's speed (`PROOF_MS`).
+  const isListing = (url: string): boolean =>
+    url.startsWith('/v1/files/children') && !/[?&]limit=2(?:&|$)/.test(url);
   const proxy = await startProxy(
     peer(),
-    ({ url = '' }) => void (listingCount += Number(url.startsWith('/v1/files/children'))),
+    ({ url = '' }) => void (listingCount += Number(isListing(url))),
   );
   t.teardown(() => proxy.close().closeAllConnections());
   const counted = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
@@ -90,5 +93,5 @@ withFuse('so does a walk under a freshness rule', async (t) => {
     t.is(await folder.sh(names('$M')), await folder.sh(names(directory)));
     return listingCount > 0 && listingCount < COUNT / 2;
   };
-  await waitFor(isCheapInNewMount, { what: 'a walk by few requests', deadlineMs: 60_000 });
+  await waitFor(isCheapInNewMount, { what: 'a walk by few listings', deadlineMs: 60_000 });
 });
