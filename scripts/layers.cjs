@@ -200,6 +200,8 @@ const PACKAGES = {
   '@grpc/grpc-js': ['csi'],
   protobufjs: ['csi'],
   commander: ['cli'],
+  '@peculiar/x509': ['cli/run/authority.ts'],
+  'reflect-metadata': ['cli/run/authority.ts'],
 };
 
 /** The assembly of a peer. It gets the host only as a `Platform`, so it takes no value from `HOST`. */

@@ -199,8 +199,6 @@ export interface DaemonStatus extends Partial<WritingStatus> {
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }
 
-/** Of `timeoutMs`. */
-export const TIMEOUT_DEFAULT_MS = 30_000;
 /** How long a daemon that is told to stop may take to remove the parts of its uploads from the store. */
 export const STOP_MAX_MS = 10_000;
 /** Longest wait for the last report of a daemon to its peer. */

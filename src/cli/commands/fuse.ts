@@ -17,13 +17,7 @@ import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { MIB } from '../../base/units.ts';
 import { retried } from '../../client/retried.ts';
 import type { FuseMountStatus } from '../../fuse/control.ts';
-import {
-  type DaemonOrder,
-  type FuseSettings,
-  type KeeperOrder,
-  TIMEOUT_DEFAULT_MS,
-  type WriteSettings,
-} from '../../fuse/settings.ts';
+import type { DaemonOrder, KeeperOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
 import {
@@ -41,6 +35,7 @@ import { packageVersion } from './version.ts';
 import { writeProbeIn } from '../../base/model/write-probe.ts';
 import { wrongSpelling } from '../snapshots/snapshot-names.ts';
 
+const TIMEOUT_DEFAULT_MS = 30_000;
 /** A failed checkpoint ends a job, so a mount with `--write` waits out an outage. */
 const WRITE_TIMEOUT_DEFAULT_MS = 15 * 60_000;
 const ID_BOUNDS = { min: 0, max: 2 ** 32 - 2 };

@@ -6,12 +6,15 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { retried } from '../../client/retried.ts';
-import { type FuseSettings, TIMEOUT_DEFAULT_MS } from '../settings.ts';
+import type { FuseSettings } from '../settings.ts';
 
 interface Parts {
   readonly settings: Pick<FuseSettings, 'timeoutMs'>;
   readonly logger: Logger;
 }
+
+/** Shorter failures are those of an election, or of a peer that restarts. */
+const OUTAGE_MS = 30_000;
 
 const callers = new AsyncLocalStorage<() => boolean>();
 /** Ends the waits of {@link unlessOutage}. */
@@ -37,13 +40,13 @@ export function patiently<T>(
   const beganMs = performance.now();
   return retried(deadline, logger, (round) => {
     if (round === 1) return attempt(round);
-    if (performance.now() - beganMs >= TIMEOUT_DEFAULT_MS) for (const end of onOutage) end();
+    if (performance.now() - beganMs >= OUTAGE_MS) for (const end of onOutage) end();
     requireCaller();
     return attempt(round);
   });
 }
 
-/** Waits for the work, but not once some call has failed for as long as a read would wait. The work goes on. */
+/** Waits for the work, but not once the attempts of some call have failed for `OUTAGE_MS`. The work goes on. */
 export async function unlessOutage(work: Promise<void>): Promise<void> {
   const { promise: outage, resolve: end } = Promise.withResolvers<void>();
   onOutage.add(end);
