@@ -23,11 +23,6 @@ const FAULTS = [
     programs: ['disk-tools'],
     suite: suite('extended', 'e2e/extended/disk-frozen'),
   },
-  {
-    name: 'releases and an upgrade',
-    programs: ['python-package', 'fuse'],
-    suite: suite('released', 'e2e/released/*'),
-  },
 ];
 
 const FEATURES = [
@@ -46,14 +41,19 @@ const FEATURES = [
   { name: 'simulations', suite: suite('unit-more', 'sim/**/*') },
 ];
 
-const UNITS = [
+const OTHERS = [
   { name: 'checks', command: npm('check') },
   {
     name: 'more unit tests',
     programs: ['promtool', 'unit-tools'],
     suite: { ...suite('unit-more', '!(sim)/**/*'), concurrency: 1 },
   },
+  {
+    name: 'releases and an upgrade',
+    programs: ['python-package', 'fuse'],
+    suite: suite('released', 'e2e/released/*'),
+  },
 ];
 
-const PARTS = [FIRST, ...withInstalls([FAULTS, FEATURES, UNITS].flatMap(inTurn))];
+const PARTS = [FIRST, ...withInstalls([FAULTS, FEATURES, OTHERS].flatMap(inTurn))];
 await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: Infinity, areAllNeeded: true });

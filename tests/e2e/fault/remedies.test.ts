@@ -96,7 +96,7 @@ test.serial('remedies: reads that fail, then skip the caches, then lack a load',
   await mend(t, TOP, /is not loaded/);
 });
 
-test.serial('remedies: the snapshot of a pinned versioned path is gone', async (t) => {
+inCampaign('remedies: the snapshot of a pinned versioned path is gone', async (t) => {
   stage.script();
   const { path } = stage.addFiles({ count: 1, below: 'pinned data/' });
   await cli(stage, 'load', path, '--snapshot');

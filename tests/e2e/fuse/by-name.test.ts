@@ -58,7 +58,7 @@ withFuse('names come in pages and reads share requests, without the store', asyn
   await folder.until('test "$(cat "$M/0/0")" = "another version" && ! test -e "$M/1"');
 });
 
-withFuse('absent names share a page of the store, which hides no new file for long', async (t) => {
+further('absent names share a page of the store, which hides no new file for long', async (t) => {
   await using store = await startS3('d/');
   for (let at = 100; at < 200; at++) await store.put(`${at}.jpg`, Buffer.from('x'));
   const start = (age: string) =>

@@ -145,7 +145,7 @@ further('a program can be killed while a crowd has waited for longer', async (t)
   t.is(said, '137\n');
 });
 
-withFuse('the log tells a restart by SIGHUP from a crash', async (t) => {
+further('the log tells a restart by SIGHUP from a crash', async (t) => {
   await using world = await onePeer();
   const { folder, store, peer } = world;
   t.is((await folder.tryMount(peer, store.root)).code, 0);

@@ -333,24 +333,27 @@ test('run --cluster: a job publishes nothing, gets the newest files, and starts 
   t.regex(job.logs, /so the job gets the files of the last load/);
 });
 
-test('run --cluster: in a live store the job reads the store, and chooses once there is a snapshot', async (t) => {
-  t.timeout(300_000);
-  await using world = await open();
-  const [file, path] = [world.site.at('out/version'), `file://${world.site.at('out')}`];
-  const run = (load: string) =>
-    world.run('a', ['--load', load, '--mount', 'mnt-a/data'], SEE, { RINGLOAD_TOKEN: 'writer' });
-  const see = async (load: string) => (await run(load)).saw;
-  await writeFile(file, 'one');
-  t.is(await see(path), '[] one');
-  t.deepEqual(await world.snapshots(), []);
-  await world.admin('load', path, '--snapshot');
-  await writeFile(file, 'newer');
-  const { saw, logs } = await run(path);
-  t.is(saw, undefined);
-  t.regex(logs, /has to choose: --load \S+,snapshot=current .* --load \S+,snapshot=none /);
-  t.is(await see(`${path},snapshot=none`), '[] newer');
-  t.is(await see(`${path},snapshot=current`), `[${(await world.snapshots())[0]?.id}] one`);
-});
+further(
+  'run --cluster: in a live store the job reads the store, and chooses once there is a snapshot',
+  async (t) => {
+    t.timeout(300_000);
+    await using world = await open();
+    const [file, path] = [world.site.at('out/version'), `file://${world.site.at('out')}`];
+    const run = (load: string) =>
+      world.run('a', ['--load', load, '--mount', 'mnt-a/data'], SEE, { RINGLOAD_TOKEN: 'writer' });
+    const see = async (load: string) => (await run(load)).saw;
+    await writeFile(file, 'one');
+    t.is(await see(path), '[] one');
+    t.deepEqual(await world.snapshots(), []);
+    await world.admin('load', path, '--snapshot');
+    await writeFile(file, 'newer');
+    const { saw, logs } = await run(path);
+    t.is(saw, undefined);
+    t.regex(logs, /has to choose: --load \S+,snapshot=current .* --load \S+,snapshot=none /);
+    t.is(await see(`${path},snapshot=none`), '[] newer');
+    t.is(await see(`${path},snapshot=current`), `[${(await world.snapshots())[0]?.id}] one`);
+  },
+);
 
 further('run --cluster: a late host stays with its job, also after a rollback', async (t) => {
   t.timeout(300_000);

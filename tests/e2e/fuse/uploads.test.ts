@@ -233,7 +233,7 @@ assert stored(name) == data; print(sent('bytes-' + name))
   }
 });
 
-story(
+furtherStory(
   'a file that is only written leaves the page cache of the mount, and can still be read',
   `
 import ctypes

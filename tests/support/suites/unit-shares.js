@@ -23,6 +23,7 @@ export const FURTHER = [
   'unit/ring/balance',
   'sim/cache/traces',
   'sim/fleet/fleet-sim',
+  'sim/history/planted-defects',
   'sim/hosts/loads-sim',
   'sim/raft/planted-bugs',
   'unit/stores/s3/storm',

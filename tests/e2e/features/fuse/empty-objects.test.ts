@@ -41,7 +41,7 @@ withFuse(
   },
 );
 
-withFuse('an empty object goes when its directory is removed or renamed', async (t) => {
+further('an empty object goes when its directory is removed or renamed', async (t) => {
   const names = ['removed', 'renamed', 'emptied'];
   for (const name of names) {
     await writable.put(`marked/${name}`, EMPTY);
@@ -62,7 +62,7 @@ further('a directory has the name of an empty object on an earlier page', async 
   t.is(await folder.sh('ls -f "$M" | wc -l; cat "$M"/*/inner "$M/a/inner"'), '1203\nrr');
 });
 
-withFuse(
+further(
   'empty objects: a directory is removed whole after its object has got content',
   async (t) => {
     await writable.put('filled/hid', EMPTY);

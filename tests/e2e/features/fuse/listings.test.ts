@@ -1,6 +1,6 @@
 /** What a mount lists in a loaded directory. */
 import { Folder, load, ringload } from '../../fuse/folder.ts';
-import { cluster, outage, peer, store, withFuse } from './cluster.ts';
+import { cluster, further, outage, peer, store, withFuse } from './cluster.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
 
@@ -19,7 +19,7 @@ withFuse('--refresh shows a new name, and the new version of a loaded file', asy
   t.is((await folder.sh(SIZES)).trim(), 'loaded 1\nnew 1');
 });
 
-withFuse(
+further(
   'a store that is read-only again lists what was written, also while it is away',
   async (t) => {
     const root = 's3://demo/since';

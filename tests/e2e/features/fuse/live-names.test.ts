@@ -3,7 +3,16 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { PROOF_MS } from '../../../../src/fuse/nodes/live-directories.ts';
 import { Folder, load, ringload } from '../../fuse/folder.ts';
 import { directWeed } from '../../../support/direct-store.ts';
-import { cluster, demoSettings, meddling, peer, requested, weed, withFuse } from './cluster.ts';
+import {
+  cluster,
+  demoSettings,
+  further,
+  meddling,
+  peer,
+  requested,
+  weed,
+  withFuse,
+} from './cluster.ts';
 
 const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
 
@@ -31,7 +40,7 @@ withFuse('names: a directory that a live store has lost is gone in a mount', asy
   t.deepEqual(ofLevels, [], 'an open asks for no directory on its way');
 });
 
-withFuse('names: a file takes the place of the empty object of a directory', async (t) => {
+further('names: a file takes the place of the empty object of a directory', async (t) => {
   const [direct, root] = [directWeed(weed), 'live/covered'];
   await direct.put(`${root}/hid/x`, 'x');
   await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write']);
@@ -96,7 +105,7 @@ withFuse('names: ls and get -r show a live store, also from above it', async (t)
   );
 });
 
-withFuse('names: a start above a live store names it as the reason for no snapshot', async (t) => {
+further('names: a start above a live store names it as the reason for no snapshot', async (t) => {
   const [direct, top] = [directWeed(weed), 's3://demo/fixed/started'];
   await command('mount', 'add', `${top}/runs,${demoSettings}`, 'writes=live');
   for (const name of ['runs/f', 'other']) await direct.put(`fixed/started/${name}`, 'old');
@@ -107,7 +116,7 @@ withFuse('names: a start above a live store names it as the reason for no snapsh
   t.notRegex(stderr, /stay as they were loaded/);
 });
 
-withFuse('names: the first start above a live store loads plainly', async (t) => {
+further('names: the first start above a live store loads plainly', async (t) => {
   const top = 's3://demo/fixed/first-start';
   await command('mount', 'add', `${top}/runs,${demoSettings}`, 'writes=live');
   await directWeed(weed).put('fixed/first-start/other', 'old');

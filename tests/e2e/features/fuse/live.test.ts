@@ -9,6 +9,7 @@ import { directWeed } from '../../../support/direct-store.ts';
 import {
   cluster,
   demoSettings,
+  further,
   meddling,
   outage,
   peer,
@@ -91,7 +92,7 @@ withFuse('live: ordinary paths show the store, and versioned paths their snapsho
   t.regex((await command('explain', `s3://demo/${root}/kept`)).stdout, /has writes=live/);
 });
 
-withFuse('live: serving threads answer the first read of a versioned path', async (t) => {
+further('live: serving threads answer the first read of a versioned path', async (t) => {
   const [direct, root, count] = [directWeed(weed), 'live/first', 200];
   const names = Array.from({ length: count }, (_, at) => String(at));
   await forEachAtOnce(names, 16, async (name) => {
@@ -134,7 +135,7 @@ withFuse('live: a small file can be read however often it is replaced', async (t
   t.is(await part.text(), `${count}:`.padEnd(5, '.'));
 });
 
-withFuse('live: an append and a copy by rsync cost few requests', async (t) => {
+further('live: an append and a copy by rsync cost few requests', async (t) => {
   const [direct, root] = [directWeed(weed), 'live/costs'];
   await direct.put(`${root}/events`, 'head');
   await using folder = await Folder.mount(peer(), `s3://demo/${root}`, ['--write']);
@@ -205,7 +206,7 @@ withFuse('live: an open file asks the store once, and outlasts an outage', async
   t.is(await folder.sh('cat "$M/large"'), 'newer');
 });
 
-withFuse(
+further(
   'live: the guide adds a nested store, in which a resume asks once for each file',
   async (t) => {
     const page = await readFile('docs/tables.md', 'utf8');
@@ -232,57 +233,48 @@ withFuse(
   },
 );
 
-withFuse(
-  'live: a serving thread that asks the store itself gives the same responses',
-  async (t) => {
-    const [direct, root] = [directWeed(weed), 'live/busy'];
-    const [kept, changed, deleted] = [`${root}/kept + ü`, `${root}/changed`, `${root}/deleted`];
-    for (const key of [kept, changed, deleted]) await direct.put(key, 'old');
-    const job = await cluster.submit({ path: `s3://demo/${root}`, replicas: 2 });
-    await cluster.waitForState(job, 'SUCCEEDED');
-    const seen = async () => {
-      const response = await atS3(encodeURIComponent(kept));
-      const stat = await fetch(
-        `${peer()}/v1/files?path=${encodeURIComponent(`s3://demo/${kept}`)}`,
-      );
-      const headers = [...response.headers].filter(([name]) => !/^date$|-id/.test(name));
-      return { headers, text: await response.text(), stat: await stat.json() };
-    };
-    const byMainThread = await seen();
-    const peers = cluster.peers.slice(0, 1);
-    await untilReadInThreads('a live store', peers, async () => {
-      for (let count = 0; count < 8; count++) await seen();
-    });
-    t.deepEqual(await seen(), byMainThread);
-    t.deepEqual(await costOf(kept, seen), ['HEAD', 'HEAD']);
+further('live: a serving thread that asks the store itself gives the same responses', async (t) => {
+  const [direct, root] = [directWeed(weed), 'live/busy'];
+  const [kept, changed, deleted] = [`${root}/kept + ü`, `${root}/changed`, `${root}/deleted`];
+  for (const key of [kept, changed, deleted]) await direct.put(key, 'old');
+  const job = await cluster.submit({ path: `s3://demo/${root}`, replicas: 2 });
+  await cluster.waitForState(job, 'SUCCEEDED');
+  const seen = async () => {
+    const response = await atS3(encodeURIComponent(kept));
+    const stat = await fetch(`${peer()}/v1/files?path=${encodeURIComponent(`s3://demo/${kept}`)}`);
+    const headers = [...response.headers].filter(([name]) => !/^date$|-id/.test(name));
+    return { headers, text: await response.text(), stat: await stat.json() };
+  };
+  const byMainThread = await seen();
+  const peers = cluster.peers.slice(0, 1);
+  await untilReadInThreads('a live store', peers, async () => {
+    for (let count = 0; count < 8; count++) await seen();
+  });
+  t.deepEqual(await seen(), byMainThread);
+  t.deepEqual(await costOf(kept, seen), ['HEAD', 'HEAD']);
 
-    const [arrived, held] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
-    meddling.intercept = () => (arrived.resolve(), held.promise);
-    const cost = await costOf(changed, async () => {
-      const first = textAt(changed);
-      await arrived.promise;
-      meddling.intercept = undefined;
-      const second = textAt(changed);
-      await seen();
-      held.resolve(undefined);
-      await Promise.all([first, second]);
-    });
-    t.deepEqual(cost, ['HEAD', 'HEAD'], 'a read joins no request that has begun before it');
+  const [arrived, held] = [Promise.withResolvers<void>(), Promise.withResolvers<undefined>()];
+  meddling.intercept = () => (arrived.resolve(), held.promise);
+  const cost = await costOf(changed, async () => {
+    const first = textAt(changed);
+    await arrived.promise;
+    meddling.intercept = undefined;
+    const second = textAt(changed);
+    await seen();
+    held.resolve(undefined);
+    await Promise.all([first, second]);
+  });
+  t.deepEqual(cost, ['HEAD', 'HEAD'], 'a read joins no request that has begun before it');
 
-    await direct.put(changed, 'newer');
-    await direct.delete(deleted);
-    t.is(await textAt(changed), 'newer');
-    t.is((await atS3(deleted)).status, 404);
-    const again = await costOf(changed, () => textAt(changed));
-    t.is(
-      again.filter((method) => method === 'HEAD').length,
-      1,
-      'the old record is not tried again',
-    );
-    await duringOutage(async () => void t.is((await atS3(encodeURIComponent(kept))).status, 503));
-    await waitFor(async () => (await atS3(changed)).ok, { what: 'the store to be back' });
-  },
-);
+  await direct.put(changed, 'newer');
+  await direct.delete(deleted);
+  t.is(await textAt(changed), 'newer');
+  t.is((await atS3(deleted)).status, 404);
+  const again = await costOf(changed, () => textAt(changed));
+  t.is(again.filter((method) => method === 'HEAD').length, 1, 'the old record is not tried again');
+  await duringOutage(async () => void t.is((await atS3(encodeURIComponent(kept))).status, 503));
+  await waitFor(async () => (await atS3(changed)).ok, { what: 'the store to be back' });
+});
 
 withFuse('live: a switch says what readers see, and needs --force for snapshots', async (t) => {
   const [direct, key] = [directWeed(weed), 'fixed/switched/d'];

@@ -12,7 +12,7 @@ import { tempFolder } from '../../../support/temp-folder.ts';
 import { seeds } from '../../../support/seed.ts';
 import { cluster, further, peer, requested, withFuse } from './cluster.ts';
 
-withFuse(
+further(
   'an append costs three requests, and a version that returns has its own bytes',
   async (t) => {
     await using folder = await Folder.mount(peer(), 's3://demo', ['--write']);
@@ -44,7 +44,7 @@ same((first.read(), third.read(), read('log')), (b'head one', b' three', b'head 
   },
 );
 
-withFuse('drawn appends, renames, links and reopened files equal a local directory', async (t) => {
+further('drawn appends, renames, links and reopened files equal a local directory', async (t) => {
   await using folder = await Folder.mount(peer(), 's3://demo', ['--write']);
   await using other = await Folder.mount(cluster.peers[1]!.restUrl, 's3://demo');
   for (const seed of seeds(IS_CAMPAIGN ? 20 : 1)) {
@@ -89,7 +89,7 @@ further('open logs follow appends from guest to guest, on file://', async (t) =>
   await followLogs(t, own, root, [await own.addGuest(), await own.addGuest()]);
 });
 
-withFuse('an open log is stored less often where the store keeps versions', async (t) => {
+further('an open log is stored less often where the store keeps versions', async (t) => {
   const mount = (path: string, ...flags: string[]) =>
     Folder.mount(peer(), `s3://demo/${path}`, ['--write', ...flags]);
   await using kept = await mount('versioned/a');

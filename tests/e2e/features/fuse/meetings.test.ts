@@ -4,7 +4,7 @@ import { wordsOfFstab } from '../../../../src/cli/commands/fuse.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { startProxy } from '../../fuse/proxies.ts';
 import { directWeed } from '../../../support/direct-store.ts';
-import { peer, requested, weed, withFuse } from './cluster.ts';
+import { further, peer, requested, weed, withFuse } from './cluster.ts';
 
 withFuse('mkdir stores a marker only if the store has none', async (t) => {
   const store = directWeed(weed);
@@ -23,7 +23,7 @@ withFuse('mkdir stores a marker only if the store has none', async (t) => {
   );
 });
 
-withFuse('a line of fstab waits for a peer that is not there yet', async (t) => {
+further('a line of fstab waits for a peer that is not there yet', async (t) => {
   await directWeed(weed).put('boot/file', 'bytes');
   let [requestCount, refusedCount] = [0, Infinity];
   await using proxy = await startProxy(peer(), ({ socket }) => {

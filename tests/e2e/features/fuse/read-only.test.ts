@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { load, ringload } from '../../fuse/folder.ts';
 import { directWeed } from '../../../support/direct-store.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
-import { cluster, demoSettings, peer, weed, withFuse } from './cluster.ts';
+import { cluster, demoSettings, further, peer, weed, withFuse } from './cluster.ts';
 
 const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
 const atS3 = (key: string, init?: RequestInit): Promise<Response> =>
@@ -66,7 +66,7 @@ withFuse(
   },
 );
 
-withFuse('read-only: so is an exported store with writes=through, until its remedy', async (t) => {
+further('read-only: so is an exported store with writes=through, until its remedy', async (t) => {
   const [direct, key, path] = [directWeed(weed), 'through/f', 's3://demo/through'];
   await using folder = await tempFolder('through');
   const file = join(folder.path, 'setup.yaml');

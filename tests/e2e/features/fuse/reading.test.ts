@@ -257,7 +257,7 @@ withFuse('a reload or a free shows other bytes of the same version, and mixes no
   await folder.until(`cmp "$M/file" ${file}`);
 });
 
-withFuse('under immutable, a file is listed as it was loaded, until it is freed', async (t) => {
+further('under immutable, a file is listed as it was loaded, until it is freed', async (t) => {
   await using set = await stage('freed');
   await set.put('file', Buffer.from('as loaded'));
   await load(cluster, set.root);
@@ -321,7 +321,7 @@ withFuse('a model of the hub is a folder', async (t) => {
   t.is(await folder.sh(script), 'config.json\nonnx\n{}');
 });
 
-withFuse('a file that is read in order, or touched all over, is read ahead', async (t) => {
+further('a file that is read in order, or touched all over, is read ahead', async (t) => {
   await using set = await stage('large');
   for (const key of ['in order', 'scattered', 'parts', 'once'])
     await set.put(key, randomBytes(24 * MiB));

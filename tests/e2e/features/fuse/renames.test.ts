@@ -14,7 +14,7 @@ withFuse('S3: a directory is renamed with its open files, and removed', async (t
   await expectDirectoryRename(t, () => Folder.mount(peer(), 's3://demo/renames', ['--write']));
 });
 
-withFuse('S3: a small file that is saved by a rename costs at most eight requests', async (t) => {
+further('S3: a small file that is saved by a rename costs at most eight requests', async (t) => {
   const key = 'chunks';
   await directWeed(weed).put(`${key}/beside`, 'x');
   await using folder = await Folder.mount(peer(), `s3://demo/${key}`, ['--write']);
@@ -41,7 +41,7 @@ withFuse('S3: a small file that is saved by a rename costs at most eight request
   await python(folder, `os.rename('c/mine', 'c/moved'); same(read('c/moved'), b'replaced')`);
 });
 
-withFuse(
+further(
   'S3: renames outlast the timeout and a late error, and other mounts and S3 clients wait for them',
   async (t) => {
     const store = directWeed(weed);

@@ -3,7 +3,7 @@ import { mkdir, open } from 'node:fs/promises';
 import type { Readers } from '../../../../src/contract/schemas/readers.ts';
 import { runInside } from '../../../unit/cli/support/run-inside.ts';
 import { Folder } from '../../fuse/folder.ts';
-import { cluster, disk, peer, store, withFuse } from './cluster.ts';
+import { cluster, disk, further, peer, store, withFuse } from './cluster.ts';
 
 withFuse(
   'top shows a mount that reads from the store, as do its status and the metrics',
@@ -38,7 +38,7 @@ withFuse(
   },
 );
 
-withFuse('top shows a mount whose program only writes', async (t) => {
+further('top shows a mount whose program only writes', async (t) => {
   await mkdir(`${disk.path}/top`);
   await using folder = await Folder.mount(peer(), `file://${disk.path}/top`, ['--write']);
   await using file = await open(`${folder.path}/log`, 'w');

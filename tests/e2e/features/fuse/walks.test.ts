@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Folder, ringload } from '../../fuse/folder.ts';
 import { startProxy } from '../../fuse/proxies.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { cluster, fixedDisk, peer, withFuse } from './cluster.ts';
+import { cluster, fixedDisk, further, peer, withFuse } from './cluster.ts';
 
 const COUNT = 60;
 const SIZES = String.raw`find . -type f -printf '%P %s\n' | sort`;
@@ -66,7 +66,7 @@ withFuse('a walk through a snapshot costs few requests, and shows each change', 
   t.is(await fixed.sh(`cd "$M"; ${SIZES}`), first);
 });
 
-withFuse('so does a walk under a freshness rule', async (t) => {
+further('so does a walk under a freshness rule', async (t) => {
   const directory = join(fixedDisk.path, 'walked-ruled');
   const root = `file://${directory}`;
   for (let at = 0; at < COUNT; at++) {

@@ -57,7 +57,7 @@ same(stored('twice'), b'by name')
 `,
 );
 
-story(
+furtherStory(
   'a mount closes the pipes of large writes when it has no use for them',
   `
 import fcntl, json, time

@@ -4,6 +4,7 @@ import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import { inCampaign } from '../../../support/campaign.ts';
 import { lockOf } from '../../../support/lock-text.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { stage, world } from './cluster.ts';
@@ -118,7 +119,7 @@ test.serial(
   },
 );
 
-test.serial('lock files: the peers take a local one of 100,000 entries', async (t) => {
+inCampaign('lock files: the peers take a local one of 100,000 entries', async (t) => {
   const suffixes = Array.from({ length: 100_000 }, (_, at) => `/${1e6 + at}`);
   const body = await lockOf('s3://origin/many', suffixes);
   const { api } = stage.cluster.peers[0]!;

@@ -144,7 +144,7 @@ inCampaign(
 /** Sizes around 32 bits and the largest that S3 allows, of objects that exist as formulas only. */
 const HUGE_SIZES = [2 ** 32 - 1, 2 ** 32 + 1, 5 * 1024 ** 3 + 1, 50e12];
 
-test.serial('odd sizes: objects up to 50 TB are described, and read at any place', async (t) => {
+inCampaign('odd sizes: objects up to 50 TB are described, and read at any place', async (t) => {
   const keys = HUGE_SIZES.map((sizeBytes) => {
     stage.origin.objects.put(`huge/${sizeBytes}`, sizeBytes);
     return `huge/${sizeBytes}`;

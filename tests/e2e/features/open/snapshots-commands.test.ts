@@ -92,7 +92,7 @@ test.serial('snapshots: a plain load or schedule of their directory is refused',
   t.regex(await alluxio.text(), /is published.*--snapshot.*--if-missing/);
 });
 
-test.serial('snapshots: cache free tells what keeps the segments', async (t) => {
+inCampaign('snapshots: cache free tells what keeps the segments', async (t) => {
   const root = world.pathOf('free');
   await world.put(['free/a'], 'one');
   const { path: own } = await world.publish(root);
@@ -110,7 +110,7 @@ test.serial('snapshots: cache free tells what keeps the segments', async (t) => 
   t.regex((await world.run(['cache', 'free', own])).stderr, /path of a snapshot.*snapshot remove/);
 });
 
-test.serial('snapshots: cache check of an own path counts the files of that one', async (t) => {
+inCampaign('snapshots: cache check of an own path counts the files of that one', async (t) => {
   const root = world.pathOf('check');
   await world.put(['check/a', 'check/sub/b'], 'one');
   const { path: own, id } = await world.publish(root, { replicas: 2 });

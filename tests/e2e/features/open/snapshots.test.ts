@@ -1,6 +1,7 @@
 /** A directory with snapshots changes in one step, and keeps its versions whatever the store does. */
 import { rm } from 'node:fs/promises';
 import test from 'ava';
+import { inCampaign } from '../../../support/campaign.ts';
 import { sha256 } from '../../../support/faulty-origin.ts';
 import { BUCKET, numbered, OUTPUT } from '../../fault/snapshot-stage.ts';
 import { SEGMENT_BYTES } from '../../fault/stage.ts';
@@ -176,7 +177,7 @@ test.serial(
   },
 );
 
-test.serial(
+inCampaign(
   'snapshots: checks and a second rollback follow the snapshot that readers were on',
   async (t) => {
     const [peer] = world.peers;

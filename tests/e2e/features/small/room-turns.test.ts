@@ -34,7 +34,7 @@ test.serial('room turns: a load waits for an older one with which it does not fi
   }
 });
 
-test.serial('room turns: inherited copies give way when the path has grown', async (t) => {
+inCampaign('room turns: inherited copies give way when the path has grown', async (t) => {
   const path = put('grown', 4);
   t.is(
     (await cli(stage, 'load', path, '--replicas', '3', '--segment-size', segmentSize)).exitCode,
