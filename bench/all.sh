@@ -16,7 +16,7 @@ runs=(
   'fuse --pairs 3 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
   'fuse-write --fast --pairs 3'
   "read-sweep $read_flags --sets 16x4000,16x60000,128x4000,1024x500"
-  'read-peers --pairs 3 --count 4000'
+  "read-peers --pairs 3 --count 4000 --tools 'ringload,nginx cache'"
 
   # The other figures of elapsed time.
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
@@ -24,6 +24,7 @@ runs=(
   "read-sweep $read_flags --sets 16x60000 --tls off"
   'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
   'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
+  'read-peers --pairs 3 --count 4000 --tools ringload,alluxio,juicefs'
   'load-large --pairs 3'
   'load-cluster --pairs 3 --count 512'
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
@@ -41,7 +42,7 @@ runs=(
   'threads --rows plain,snapshot,miss,fit --count 10000 --rounds 3'
   'idle --rounds 1 --peers 30 --seconds 10'
   'directories --seconds 5'
-  'day --aged --counts 12800 --names nested'
+  'day --aged --counts 12800 --names nested --steps 5'
   'lock-files --objects 1000000'
   'checks --objects 1000000'
   'day --counts 10000000 --names flat --replicas 1 --bytes 8'
