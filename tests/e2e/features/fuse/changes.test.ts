@@ -66,7 +66,7 @@ const TABLE: Record<string, readonly [script: string, results: string]> = {
   'truncate to a size': ['truncate -c -s 2 f', 'ol ne -'],
   append: ['printf x | dd of=f oflag=append conv=notrunc,nocreat', 'oldx newerx !-'],
   'a write in place': ['printf x | dd of=f conv=notrunc,nocreat', 'xld xewer !-'],
-  'chmod and touch': ['chmod 600 f; touch -c f', 'old newer -'],
+  'chmod and touch': ['chmod 600 f; touch -c f', 'old newer !-'],
   'rm -r after a read': ['cat f || true; cd ..; rm -r "$M/$CELL"', '- - -'],
   rmdir: ['rm other; cd ..; rmdir "$M/$CELL"', '!old !newer -'],
   'a rename of its directory': ['cd ..; mv "$M/$CELL" "$M/$CELL.moved"', '-,old -,newer -'],
