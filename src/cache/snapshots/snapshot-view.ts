@@ -14,6 +14,7 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../file-catalog.ts';
+import { isBefore, nameAfter } from '../sums/spans.ts';
 import type { Freezes, IsMeant, StoredFile } from './freezes.ts';
 import { parseSharedName, recordIn, spacesOf, type SharedName } from './shared-spaces.ts';
 import type { StoredRecord } from './stored-forms.ts';
@@ -101,26 +102,31 @@ export class SnapshotView {
     return found.slice(0, limit).filter(isWanted);
   }
 
-  /** The files that these snapshots may have, or any, in order. The first page is of about `limit`, later ones grow. */
+  /**
+   * The files that these snapshots may have, or any, in order. The first page is of about `limit`, later ones grow.
+   * It leaves out all files from `before` on.
+   */
   async *pages(request: ScanRequest, isMeant?: IsMeant): AsyncGenerator<readonly StoredFile[]> {
     const roots = isMeant ? this.#frozenRoots(request.root, isMeant) : [request.root];
     const root = keptNameOf(request.root);
+    const { before } = request;
+    const isWanted = (path: string): boolean => before === undefined || isBefore(path, before);
     for (let { after, limit } = request; ; limit *= 2) {
       limit = Math.max(1, Math.min(limit, PAGE_MAX_COUNT));
-      const plain = await this.#plainPage(roots, after, limit);
+      const plain = await this.#plainPage(roots, { after, limit, ...(before && { before }) });
       const plainEnd = plain[limit - 1]?.path;
+      const keptBefore = plainEnd === undefined ? before : nameAfter(plainEnd);
       const kept: readonly StoredRecord[] = await this.#inner.scan({
         root,
         after: after === undefined ? undefined : keptNameOf(after),
-        ...(plainEnd !== undefined && { before: keptNameOf(`${plainEnd}\0`) }),
+        ...(keptBefore !== undefined && { before: keptNameOf(keptBefore) }),
         limit,
       });
       const [end] = [plainEnd ?? [], kept[limit - 1]?.path ?? []].flat().sort(compareUtf8);
       const files = merged(plain, kept);
-      yield end === undefined
-        ? files
-        : files.slice(0, files.findIndex((it) => it.path === end) + 1);
-      if (end === undefined) return;
+      if (end === undefined || !isWanted(end))
+        return yield files.filter(({ path }) => isWanted(path));
+      yield files.slice(0, files.findIndex((it) => it.path === end) + 1);
       after = end;
     }
   }
@@ -140,12 +146,12 @@ export class SnapshotView {
 
   async #plainPage(
     roots: readonly string[],
-    after: string | undefined,
-    limit: number,
+    range: Omit<ScanRequest, 'root'>,
   ): Promise<readonly StoredRecord[]> {
+    const { after, limit } = range;
     const [only, second] = roots;
     if (only === undefined) return [];
-    if (second === undefined) return this.#inner.scan({ root: only, after, limit });
+    if (second === undefined) return this.#inner.scan({ root: only, ...range });
     const isAhead = (name: string): boolean => compareUtf8(name, after ?? '') > 0;
     const below: FileRecord[] = [];
     for (const root of roots.map((each) => `${each}/`)) {

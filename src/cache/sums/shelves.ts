@@ -61,8 +61,9 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
     const { scan, sumOf, keepsSingle } = this.#options;
     const span = { from: name, to: nameAfter(name) };
     if (keepsSingle) {
+      if (this.#coming.has(name)) await Promise.allSettled([this.#coming.get(name)]);
       const kept = this.#kept.from(name);
-      return kept?.from === name && kept.to === span.to ? kept : this.#read(name, span, 1);
+      return kept?.from === name && kept.to === span.to ? kept : this.#readOnce(name, span, 1);
     }
     const found = await scan({ root: name, before: span.to, limit: 1 });
     return { ...span, sum: sumOf(found.filter((record) => nameOf(record) === name)) };
@@ -130,14 +131,14 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
     for (const forgotten of this.#reads) forgotten.push(span);
   }
 
-  #readOnce(root: string, span: Span): Promise<Shelf<Sum>> {
-    const coming = this.#read(root, span).finally(() => this.#coming.delete(span.from));
+  #readOnce(root: string, span: Span, count = SHELF_COUNT): Promise<Shelf<Sum>> {
+    const coming = this.#read(root, span, count).finally(() => this.#coming.delete(span.from));
     this.#coming.set(span.from, coming);
     return coming;
   }
 
   /** The first shelf of the span. */
-  async #read(root: string, span: Span, count = SHELF_COUNT): Promise<Shelf<Sum>> {
+  async #read(root: string, span: Span, count: number): Promise<Shelf<Sum>> {
     const { scan, sumOf, isPassing } = this.#options;
     const forgotten: Span[] = [];
     this.#reads.add(forgotten);

@@ -165,10 +165,11 @@ export class SnapshotShelves {
     return path;
   };
 
-  async #scan({ root, after, before, limit }: ScanRequest): Promise<SnapshotFile[]> {
+  async #scan(request: ScanRequest): Promise<SnapshotFile[]> {
+    const { root, after, before, limit } = request;
     const { catalog, snapshotRecords } = this.#options;
     const spaces = await this.#spacesAt(root);
-    const shared = await snapshotRecords.read((view) => sharedIn(view, { root, after, limit }));
+    const shared = await snapshotRecords.read((view) => sharedIn(view, request));
     const last = shared[limit - 1];
     const end = last ? nameAfter(last.path) : before;
     const asked = { root, after, limit, ...(end && { before: end }) };

@@ -3,11 +3,12 @@ import { Shelves } from '../../../src/cache/sums/shelves.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { recordOf } from './file-catalog-suite.ts';
 
-async function counting(names: readonly string[]) {
+async function counting(names: readonly string[], options = {}) {
   const catalog = new MemoryFileCatalog();
   await catalog.putAll(names.map((name) => recordOf(name)));
   let readCount = 0;
   const shelves = new Shelves({
+    ...options,
     scan: (request) => catalog.scan(request),
     sumOf: ({ length }) => ((readCount += length), length),
   });
@@ -50,4 +51,10 @@ test('shelves: requests that come together read each record once', async (t) => 
   const { countOf } = await counting(Array.from({ length: 1000 }, (_, at) => `r/${at}`));
   const all = await Promise.all(['r', 'r', 'r'].map(countOf));
   for (const each of all) t.deepEqual(each, { count: 1000, readCount: 1000 });
+});
+
+test('shelves: requests for a single name that come together read it once', async (t) => {
+  const { countOf } = await counting(['r'], { keepsSingle: true });
+  const all = await Promise.all(['r', 'r', 'r'].map(countOf));
+  for (const each of all) t.deepEqual(each, { count: 1, readCount: 1 });
 });
