@@ -1,18 +1,18 @@
 /**
  * Loads with `ifMissing`. `cluster/state/presence.ts` has their rule. This adds what the state does not know:
- * whether the caches still have the bytes, and a file at the path. It asks the store only before a load.
+ * whether the caches still have the bytes, and a file at the path (`cache-questions.ts`).
+ * It asks the store only before a load.
  *
  * A plain request waits for a publisher's load, and without filters of its own takes those of the path's last load.
  *
  * If the leader cannot count the bytes within a few seconds, the path counts as loaded. A full load still counts
  * after a load with `fit` or of metadata has only added files.
  */
-import { within } from '../base/clock.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import type { JobId, PeerId } from '../base/ids.ts';
+import type { PeerId } from '../base/ids.ts';
 import type { Copies } from '../base/model/copies.ts';
 import { hasAllFiles } from '../base/model/load-filters.ts';
-import { pathStateText, type PathCondition } from '../base/model/path-state.ts';
+import { pathStateText } from '../base/model/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import { membersHolding, TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
 import { rivalOf } from '../cluster/state/apply/apply-submit.ts';
@@ -54,16 +54,13 @@ import type { Submitted } from '../contract/values.ts';
 import { filtersText } from '../load/job/report/filters-text.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { Attempt } from '../write/once/attempt.ts';
-import { untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
-import type { CacheService } from './cache-service.ts';
+import { untilCaughtUp } from './catch-up.ts';
+import { type CacheQuestionOptions, CacheQuestions, type ConditionsOf } from './cache-questions.ts';
 
-export interface IfMissingOptions extends CatchUpOptions {
+export interface IfMissingOptions extends CacheQuestionOptions {
   readonly self: PeerId;
   readonly state: () => ClusterState;
-  readonly cache: Pick<CacheService, 'check'>;
   readonly rules: KnowsLive & Pick<RulesInForce, 'explicitFreshnessOf'>;
-  /** Whether the caches have a file at or below the path. */
-  readonly isCached: (path: string) => Promise<boolean>;
 }
 
 /** Submits the load. @throws pending if `apply` finds that something else than that load is called for */
@@ -86,22 +83,20 @@ interface Look {
   readonly rule: Omit<Terms, 'lackingUpTo'>;
   /** A leader has confirmed the state. */
   readonly isCurrent: boolean;
-  /** Of the loads or snapshots of these jobs. Empty if no leader tells. */
-  readonly conditionsOf: (jobIds: readonly JobId[]) => Promise<readonly PathCondition[]>;
+  readonly conditionsOf: ConditionsOf;
 }
 
 /** Each further one follows a change of the path between the look and the commit. */
 const LOOK_MAX_COUNT = 3;
-/** The leader counts for a second at each question. */
-const QUESTION_MAX_COUNT = 4;
-const BYTES_CHECK_MAX_MS = 3000;
 const STALE_WARNING = 'no leader has confirmed that this answer is current';
 
 export class IfMissing {
   readonly #options: IfMissingOptions;
+  readonly #caches: CacheQuestions;
 
   constructor(options: IfMissingOptions) {
     this.#options = options;
+    this.#caches = new CacheQuestions(options);
   }
 
   /** @throws pending; not_found or snapshot_lost if the path's snapshot lacks it; as `load` */
@@ -121,7 +116,7 @@ export class IfMissing {
         (count === 1 && membersHolding(state, TEAMS_FORMAT).length === 0);
       const ofRemoval = asked.snapshot && { followsRemoval: true as const };
       const rule = { ...ofRemoval, isOverPlain };
-      const conditionsOf = this.#conditions(isCurrent);
+      const conditionsOf = this.#caches.conditions(isCurrent);
       const sources = await Promise.all(
         rootsOf(asked).map((path) =>
           this.#sourceOf(
@@ -199,13 +194,13 @@ export class IfMissing {
     const [condition] = await look.conditionsOf([jobId]);
     const versioned = snapshotPathOf(root, id) + path.slice(root.length);
     const isLacking = condition && !condition.hasAllBytes && condition.pathState !== 'unproved';
-    if (isLacking && (path === root || !(await this.#haveAllBytes(versioned)))) {
+    if (isLacking && (path === root || !(await this.#caches.haveAllBytes(versioned)))) {
       const text = pathStateText({ ...condition, path: root, snapshot: id });
       throw condition.pathState === 'restoring'
         ? new RingloadError('pending', text)
         : new RingloadError('snapshot_lost', `${text}; ${remedy()}`);
     }
-    if (path !== root && !(await this.#has(versioned))) {
+    if (path !== root && !(await this.#caches.has(versioned))) {
       const cause = hasAllFiles(settings ?? {}, {}) ? '' : `, which ${part}`;
       throw new RingloadError('not_found', `${path} is not in snapshot ${id}${cause}; ${remedy()}`);
     }
@@ -221,7 +216,7 @@ export class IfMissing {
     path: string,
   ): Promise<Submitted | undefined> {
     // The store may have got the path after a directory above it was loaded.
-    if (!loads.some(({ paths }) => paths.includes(path)) && !(await this.#has(path)))
+    if (!loads.some(({ paths }) => paths.includes(path)) && !(await this.#caches.has(path)))
       return undefined;
     const conditions = await conditionsOf(loads.map(({ jobId }) => jobId));
     const wholeAt = conditions.findIndex(({ hasAllBytes }) => hasAllBytes);
@@ -229,7 +224,7 @@ export class IfMissing {
     let [doubt] = wholeAt < 0 ? conditions : [];
     if (doubt && doubt.pathState !== 'unproved' && !doubt.hasAllBytes) {
       const hasOthers = load.paths.some((it) => it !== path);
-      if (!hasOthers || !(await this.#haveAllBytes(path))) return undefined;
+      if (!hasOthers || !(await this.#caches.haveAllBytes(path))) return undefined;
       doubt = undefined;
     }
     const warnings = [
@@ -254,58 +249,6 @@ export class IfMissing {
       ...load.filters,
       ...(segmentSizeBytes && { segmentSizeBytes, segmented: segmented !== false }),
     };
-  }
-
-  /** Whether the files that the caches know there have all their bytes. False also if that takes long to tell. */
-  async #haveAllBytes(path: string): Promise<boolean> {
-    const { cache, clock } = this.#options;
-    const stop = new AbortController();
-    const look = async (): Promise<boolean> => {
-      let count = 0;
-      for await (const event of cache.check(
-        { path, asksStore: false, list: 'files' },
-        stop.signal,
-      )) {
-        if ('report' in event && event.report.unanswered.length > 0) return false;
-        if (!('file' in event)) continue;
-        if (event.file.replicaBytes[0] !== event.file.sizeBytes) return false;
-        count++;
-      }
-      return count > 0;
-    };
-    const hasAll = await within(
-      clock,
-      BYTES_CHECK_MAX_MS,
-      look().catch(() => false),
-    );
-    stop.abort();
-    return hasAll === true;
-  }
-
-  /** True also if members do not tell. */
-  #has(path: string): Promise<boolean> {
-    return this.#options.isCached(path).catch(() => true);
-  }
-
-  /** The paths of one request share their questions. */
-  #conditions(isCurrent: boolean): Look['conditionsOf'] {
-    const asked = new Map<string, Promise<readonly PathCondition[]>>();
-    return (jobIds) => {
-      const name = jobIds.join();
-      return asked.getOrInsertComputed(name, () =>
-        isCurrent ? this.#ask(jobIds) : Promise.resolve([]),
-      );
-    };
-  }
-
-  async #ask(jobIds: readonly JobId[]): Promise<readonly PathCondition[]> {
-    const { calls, leader } = this.#options;
-    for (let count = 1; ; count++) {
-      const { responses } = await calls.pathStates.askAll([leader() ?? []].flat(), jobIds);
-      const [told = []] = responses.values();
-      const isOpen = told[0]?.pathState === 'unproved' && !told.some((it) => it.hasAllBytes);
-      if (!isOpen || count === QUESTION_MAX_COUNT) return told;
-    }
   }
 }
 

@@ -1,42 +1,27 @@
 /**
  * One look at all that this peer holds of snapshots: each record and each segment needs one other peer
  * that keeps it. Records come first, because one that is lost fails every listing of its snapshot.
- *
- * Where there is none, the next peer on the ring that is not away *stands in*. It becomes an owner if the
- * missing one goes down, so the copy is not made twice, and readers and repair find it near the owners. Until
- * that owner is down, the copy takes only room that no loaded file has, unless this peer stops. When all owners keep
- * a segment again, a peer that is none of them lets go of its own copy (`spare-rule.ts`).
- *
- * A peer counts only by its own word that it keeps the copy: by its sum of an equal range, or else by name. One
- * that fails to respond is not asked again in this round.
+ * `other-keepers.ts` finds that peer. When all owners keep a segment again, a peer that is none of them lets go of
+ * its own copy (`spare-rule.ts`).
  *
  * Without one member, nearly every range needs work. When all are back, the round compares again and goes on from
  * where it is. So a restart costs what was copied meanwhile, and no walk through all names.
  */
 import type { Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
-import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
-import { hasSecondCopy } from '../../base/model/copies.ts';
-import type { FileSegment } from '../../base/model/placement.ts';
-import { unlessAborted, type StopSignal } from '../../base/stop-signal.ts';
 import {
   isSameContent,
   nameOf,
   partsSpaceOf,
   type FileCatalog,
   type FileRecord,
-  type FileRef,
   refOf,
 } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentKey } from '../../cache/segment-cache.ts';
-import { sendOrders } from '../copy-orders.ts';
 import { batchesOf, byFile } from '../copy-plan.ts';
-import type { CopyOrder, CopyResult, RecordSegment, RepairNetwork } from '../repair-network.ts';
-import type { RepairPlacement } from '../../base/model/repair-placement.ts';
+import type { RecordSegment, RepairNetwork } from '../repair-network.ts';
 import { pagesOf, type Pages, within } from '../catalogue-pages.ts';
-import { firstOnRing } from '../../base/model/stand-ins.ts';
 import { isSharedSpace, recordIn, spacesOf } from '../../cache/snapshots/shared-spaces.ts';
 import { SpanList } from '../../cache/sums/spans.ts';
 import { comparedInBatches } from '../../versions/sums/batched-sums.ts';
@@ -52,20 +37,13 @@ import {
 import type { RepairLoop } from '../repair-loop.ts';
 import { peersOn } from '../ring-moves.ts';
 import type { SegmentNotes } from '../../cache/snapshots/segment-notes.ts';
-import type { RingView } from '../../cluster/membership/ring-view.ts';
-import type { StoppingPeers } from '../../cluster/membership/stopping.ts';
 import type { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';
-import { isSpare, type Ownership, ownershipOf } from '../spares/spare-rule.ts';
+import { isSpare, ownershipOf } from '../spares/spare-rule.ts';
 import type { SpareSweep } from '../spares/spare-sweep.ts';
-import type { AwayMembers } from './away-members.ts';
+import { type Held, type KeeperOptions, type Manner, OtherKeepers } from './other-keepers.ts';
 
-export interface RescueOptions extends DifferenceParts {
-  readonly self: PeerId;
+export interface RescueOptions extends DifferenceParts, Omit<KeeperOptions, 'network'> {
   readonly loop: RepairLoop;
-  readonly ring: Pick<RingView, 'repairPlacement'>;
-  /** Their copies do not count, though they may be on the ring. */
-  readonly away: Pick<AwayMembers, 'isAway' | 'isDown'>;
-  readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly keeper: Pick<SnapshotKeeper, 'release'>;
   readonly spares: Pick<SpareSweep, 'released'>;
   readonly catalog: FileCatalog;
@@ -75,19 +53,6 @@ export interface RescueOptions extends DifferenceParts {
     records(peer: PeerId, names: readonly string[]): Promise<readonly FileRecord[]>;
   };
   readonly clock: Clock;
-  readonly logger: Logger;
-}
-
-interface Manner {
-  /** This peer stops: also files with one replica need another peer. */
-  readonly isLeaving?: boolean;
-  /** An owner that is not away, and does not respond, is waited for. */
-  readonly isPatient?: boolean;
-  readonly signal: StopSignal;
-  /** When it aborts, the round only counts. */
-  readonly copying: StopSignal;
-  /** Grows when another peer may come to count on a copy here. */
-  readonly takenCount: () => number;
 }
 
 /** What a round has found of one snapshot. */
@@ -105,13 +70,6 @@ export interface Tally {
   isChecked: boolean;
 }
 
-/** A segment on this peer; or with index 0 the record of its file, whose homes are the same peers. */
-interface Held extends RecordSegment, Ownership {
-  readonly place: FileSegment;
-  /** Other peers that keep it. */
-  readonly keepers: Set<PeerId>;
-}
-
 /** The paths of a group that have to be read, and the circumstances of their sums. */
 interface Comparison {
   readonly open: SpanList<RingRange>;
@@ -125,22 +83,17 @@ interface Compared extends SnapshotGroup, Comparison {
   readonly fullPeers: Set<PeerId>;
 }
 
-/** Peers after the owners that may have stood in before. As many are offered a copy, one after the other. */
-const NEAR_COUNT = 3;
-const SPARING = { isFurther: true, isSparing: true } as const;
-
 export class LastCopies {
   readonly tallies = new Map<KeptSnapshot, Tally>();
   readonly #bySpace = new Map<string, Tally>();
   readonly #options: RescueOptions;
   readonly #manner: Manner;
-  readonly #failed = new Set<PeerId>();
-  #ring: RepairPlacement;
+  readonly #others: OtherKeepers;
 
   constructor(options: RescueOptions, manner: Manner) {
     this.#options = options;
     this.#manner = manner;
-    this.#ring = options.ring.repairPlacement();
+    this.#others = new OtherKeepers(options, manner);
   }
 
   /** Ends early when no other peer is left to ask. */
@@ -185,8 +138,10 @@ export class LastCopies {
   }
 
   async #compare(group: SnapshotGroup): Promise<Comparison> {
-    const { epoch, members } = (this.#ring = this.#options.ring.repairPlacement());
-    const peers = members.filter((peer) => peer === this.#options.self || this.#mayAsk(peer));
+    const { epoch, members } = this.#others.followRing();
+    const peers = members.filter(
+      (peer) => peer === this.#options.self || this.#others.mayAsk(peer),
+    );
     const takenCount = this.#manner.takenCount();
     const isDue = (it: SnapshotCounts): boolean =>
       this.#manner.isLeaving
@@ -217,8 +172,8 @@ export class LastCopies {
   /** A peer that stops has no time to wait for the sums of one that starts. */
   #areAllBack({ peers, open }: Comparison): boolean {
     if (this.#manner.isLeaving || open.all.length === 0) return false;
-    const others = peersOn(this.#ring).filter((peer) => peer !== this.#options.self);
-    return others.every(this.#mayAsk) && others.some((peer) => !peers.has(peer));
+    const others = peersOn(this.#others.ring).filter((peer) => peer !== this.#options.self);
+    return others.every(this.#others.mayAsk) && others.some((peer) => !peers.has(peer));
   }
 
   #talliesOf(spaces: readonly string[]): Tally[] {
@@ -232,15 +187,16 @@ export class LastCopies {
 
   #mayGoOn(): boolean {
     this.#manner.signal.throwIfAborted();
-    this.#ring = this.#options.ring.repairPlacement();
-    return this.#ring.members.some(this.#mayAsk);
+    return this.#others.followRing().members.some(this.#others.mayAsk);
   }
 
   async #saveRecords(records: readonly Held[]): Promise<void> {
     for (let open = records; open.length > 0;) {
-      open = open.filter((held) => this.#needsCopy(held) && this.#near(held).length > 0);
-      const byPeer = groupBy(open, (held) => this.#near(held).slice(0, 1));
-      await this.#askEach(byPeer, async (peer, offered) => {
+      open = open.filter(
+        (held) => this.#others.needsCopy(held) && this.#others.near(held).length > 0,
+      );
+      const byPeer = groupBy(open, (held) => this.#others.near(held).slice(0, 1));
+      await this.#others.askEach(byPeer, async (peer, offered) => {
         await this.#options.network.handOver(
           peer,
           offered.map(({ record }) => record),
@@ -248,7 +204,7 @@ export class LastCopies {
         for (const { keepers } of offered) keepers.add(peer);
       });
     }
-    this.#count('leftRecordCount', records.filter(this.#isLast));
+    this.#count('leftRecordCount', records.filter(this.#others.isLast));
   }
 
   /** The segments that this peer has of these files. */
@@ -283,7 +239,7 @@ export class LastCopies {
 
   async #rightNotes(group: Compared, joints: readonly FileRecord[]): Promise<FileRecord[]> {
     const { catalog, network } = this.#options;
-    const absentCount = peersOn(this.#ring).filter((peer) => !group.peers.has(peer)).length;
+    const absentCount = peersOn(this.#others.ring).filter((peer) => !group.peers.has(peer)).length;
     // In an equal range, only an owner gives a segment away while one takes part, and its note is right.
     const isProved = (record: FileRecord): boolean =>
       absentCount < record.replicaCount && this.#isEqual(group, record);
@@ -293,8 +249,8 @@ export class LastCopies {
     const here = await catalog.getAll(noted.map(nameOf));
     const files = new Set(noted.filter((_, at) => !here[at]));
     const named = [...files].filter((it) => !isProved(it)).map((it) => this.#heldOf(it, 0, group));
-    const byHome = groupBy(named, (held) => this.#near(held).slice(0, 1));
-    await this.#askEach(byHome, async (home, asked) => {
+    const byHome = groupBy(named, (held) => this.#others.near(held).slice(0, 1));
+    await this.#others.askEach(byHome, async (home, asked) => {
       const names = asked.map(({ record }) => nameOf(record));
       const found = new Map((await network.records(home, names)).map((it) => [nameOf(it), it]));
       for (const { record } of asked)
@@ -306,16 +262,16 @@ export class LastCopies {
   async #saveSegments(batch: readonly Held[], group: Compared): Promise<void> {
     const { self, network, keeper, spares, away } = this.#options;
     const released = await keeper.release(async () => {
-      await this.#askToKeep(batch, ({ owners, keepers }) =>
+      await this.#others.askToKeep(batch, ({ owners, keepers }) =>
         owners.filter((it) => !keepers.has(it)),
       );
       let spare = batch.filter(isSpareHere);
       // Since its sum, an owner with a later ring may have let go in trust of this peer.
       if (group.takenCount !== this.#manner.takenCount()) {
         spare = spare.map((held) => ({ ...held, keepers: new Set() }));
-        await this.#askToKeep(spare, ({ owners }) => owners, refOf);
+        await this.#others.askToKeep(spare, ({ owners }) => owners, refOf);
       }
-      return this.#options.ring.repairPlacement().epoch === this.#ring.epoch
+      return this.#options.ring.repairPlacement().epoch === this.#others.ring.epoch
         ? spare.filter(isSpareHere)
         : [];
     });
@@ -328,145 +284,40 @@ export class LastCopies {
       'strayCount',
       strays.filter(({ place }) => !gone.has(place)),
     );
-    await this.#askToKeep(batch.filter(this.#needsCopy), (held) => [
-      ...this.#near(held),
-      ...this.#ring.formerOwnersOf(held.place, held.record.replicaCount),
+    await this.#others.askToKeep(batch.filter(this.#others.needsCopy), (held) => [
+      ...this.#others.near(held),
+      ...this.#others.ring.formerOwnersOf(held.place, held.record.replicaCount),
     ]);
-    const last = batch.filter(this.#needsCopy);
-    await this.#copyAway(last, group);
+    const last = batch.filter(this.#others.needsCopy);
+    await this.#others.copyAway(last, group.fullPeers);
     this.#count(
       'savedCount',
       last.filter(({ keepers }) => keepers.size > 0),
     );
     const isRefused = (held: Held): boolean => {
-      const near = this.#near(held);
-      const isFull = (peer: PeerId) => group.fullPeers.has(peer) && this.#isSparing(held, peer);
+      const near = this.#others.near(held);
+      const isFull = (peer: PeerId) =>
+        group.fullPeers.has(peer) && this.#others.isSparing(held, peer);
       return near.length > 0 && near.every(isFull);
     };
-    this.#count('leftCount', batch.filter(this.#isLast));
-    this.#count('deferredCount', last.filter(this.#isLast).filter(isRefused));
-  }
-
-  /** A peer that has no room leaves the segment to the next one. */
-  async #copyAway(segments: readonly Held[], { fullPeers }: Compared): Promise<void> {
-    const tried = new Map(segments.map((held) => [held, new Set<PeerId>()]));
-    while (!this.#manner.copying.aborted) {
-      const targets = new Map<Held, PeerId>();
-      for (const [held, peers] of tried) {
-        const mayTake = (peer: PeerId): boolean =>
-          !peers.has(peer) && !(fullPeers.has(peer) && this.#isSparing(held, peer));
-        const target = this.#needsCopy(held) && this.#near(held).find(mayTake);
-        if (!target) continue;
-        peers.add(target);
-        targets.set(held, target);
-      }
-      if (targets.size === 0) return;
-      await this.#copy(targets, fullPeers);
-      await this.#askToKeep([...targets.keys()], (held) => [targets.get(held) as PeerId]);
-    }
-  }
-
-  async #copy(targets: ReadonlyMap<Held, PeerId>, fullPeers: Set<PeerId>): Promise<void> {
-    const { self, network } = this.#options;
-    const { copying } = this.#manner;
-    const byPeer = Map.groupBy(targets.keys(), (held) => targets.get(held) as PeerId);
-    await this.#askEach(byPeer, async (to, segments) => {
-      const orders = segments.map((held): CopyOrder => {
-        const order = { record: held.record, index: held.index, sources: [self] };
-        return { ...order, risk: 'last', ...(this.#isSparing(held, to) && SPARING) };
-      });
-      const onResult = ({ isSparing }: CopyOrder, result: CopyResult): void => {
-        if (isSparing && (result === 'no-room' || result === 'disk-full')) fullPeers.add(to);
-      };
-      const ask = async (open: readonly CopyOrder[]) =>
-        this.#mayAsk(to)
-          ? unlessAborted(network.copy(to, open), copying)
-          : open.map(() => 'failed' as const);
-      await sendOrders(orders, ask, onResult).catch((thrown: unknown) => {
-        if (!copying.aborted) throw thrown;
-      });
-    });
-  }
-
-  #askToKeep(
-    segments: readonly Held[],
-    peersOf: (held: Held) => readonly PeerId[],
-    sentOf = (record: FileRecord): FileRef => record,
-  ): Promise<void> {
-    const byPeer = groupBy(segments, (held) => [...new Set(peersOf(held))].filter(this.#mayAsk));
-    return this.#askEach(byPeer, async (peer, asked) => {
-      const files = byFile(asked);
-      const kept = await this.#options.network.keep(
-        peer,
-        files.map(({ record, indexes }) => ({ record: sentOf(record), indexes })),
-      );
-      const indexesOf = new Map(files.map(({ record }, at) => [record, new Set(kept[at])]));
-      for (const { record, index, keepers } of asked)
-        if (indexesOf.get(record)?.has(index)) keepers.add(peer);
-    });
-  }
-
-  async #askEach(
-    byPeer: ReadonlyMap<PeerId, readonly Held[]>,
-    ask: (peer: PeerId, held: readonly Held[]) => Promise<void>,
-  ): Promise<void> {
-    await Promise.all(
-      [...byPeer].map(([peer, held]) =>
-        ask(peer, held).catch((thrown: unknown) => {
-          this.#failed.add(peer);
-          this.#options.logger.debug('a peer takes no copies', {
-            to: peer,
-            ...errorFields(thrown),
-          });
-        }),
-      ),
-    );
-    this.#manner.signal.throwIfAborted();
+    this.#count('leftCount', batch.filter(this.#others.isLast));
+    this.#count('deferredCount', last.filter(this.#others.isLast).filter(isRefused));
   }
 
   #heldOf(record: FileRecord, index: number, group: Compared): Held {
     const { self } = this.#options;
     const place = { path: record.path, index, segmented: record.segmented };
-    const ownership = ownershipOf(self, this.#ring, place, record);
+    const ownership = ownershipOf(self, this.#others.ring, place, record);
     const isEqual = this.#isEqual(group, record);
     const keepers = new Set(
-      ownership.owners.filter((it) => isEqual && group.peers.has(it) && this.#mayAsk(it)),
+      ownership.owners.filter((it) => isEqual && group.peers.has(it) && this.#others.mayAsk(it)),
     );
     return { ...ownership, record, index, place, keepers };
   }
 
   #isEqual({ epoch, open }: Compared, { path }: FileRecord): boolean {
-    return epoch === this.#ring.epoch && open.from(path)?.sum !== undefined;
+    return epoch === this.#others.ring.epoch && open.from(path)?.sum !== undefined;
   }
-
-  /** The peers to give a copy to, the best one first. */
-  #near({ place, owners }: Held): PeerId[] {
-    const next = firstOnRing(this.#ring, place, NEAR_COUNT, this.#mayAsk);
-    return [...new Set([...owners.filter(this.#mayAsk), ...next])];
-  }
-
-  /** Whether the peer would only stand in for an owner that is expected back. */
-  #isSparing({ owners }: Held, to: PeerId): boolean {
-    if (this.#manner.isLeaving || owners.includes(to)) return false;
-    const absent = owners.filter((peer) => !this.#mayAsk(peer));
-    return absent.length > 0 && !absent.some((peer) => this.#options.away.isDown(peer));
-  }
-
-  readonly #mayAsk = (peer: PeerId): boolean => {
-    const { self, away, stopping } = this.#options;
-    if (peer === self || this.#failed.has(peer) || away.isAway(peer) || stopping.isStopping(peer))
-      return false;
-    return this.#ring.isReachable(peer);
-  };
-
-  readonly #isLast = ({ record, keepers }: Held): boolean =>
-    keepers.size === 0 && (this.#manner.isLeaving === true || hasSecondCopy(record, this.#ring));
-
-  readonly #needsCopy = (held: Held): boolean => {
-    const isAwaited = (peer: PeerId): boolean =>
-      !this.#mayAsk(peer) && !this.#options.away.isAway(peer);
-    return this.#isLast(held) && !(this.#manner.isPatient === true && held.owners.some(isAwaited));
-  };
 }
 
 function isOfAny(spaces: readonly string[]): (record: FileRecord) => boolean {
