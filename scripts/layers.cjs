@@ -151,8 +151,8 @@ const WIRING = [
   'cli/commands/server.ts',
   'cli/commands/fuse.ts',
   'cli/snapshots/lock-source.ts',
-  'cli/run/cache.ts',
-  'cli/run/own-peer.ts',
+  'cli/run/own-cache/cache.ts',
+  'cli/run/own-cache/own-peer.ts',
   'cli/run/workspace.ts',
 ];
 
@@ -200,8 +200,8 @@ const PACKAGES = {
   '@grpc/grpc-js': ['csi'],
   protobufjs: ['csi'],
   commander: ['cli'],
-  '@peculiar/x509': ['cli/run/authority.ts'],
-  'reflect-metadata': ['cli/run/authority.ts'],
+  '@peculiar/x509': ['cli/run/own-cache/authority.ts'],
+  'reflect-metadata': ['cli/run/own-cache/authority.ts'],
 };
 
 /** The assembly of a peer. It gets the host only as a `Platform`, so it takes no value from `HOST`. */

@@ -4,7 +4,7 @@ export type { SubmitAnswer } from './client/responses.ts';
 export { RingloadClient, type SubmitRequest } from './client/client.ts';
 export type { ClientOptions } from './client/peer-caller.ts';
 export type { FileRecord } from './cache/file-catalog.ts';
-export type { FileChange, SnapshotDiff } from './base/model/file-changes.ts';
+export type { FileChange, SnapshotDiff } from './base/model/reports/file-changes.ts';
 export type {
   ClusterView,
   FilePlacement,

@@ -1,5 +1,5 @@
 /** Notes the changes that clients make at this peer, and shows those of all peers. */
-import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../base/model/audit.ts';
+import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../base/model/reports/audit.ts';
 import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';

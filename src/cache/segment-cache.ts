@@ -4,7 +4,7 @@
  * `commit` makes the whole segment visible at once.
  */
 import type { CombinableSum } from '../base/checksums/crc-combine.ts';
-import type { DiskShortage } from '../base/model/disk-shortage.ts';
+import type { DiskShortage } from '../base/model/reports/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { Admission, Retention } from './index/retention.ts';

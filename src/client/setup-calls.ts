@@ -1,5 +1,5 @@
 /** The client's calls about schedules, snapshots and the setup. */
-import type { FileChange, SnapshotDiff } from '../base/model/file-changes.ts';
+import type { FileChange, SnapshotDiff } from '../base/model/reports/file-changes.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';

@@ -8,10 +8,10 @@
  * not know the call, responds with `method_not_allowed`. `askAll` counts it as failed; after `ask`, catch that
  * code.
  */
-import type { AuditEntry } from '../base/model/audit.ts';
+import type { AuditEntry } from '../base/model/reports/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
-import type { DiskShortage } from '../base/model/disk-shortage.ts';
+import type { DiskShortage } from '../base/model/reports/disk-shortage.ts';
 import type { SnapshotRisk } from '../base/model/snapshots/snapshot-risk.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
@@ -35,7 +35,7 @@ import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
 import type { BytesByRule } from '../retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
-import type { SnapshotPart } from '../base/model/read-tally.ts';
+import type { SnapshotPart } from '../base/model/reports/read-tally.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import type { ChangeGroup } from '../cluster/state/records/changes.ts';
 import type { JobRef } from '../cluster/state/records/job-record.ts';
@@ -70,11 +70,11 @@ import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { SumsBatch } from '../versions/sums/batched-sums.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
-import type { LoadCondition } from '../base/model/path-state.ts';
+import type { LoadCondition } from '../base/model/reports/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/path-mender.ts';
 import type { SnapshotReport } from '../retention/snapshots/snapshot-watch.ts';
 import type { LockPiece } from '../load/job/snapshots/sent-locks.ts';
-import type { PathCheck } from '../base/model/path-check.ts';
+import type { PathCheck } from '../base/model/reports/path-check.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */

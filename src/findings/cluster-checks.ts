@@ -23,9 +23,13 @@ import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
 import { isReplaced } from '../cluster/state/records/member.ts';
 import { formatSize } from '../base/units.ts';
-import { pathStateText, NO_ROOM, type SnapshotCondition } from '../base/model/path-state.ts';
+import {
+  pathStateText,
+  NO_ROOM,
+  type SnapshotCondition,
+} from '../base/model/reports/path-state.ts';
 import type { PathLoad } from '../load/job/report/path-load.ts';
-import { shortageText } from '../base/model/disk-shortage.ts';
+import { shortageText } from '../base/model/reports/disk-shortage.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;

@@ -8,7 +8,7 @@
 import { shell } from '../base/text/shell.ts';
 import { WHOLE_PART } from '../base/model/part.ts';
 import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
-import { REPLACED, type PathCondition } from '../base/model/path-state.ts';
+import { REPLACED, type PathCondition } from '../base/model/reports/path-state.ts';
 import { namesOf, type LastingFilters } from '../base/model/load-filters.ts';
 import { formatSize } from '../base/units.ts';
 import { sumOf } from '../base/waits/activity.ts';

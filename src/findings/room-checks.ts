@@ -1,7 +1,11 @@
 /** What to do when snapshots and pins fill the caches. Pure. */
 import { shell } from '../base/text/shell.ts';
-import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../base/model/cache-room.ts';
-import type { LargestSnapshots, SpareSnapshot } from '../base/model/cache-room.ts';
+import {
+  TIGHT_SHARE,
+  UNREAD_DAYS,
+  type UnreadSnapshots,
+} from '../base/model/reports/cache-room.ts';
+import type { LargestSnapshots, SpareSnapshot } from '../base/model/reports/cache-room.ts';
 import { formatSize } from '../base/units.ts';
 import type { Usage } from '../contract/schemas/usage.ts';
 import type { CheckResult } from '../contract/values.ts';

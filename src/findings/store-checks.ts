@@ -1,5 +1,5 @@
 /** The loaded paths that do not follow their store. Pure. */
-import type { PathCheck } from '../base/model/path-check.ts';
+import type { PathCheck } from '../base/model/reports/path-check.ts';
 import { shell } from '../base/text/shell.ts';
 import type { CheckResult } from '../contract/values.ts';
 import type { PathLoad } from '../load/job/report/path-load.ts';

@@ -36,8 +36,8 @@ import {
   STOP_MAX_MS,
   TABLE_FD,
 } from './settings.ts';
-import { SpoolThreads } from './writing/spool-threads.ts';
-import { Spool } from './writing/spool.ts';
+import { SpoolThreads } from './writing/spool/spool-threads.ts';
+import { Spool } from './writing/spool/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
@@ -231,7 +231,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const parts = { ...shared, peers, tree, changes, followers, reader, opened, pool, status, waits };
   if (settings.write) {
     const [{ Uploads }, { startWriting }] = await Promise.all([
-      import('./writing/uploads.ts'),
+      import('./writing/uploads/uploads.ts'),
       import('./writing/operations.ts'),
     ]);
     const spoolThreads = new SpoolThreads({ maxCount: coreCount, ca: access.ca, logger });

@@ -57,7 +57,7 @@ export interface WriteSettings {
   readonly waitMs?: number | undefined;
   /** Stored files are loaded into the caches. */
   readonly keepsWritten: boolean;
-  /** See `writing/output-pauses.ts`. Absent: its default. */
+  /** See `writing/uploads/output-pauses.ts`. Absent: its default. */
   readonly logPauseMaxMs?: number | undefined;
   /** The kernel checks no modes, so that a pod may write under any user id. */
   readonly isForAll?: boolean;

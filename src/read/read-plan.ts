@@ -9,7 +9,7 @@ import type { Metered, Wait } from '../base/waits/wait-meter.ts';
 import type { Field } from '../base/http/header-map.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { Logger } from '../base/logger.ts';
-import type { TalliedReads } from '../base/model/read-tally.ts';
+import type { TalliedReads } from '../base/model/reports/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import {
   blocksFrom,

@@ -8,7 +8,7 @@ import { WEIGHTS, type Share } from '../base/collections/fair-queue.ts';
 import { errorFields, RingloadError } from '../base/errors.ts';
 import type { PeerId, JobId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { isDiskFull } from '../base/model/disk-shortage.ts';
+import { isDiskFull } from '../base/model/reports/disk-shortage.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-cache.ts';
 import type { SegmentCopier } from '../load/fill/copier.ts';

@@ -12,7 +12,7 @@ import {
   WHOLE,
   unproved,
   type LoadCondition,
-} from '../base/model/path-state.ts';
+} from '../base/model/reports/path-state.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { spansOf } from '../cache/sums/spans.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';

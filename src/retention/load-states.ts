@@ -2,7 +2,12 @@
 import type { Call } from '../base/calls/peer-call.ts';
 import { within, type Clock } from '../base/clock.ts';
 import type { JobId } from '../base/ids.ts';
-import { SILENCE, UNCOUNTED, unproved, type LoadCondition } from '../base/model/path-state.ts';
+import {
+  SILENCE,
+  UNCOUNTED,
+  unproved,
+  type LoadCondition,
+} from '../base/model/reports/path-state.ts';
 import { loadedPathsOf, type PathRecord } from '../cluster/state/records/loaded-paths.ts';
 import type { RepairStatus } from '../repair/repairer.ts';
 import { isRepaired, peersOn } from '../repair/ring-moves.ts';

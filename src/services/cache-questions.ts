@@ -1,7 +1,7 @@
 /** What a load with `ifMissing` asks the members about their caches. */
 import { within } from '../base/clock.ts';
 import type { JobId } from '../base/ids.ts';
-import type { PathCondition } from '../base/model/path-state.ts';
+import type { PathCondition } from '../base/model/reports/path-state.ts';
 import type { CacheService } from './cache-service.ts';
 import type { CatchUpOptions } from './catch-up.ts';
 

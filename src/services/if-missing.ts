@@ -12,7 +12,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Copies } from '../base/model/copies.ts';
 import { hasAllFiles } from '../base/model/load-filters.ts';
-import { pathStateText } from '../base/model/path-state.ts';
+import { pathStateText } from '../base/model/reports/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import { membersHolding, TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
 import { rivalOf } from '../cluster/state/apply/apply-submit.ts';

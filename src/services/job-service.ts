@@ -37,7 +37,7 @@ import { withRemembered } from '../cluster/state/snapshots/snapshot-settings.ts'
 import { untilCaughtUp } from './catch-up.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../write/once/attempt.ts';
-import { unproved, type LoadCondition } from '../base/model/path-state.ts';
+import { unproved, type LoadCondition } from '../base/model/reports/path-state.ts';
 import { mainLoadsAmong } from '../cluster/state/records/main-loads.ts';
 import { lackOf } from '../findings/path-cause.ts';
 import { RuleBook } from '../cluster/state/rule-book.ts';

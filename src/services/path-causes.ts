@@ -1,7 +1,7 @@
 /** Gets the facts of a path for which a reader waits: its state from the leader, and the plan of a load of it. */
 import { within, type Clock } from '../base/clock.ts';
 import { SharedResults } from '../base/collections/shared-results.ts';
-import type { PathCondition } from '../base/model/path-state.ts';
+import type { PathCondition } from '../base/model/reports/path-state.ts';
 import type { Need, Reason } from '../base/waits/cause.ts';
 import { loadedPathsOf, type PathRecord } from '../cluster/state/records/loaded-paths.ts';
 import type { RulesInForce } from '../cluster/state/rule-book.ts';

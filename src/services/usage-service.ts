@@ -24,7 +24,7 @@ import type { OwnerUsage, PathUsage, Usage } from '../contract/schemas/usage.ts'
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import { isProved, provedLoadOf } from '../cluster/state/records/loaded-paths.ts';
 import { unprotectedAt } from '../cluster/state/narrow-pins.ts';
-import type { CacheRoomFigures } from '../base/model/cache-room.ts';
+import type { CacheRoomFigures } from '../base/model/reports/cache-room.ts';
 import type { Clock } from '../base/clock.ts';
 import { SharedResults } from '../base/collections/shared-results.ts';
 import type { ReadDates } from '../retention/usage/read-dates.ts';

@@ -2,7 +2,7 @@
  * Compares two listings that are sorted by path. It keeps only one page of each in memory. A file counts as
  * replaced if its version or its size differs.
  */
-import type { ChangeTotals, FileChange } from '../base/model/file-changes.ts';
+import type { ChangeTotals, FileChange } from '../base/model/reports/file-changes.ts';
 import { comparePaths } from '../stores/path.ts';
 
 export interface ComparedFile {

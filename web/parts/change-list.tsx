@@ -1,6 +1,6 @@
 /** The first of the files that differ between two versions of a directory. */
 import type { JSX } from 'preact';
-import type { FileChange } from '../../src/base/model/file-changes.ts';
+import type { FileChange } from '../../src/base/model/reports/file-changes.ts';
 import { formatCount, formatSize } from '../../src/cli/text/format.ts';
 
 const LOOKS = { added: 'is-good', removed: 'is-bad', replaced: 'soft' } as const;

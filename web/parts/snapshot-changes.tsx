@@ -1,7 +1,11 @@
 /** What has changed between two snapshots of a directory, which the viewer chooses. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { DiffEvent, FileChange, SnapshotDiff } from '../../src/base/model/file-changes.ts';
+import type {
+  DiffEvent,
+  FileChange,
+  SnapshotDiff,
+} from '../../src/base/model/reports/file-changes.ts';
 import { changedCountOf, totalsText } from '../../src/cli/text/file-changes.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
 import { askLines, query, Refusal } from '../state/api.ts';

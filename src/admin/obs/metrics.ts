@@ -17,9 +17,9 @@ import {
 import { isOutOfUse, type Ailment } from '../../base/ailments.ts';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { DiskShortage } from '../../base/model/disk-shortage.ts';
+import type { DiskShortage } from '../../base/model/reports/disk-shortage.ts';
 import type { ErrorCode } from '../../base/errors.ts';
-import type { TalliedReads } from '../../base/model/read-tally.ts';
+import type { TalliedReads } from '../../base/model/reports/read-tally.ts';
 import {
   type Counted,
   COUNTED,
@@ -33,7 +33,7 @@ import {
 import { metricsSeenBy } from './seen-metrics.ts';
 import type { EvictedTotal } from '../../cache/index/evictions.ts';
 import type { SnapshotRisk } from '../../base/model/snapshots/snapshot-risk.ts';
-import type { SnapshotCondition } from '../../base/model/path-state.ts';
+import type { SnapshotCondition } from '../../base/model/reports/path-state.ts';
 
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';
 

@@ -1,7 +1,7 @@
 /** Keeps the newest audit entries of this peer on its disk, one JSON document per line. */
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AUDIT_MAX_COUNT, type AuditEntry } from '../../base/model/audit.ts';
+import { AUDIT_MAX_COUNT, type AuditEntry } from '../../base/model/reports/audit.ts';
 import type { AuditFile } from '../audit-trail.ts';
 
 /** The file is cut back to {@link AUDIT_MAX_COUNT} lines when it has so many. */

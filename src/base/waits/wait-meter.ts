@@ -3,7 +3,7 @@
  * process have the same ticks, so `wait-book.ts` counts the time of overlapping waits once. A short read
  * mostly meets no tick, and costs two looks at the clock.
  */
-import { UsagePaths } from '../model/read-tally.ts';
+import { UsagePaths } from '../model/reports/read-tally.ts';
 import { livePathOf } from '../model/snapshots/snapshot-path.ts';
 import { bucketOf, commonDirectory, isInside, keyOf } from './activity.ts';
 import type { Entry, EntryKind } from './activity.ts';

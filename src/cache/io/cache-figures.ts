@@ -1,7 +1,11 @@
 /** How much room the cache has, and what takes it. */
 import type { JobId } from '../../base/ids.ts';
-import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
-import type { CachedBytes, SnapshotPart, UsagePathChange } from '../../base/model/read-tally.ts';
+import type { CacheRoomFigures } from '../../base/model/reports/cache-room.ts';
+import type {
+  CachedBytes,
+  SnapshotPart,
+  UsagePathChange,
+} from '../../base/model/reports/read-tally.ts';
 import { RANK_PINNED } from '../index/retention.ts';
 import { capacityOf } from '../regions/place-finder.ts';
 import type { CacheUsage } from '../segment-cache.ts';

@@ -8,7 +8,7 @@ import {
   type CachedBytes,
   type SnapshotPart,
   type UsagePathChange,
-} from '../../base/model/read-tally.ts';
+} from '../../base/model/reports/read-tally.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { HELD_PATH } from '../segment-cache.ts';
 import type { CacheParts } from './cache-parts.ts';

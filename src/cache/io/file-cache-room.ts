@@ -1,6 +1,6 @@
 /** Tells how much room a cache on disk has for a load, and makes room: for the part that was chosen, or by ending leases. */
 import type { JobId } from '../../base/ids.ts';
-import { takenRoomText } from '../../base/model/cache-room.ts';
+import { takenRoomText } from '../../base/model/reports/cache-room.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { isInPart, stepOf, WHOLE_PART } from '../../base/model/part.ts';

@@ -4,8 +4,8 @@
  * waits for a limited time until a place is free.
  */
 import type { Clock } from '../../base/clock.ts';
-import { takenRoomText } from '../../base/model/cache-room.ts';
-import { shortageText } from '../../base/model/disk-shortage.ts';
+import { takenRoomText } from '../../base/model/reports/cache-room.ts';
+import { shortageText } from '../../base/model/reports/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { EvictionReason } from '../index/evictions.ts';
 import { RANK_PINNED } from '../index/retention.ts';

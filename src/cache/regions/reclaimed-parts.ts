@@ -2,7 +2,7 @@
  * What the search for a place needs of a cache. The files of a peer have these parts, and so has the
  * copy in memory on which a plan tries out what a load would evict.
  */
-import type { DiskShortage } from '../../base/model/disk-shortage.ts';
+import type { DiskShortage } from '../../base/model/reports/disk-shortage.ts';
 import type { Evictions } from '../index/evictions.ts';
 import type { SegmentIndex, EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';

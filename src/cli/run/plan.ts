@@ -16,10 +16,16 @@ import {
   clusterPlanOf,
   wantedPathOf,
   writtenPathOf,
-} from './cluster-plan.ts';
-import { ownCpus } from './cpus.ts';
-import { type PlaceInJob, placeOf, reachablePlaceOf } from './place.ts';
-import { isWritten, type NamedPath, loadedPathOf, namedPathOf, storesOf } from './stores.ts';
+} from './on-cluster/cluster-plan.ts';
+import { ownCpus } from './hosts/cpus.ts';
+import { type PlaceInJob, placeOf, reachablePlaceOf } from './hosts/place.ts';
+import {
+  isWritten,
+  type NamedPath,
+  loadedPathOf,
+  namedPathOf,
+  storesOf,
+} from './own-cache/stores.ts';
 import { isLocalLock } from '../snapshots/lock-source.ts';
 import { checkLocks } from './locks.ts';
 

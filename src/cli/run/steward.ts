@@ -11,15 +11,15 @@ import { invalidArgument, toRingloadError, toWireError } from '../../base/errors
 import { printable, systemWords } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
 import { Terminal } from '../terminal.ts';
-import type { ClusterPlan } from './cluster-plan.ts';
-import { runOn } from './cpus.ts';
-import { Meeting, type Secrets } from './meeting.ts';
+import type { ClusterPlan } from './on-cluster/cluster-plan.ts';
+import { runOn } from './hosts/cpus.ts';
+import { Meeting, type Secrets } from './hosts/meeting.ts';
 import { Mounts } from './mounts.ts';
-import { OwnPeer } from './own-peer.ts';
+import { OwnPeer } from './own-cache/own-peer.ts';
 import { flagOf, type Folder, type Plan, requireSameTerms, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
-import { StandingCluster } from './standing-cluster.ts';
+import { StandingCluster } from './on-cluster/standing-cluster.ts';
 import { Tasks } from './tasks.ts';
 import {
   noteTraces,
@@ -223,7 +223,7 @@ async function newSecrets({ usesTls }: Plan): Promise<Secrets> {
   const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
   const secrets = { secret: draw(), token: `rl_${draw()}` };
   if (!usesTls) return secrets;
-  const { newAuthority } = await import('./authority.ts');
+  const { newAuthority } = await import('./own-cache/authority.ts');
   return { ...secrets, authority: await newAuthority() };
 }
 

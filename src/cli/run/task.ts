@@ -16,7 +16,7 @@ import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { wordsOfNode } from '../processes.ts';
 import { printWarnings } from '../text/warn.ts';
-import { idleOptionWarnings } from './cluster-plan.ts';
+import { idleOptionWarnings } from './on-cluster/cluster-plan.ts';
 import {
   type StartedCommand,
   endLeftovers,

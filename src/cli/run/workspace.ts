@@ -14,8 +14,8 @@ import { RingloadError } from '../../base/errors.ts';
 import { diskSpace } from '../../base/io/disk-space.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
-import { isPrivate, leaveMeeting, type Seat } from './meeting.ts';
-import type { PlaceInJob } from './place.ts';
+import { isPrivate, leaveMeeting, type Seat } from './hosts/meeting.ts';
+import type { PlaceInJob } from './hosts/place.ts';
 
 /** What a job has made outside its workspace. */
 export interface Traces {

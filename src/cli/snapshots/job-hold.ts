@@ -7,7 +7,7 @@ import { pause } from '../../client/peer-caller.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { whilePending } from '../commands/loads/load-missing.ts';
 import { printWarnings } from '../text/warn.ts';
-import type { ClusterPlan } from '../run/cluster-plan.ts';
+import type { ClusterPlan } from '../run/on-cluster/cluster-plan.ts';
 import type { Plan } from '../run/plan.ts';
 
 /** The lease is `--start-timeout`, within these bounds. */

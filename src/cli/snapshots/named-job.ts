@@ -11,9 +11,9 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
 import { printable } from '../text/format.ts';
 import { printWarnings } from '../text/warn.ts';
-import { type JobIdentity, NO_SNAPSHOT, type WantedPath } from '../run/cluster-plan.ts';
+import { type JobIdentity, NO_SNAPSHOT, type WantedPath } from '../run/on-cluster/cluster-plan.ts';
 import type { JobHold } from './job-hold.ts';
-import type { PlaceInJob } from '../run/place.ts';
+import type { PlaceInJob } from '../run/hosts/place.ts';
 
 const RENEW_MAX_MS = 60_000;
 const CHOICE_MAX_LENGTH = 250;

@@ -1,5 +1,5 @@
 /** `snapshot diff`. It prints each page of changes as it arrives, so its memory does not grow with their number. */
-import type { FileChange } from '../../base/model/file-changes.ts';
+import type { FileChange } from '../../base/model/reports/file-changes.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
 import { changeLine, totalsText } from '../text/file-changes.ts';

@@ -1,5 +1,5 @@
 /** What limits a load, in the words of the command line and the console. */
-import type { Bottleneck } from '../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../base/model/reports/bottleneck.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 
 const TEXTS: Readonly<Record<Bottleneck, string>> = {

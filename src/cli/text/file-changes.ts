@@ -1,5 +1,9 @@
 /** The files that differ between two versions of a directory, for people. */
-import { CHANGE_KINDS, type ChangeTotals, type FileChange } from '../../base/model/file-changes.ts';
+import {
+  CHANGE_KINDS,
+  type ChangeTotals,
+  type FileChange,
+} from '../../base/model/reports/file-changes.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import { formatCount, formatSize, printable } from './format.ts';
 

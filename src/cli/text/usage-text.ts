@@ -1,5 +1,9 @@
 /** The cells that `cache usage` and the console have in common. */
-import { TIGHT_SHARE, UNREAD_DAYS, type UnreadSnapshots } from '../../base/model/cache-room.ts';
+import {
+  TIGHT_SHARE,
+  UNREAD_DAYS,
+  type UnreadSnapshots,
+} from '../../base/model/reports/cache-room.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../contract/schemas/usage.ts';
 import { formatCount, formatPercent, formatSize } from './format.ts';
 

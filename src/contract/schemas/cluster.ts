@@ -1,5 +1,5 @@
 /** Requests and responses of the routes for the cluster: members, checks, history, mounts, health. */
-import { AUDIT_ACTIONS, type AuditAction } from '../../base/model/audit.ts';
+import { AUDIT_ACTIONS, type AuditAction } from '../../base/model/reports/audit.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import { freshness } from './files.ts';
 import { PLACEMENTS } from '../../base/model/placement.ts';
@@ -28,7 +28,7 @@ import {
   epoch,
   term,
 } from '../../base/model/json-schema.ts';
-import { PATH_STATES } from '../../base/model/path-state.ts';
+import { PATH_STATES } from '../../base/model/reports/path-state.ts';
 
 /** Members that did not respond. What only they know is missing. */
 const unanswered = listOf(peerId);

@@ -17,7 +17,7 @@ import {
   text,
   jobId,
 } from '../../base/model/json-schema.ts';
-import { PATH_STATES } from '../../base/model/path-state.ts';
+import { PATH_STATES } from '../../base/model/reports/path-state.ts';
 
 export { jobStatus };
 export { loadPlan } from '../../load/job/report/load-plan.ts';

@@ -13,7 +13,7 @@ import {
   path,
   text,
 } from '../../base/model/json-schema.ts';
-import { fileChange, snapshotDiff } from '../../base/model/file-changes.ts';
+import { fileChange, snapshotDiff } from '../../base/model/reports/file-changes.ts';
 import { lineError } from './files.ts';
 import { endedTags } from '../../retention/cache-report.ts';
 

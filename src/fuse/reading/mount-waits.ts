@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { toRingloadError } from '../../base/errors.ts';
 import { busiestThreadMeter } from '../../base/io/thread-use.ts';
-import { UsagePaths } from '../../base/model/read-tally.ts';
+import { UsagePaths } from '../../base/model/reports/read-tally.ts';
 import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { STEP_MS, WaitBook } from '../../base/waits/wait-book.ts';

@@ -27,10 +27,10 @@ import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { OpenedFiles } from '../reading/opened-files.ts';
 import type { FuseSettings } from '../settings.ts';
-import type { PartUpload } from './part-upload.ts';
-import { type OutputQuestion, PART_BYTES } from './spool-tasks.ts';
-import { COPY_BYTES, type Spool, type SpoolFile, type WrittenBytes } from './spool.ts';
-import type { Expected, Source, Uploads } from './uploads.ts';
+import type { PartUpload } from './uploads/part-upload.ts';
+import { type OutputQuestion, PART_BYTES } from './spool/spool-tasks.ts';
+import { COPY_BYTES, type Spool, type SpoolFile, type WrittenBytes } from './spool/spool.ts';
+import type { Expected, Source, Uploads } from './uploads/uploads.ts';
 import type { Log, Logs } from './logs.ts';
 
 export interface ContentParts {

@@ -37,9 +37,9 @@ import {
   type WrittenFile,
 } from '../kernel/processes.ts';
 import type { Ledger } from './ledger.ts';
-import { usualPauseMs } from './output-pauses.ts';
+import { usualPauseMs } from './uploads/output-pauses.ts';
 import { unlessOutage } from './patience.ts';
-import type { WrittenBytes } from './spool.ts';
+import type { WrittenBytes } from './spool/spool.ts';
 import { Turns } from './turns.ts';
 
 export interface DraftParts extends ContentParts {

@@ -14,7 +14,7 @@ import type { Grants } from '../sequential/grants.ts';
 import type { Channel } from '../kernel/channel.ts';
 import { type Attributes, notifications } from '../kernel/protocol.ts';
 import type { Node, NodeTable } from '../nodes/node-table.ts';
-import type { Spool, SpoolFile } from './spool.ts';
+import type { Spool, SpoolFile } from './spool/spool.ts';
 import { Inodes } from './inodes.ts';
 
 export interface LogsParts {

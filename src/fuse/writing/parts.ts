@@ -3,7 +3,7 @@ import type { RingloadClient } from '../../client/client.ts';
 import type { Channel } from '../kernel/channel.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { DraftParts } from './draft.ts';
-import type { Uploads } from './uploads.ts';
+import type { Uploads } from './uploads/uploads.ts';
 
 export interface WritingParts extends ReadingParts, DraftParts {
   readonly channel: Pick<Channel, 'dropPages'>;

@@ -20,7 +20,7 @@ import type { SetupService } from '../../services/setup/setup-service.ts';
 import type { NamedJobService } from '../../services/snapshots/named-job-service.ts';
 import type { SnapshotService } from '../../services/snapshots/snapshot-service.ts';
 import type { UsageService } from '../../services/usage-service.ts';
-import type { AuditEntry } from '../../base/model/audit.ts';
+import type { AuditEntry } from '../../base/model/reports/audit.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import type { AuditView } from '../../contract/values.ts';

@@ -7,7 +7,7 @@
  * complete, checked and durable.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { isDiskFull } from '../../base/model/disk-shortage.ts';
+import { isDiskFull } from '../../base/model/reports/disk-shortage.ts';
 import { cancellation, type StopSignal } from '../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';

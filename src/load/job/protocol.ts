@@ -6,7 +6,7 @@
  * knows.
  */
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
-import type { Bottleneck } from '../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../base/model/reports/bottleneck.ts';
 import { WEIGHTS, type Share } from '../../base/collections/fair-queue.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import type { CombinableSum, HashAlgorithm } from '../../base/checksums/crc-combine.ts';

@@ -61,7 +61,7 @@ import {
   UsagePaths,
   type UsagePathChange,
   type UsagePathList,
-} from '../../base/model/read-tally.ts';
+} from '../../base/model/reports/read-tally.ts';
 import { CachedRanges } from '../../read/server/io/threads/clients/cached-ranges.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;

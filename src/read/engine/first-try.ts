@@ -9,7 +9,7 @@
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { FileSegment } from '../../base/model/placement.ts';
-import type { ReadTally } from '../../base/model/read-tally.ts';
+import type { ReadTally } from '../../base/model/reports/read-tally.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import { decodeRecord } from '../../cache/index/record-text.ts';
 import { formatFileRequest, RECORD_HEADER } from '../../load/fill/peers/file-request.ts';

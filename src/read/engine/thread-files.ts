@@ -19,7 +19,7 @@ import { LinkRights } from '../rights/link-rights.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import { mayUse, requireUse } from '../rights/principal.ts';
 import { type RingloadError, toRingloadError, withoutInternals } from '../../base/errors.ts';
-import { ReadTally } from '../../base/model/read-tally.ts';
+import { ReadTally } from '../../base/model/reports/read-tally.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';

@@ -5,7 +5,7 @@
  * Every change that is reported comes from the principal's own listing.
  */
 import { RingloadError } from '../../base/errors.ts';
-import type { DiffEvent } from '../../base/model/file-changes.ts';
+import type { DiffEvent } from '../../base/model/reports/file-changes.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import { FileComparison, type FilePages } from '../../versions/file-comparison.ts';
 import type { RingRange } from '../../versions/sums/ring-sums.ts';

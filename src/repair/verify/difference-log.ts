@@ -3,7 +3,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import { addDigests, formatDigest, recordDigest, segmentDigest } from '../../cache/digest.ts';
 import type { SegmentKey } from '../../cache/segment-cache.ts';
 import { DIFFERENCE_KINDS, type Difference, type DifferenceKind } from './verify-report.ts';
-import type { CopySums } from '../../base/model/copy-sums.ts';
+import type { CopySums } from '../../base/model/reports/copy-sums.ts';
 
 /** Maximum number of differences that are named. It keeps the report small. */
 export const NAMED_MAX_COUNT = 1000;

@@ -37,7 +37,7 @@ import {
 import { DifferenceLog, isSameSums } from './difference-log.ts';
 import { MergedCatalogue, type KnownFile } from './merged-catalogue.ts';
 import type { DifferenceKind, VerifyEvent, VerifyProgress, VerifyReport } from './verify-report.ts';
-import type { CopySums } from '../../base/model/copy-sums.ts';
+import type { CopySums } from '../../base/model/reports/copy-sums.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 import { checkRecords, type CheckedRecord } from './checked-record.ts';
 

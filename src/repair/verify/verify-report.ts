@@ -14,7 +14,7 @@ import {
   text,
   type ValueOf,
 } from '../../base/model/json-schema.ts';
-import { copySums } from '../../base/model/copy-sums.ts';
+import { copySums } from '../../base/model/reports/copy-sums.ts';
 
 /** How a copy differs from what was certified. */
 export const DIFFERENCE_KINDS = ['missing', 'damaged', 'other-version', 'unreachable'] as const;

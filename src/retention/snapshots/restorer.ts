@@ -2,7 +2,7 @@
 import type { Call } from '../../base/calls/peer-call.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { NO_ROOM, SILENCE } from '../../base/model/path-state.ts';
+import { NO_ROOM, SILENCE } from '../../base/model/reports/path-state.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';

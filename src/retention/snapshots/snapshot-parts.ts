@@ -2,7 +2,7 @@
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { JobId } from '../../base/ids.ts';
 import { spaceOfPass } from '../../cluster/state/snapshots/snapshot-record.ts';
-import type { SnapshotPart } from '../../base/model/read-tally.ts';
+import type { SnapshotPart } from '../../base/model/reports/read-tally.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
 import type { SharedBytes, SnapshotRecord } from '../../cluster/state/snapshots/snapshot-set.ts';

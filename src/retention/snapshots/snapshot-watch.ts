@@ -20,7 +20,7 @@ import {
   unproved,
   type PathCondition,
   type SnapshotCondition,
-} from '../../base/model/path-state.ts';
+} from '../../base/model/reports/path-state.ts';
 import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';

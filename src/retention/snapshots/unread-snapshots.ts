@@ -4,7 +4,7 @@ import {
   type LargestSnapshots,
   type SpareSnapshot,
   type UnreadSnapshots,
-} from '../../base/model/cache-room.ts';
+} from '../../base/model/reports/cache-room.ts';
 import {
   isHeldOrTagged,
   snapshotJobs,

@@ -3,7 +3,7 @@
  * principals, schedules and loads. Each serving thread has a copy of the list, and is told only which paths
  * are added and removed.
  */
-import type { NamedChange } from '../../base/model/read-tally.ts';
+import type { NamedChange } from '../../base/model/reports/read-tally.ts';
 import { EMPTY_STATE, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { isProved } from '../../cluster/state/records/loaded-paths.ts';

@@ -6,7 +6,7 @@ import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId, JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { UsagePaths } from '../../base/model/read-tally.ts';
+import { UsagePaths } from '../../base/model/reports/read-tally.ts';
 import { measurePins } from '../../cluster/state/apply/apply-pin.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';

@@ -7,8 +7,8 @@ import {
   type TalliedReads,
   type CachedBytes,
   type UsagePathChange,
-} from '../../base/model/read-tally.ts';
-import type { CacheRoomFigures } from '../../base/model/cache-room.ts';
+} from '../../base/model/reports/read-tally.ts';
+import type { CacheRoomFigures } from '../../base/model/reports/cache-room.ts';
 
 export interface ReadSums {
   /** Reads of segments that a cache had, on any peer. */

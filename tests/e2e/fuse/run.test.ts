@@ -1,7 +1,7 @@
 /** `ringload run`, with real peers and mounts. The hosts of a job are addresses of loopback. */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, truncate, writeFile } from 'node:fs/promises';
-import { ownCpus } from '../../../src/cli/run/cpus.ts';
+import { ownCpus } from '../../../src/cli/run/hosts/cpus.ts';
 import { SEGMENT_PATH } from '../../../src/load/fill/peers/segment-request.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
 import type { Child } from '../../support/child.ts';

@@ -1,5 +1,5 @@
 /** The small files of a data directory, for all lives of a peer. Everything in them is durable at once. */
-import type { AuditEntry } from '../../../src/base/model/audit.ts';
+import type { AuditEntry } from '../../../src/base/model/reports/audit.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { MountRecord } from '../../../src/cluster/state/records/mount-record.ts';
 import type { Disks } from '../../../src/peer/platform.ts';

@@ -3,7 +3,7 @@
  * the oldest first. What was read through goes before what was loaded.
  */
 import { RingloadError } from '../../../src/base/errors.ts';
-import { takenRoomText } from '../../../src/base/model/cache-room.ts';
+import { takenRoomText } from '../../../src/base/model/reports/cache-room.ts';
 import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import type { HeldSegment, MemoryContents } from './memory-contents.ts';
 import {

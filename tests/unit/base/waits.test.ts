@@ -1,5 +1,5 @@
 import test from 'ava';
-import { UsagePaths } from '../../../src/base/model/read-tally.ts';
+import { UsagePaths } from '../../../src/base/model/reports/read-tally.ts';
 import { MIB } from '../../../src/base/units.ts';
 import {
   bucketOf,

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import test from 'ava';
-import { issue, newAuthority } from '../../../src/cli/run/authority.ts';
+import { issue, newAuthority } from '../../../src/cli/run/own-cache/authority.ts';
 
 test('run: the certificate of a host is valid for each kind of name that it may have', async (t) => {
   const authority = await newAuthority();

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import { CommandInput } from '../../../src/cli/input.ts';
-import { Meeting } from '../../../src/cli/run/meeting.ts';
+import { Meeting } from '../../../src/cli/run/hosts/meeting.ts';
 import { planOf } from '../../../src/cli/run/plan.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';

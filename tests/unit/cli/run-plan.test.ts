@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import test from 'ava';
 import { CommandInput } from '../../../src/cli/input.ts';
-import { placeOf, reachablePlaceOf } from '../../../src/cli/run/place.ts';
+import { placeOf, reachablePlaceOf } from '../../../src/cli/run/hosts/place.ts';
 import { planOf, termsOf } from '../../../src/cli/run/plan.ts';
 import { runInside } from './support/run-inside.ts';
-import { isInStep } from '../../../src/cli/run/slurm.ts';
+import { isInStep } from '../../../src/cli/run/hosts/slurm.ts';
 import { endsWithin } from '../../../src/cli/run/command.ts';
 import { waitFor } from '../../support/wait-for.ts';
 

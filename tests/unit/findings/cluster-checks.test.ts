@@ -1,6 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch, peerId, term } from '../../../src/base/ids.ts';
-import { NO_ROOM } from '../../../src/base/model/path-state.ts';
+import { NO_ROOM } from '../../../src/base/model/reports/path-state.ts';
 import type { NextSnapshot } from '../../../src/base/model/snapshots/snapshot-risk.ts';
 import type { ClusterView, MemberView } from '../../../src/contract/values.ts';
 import { checkCluster, leastOffset } from '../../../src/findings/cluster-checks.ts';

@@ -7,7 +7,7 @@ import type { ExecutionContext } from 'ava';
 import { IoQueue, queueMemory } from '../../../src/base/io/io-queue.ts';
 import { localSockets } from '../../../src/base/net/io/local-socket.ts';
 import { MIB } from '../../../src/base/units.ts';
-import { Lender } from '../../../src/fuse/writing/lender.ts';
+import { Lender } from '../../../src/fuse/writing/spool/lender.ts';
 import { BorrowedBody } from '../../../src/write/objects/io/borrowed-body.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';

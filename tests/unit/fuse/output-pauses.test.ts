@@ -1,7 +1,7 @@
 import test from 'ava';
 import { KIB, MIB } from '../../../src/base/units.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { OutputPauses, usualPauseMs } from '../../../src/fuse/writing/output-pauses.ts';
+import { OutputPauses, usualPauseMs } from '../../../src/fuse/writing/uploads/output-pauses.ts';
 import { versioningIn } from '../../../src/stores/table.ts';
 
 const S3 = 's3://b/log';

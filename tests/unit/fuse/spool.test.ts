@@ -9,9 +9,9 @@ import type { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import { PART_BYTES } from '../../../src/fuse/writing/spool-tasks.ts';
-import { SpoolThreads } from '../../../src/fuse/writing/spool-threads.ts';
-import { Spool, type SpooledBody } from '../../../src/fuse/writing/spool.ts';
+import { PART_BYTES } from '../../../src/fuse/writing/spool/spool-tasks.ts';
+import { SpoolThreads } from '../../../src/fuse/writing/spool/spool-threads.ts';
+import { Spool, type SpooledBody } from '../../../src/fuse/writing/spool/spool.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 async function open(t: ExecutionContext) {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { WrittenLoads } from '../../../src/fuse/writing/written-loads.ts';
+import { WrittenLoads } from '../../../src/fuse/writing/uploads/written-loads.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 
 test('written loads: a log gets few jobs and its last version, and delays no checkpoint', async (t) => {

@@ -1,6 +1,6 @@
 /** Reads by principal and path: which path a file counts toward, and the bounds. */
 import test from 'ava';
-import { ReadTally, UsagePaths } from '../../../src/base/model/read-tally.ts';
+import { ReadTally, UsagePaths } from '../../../src/base/model/reports/read-tally.ts';
 import { ReadBook } from '../../../src/retention/usage/read-book.ts';
 import { Metrics } from '../../../src/admin/obs/metrics.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';

@@ -8,7 +8,7 @@ import {
 import { RingloadError } from '../../../src/base/errors.ts';
 import { peerId } from '../../../src/base/ids.ts';
 import { bucketOf, type Activity } from '../../../src/base/waits/activity.ts';
-import { UsagePaths } from '../../../src/base/model/read-tally.ts';
+import { UsagePaths } from '../../../src/base/model/reports/read-tally.ts';
 import { WaitBook } from '../../../src/base/waits/wait-book.ts';
 import { screenOf } from '../../../src/cli/commands/cluster/top.ts';
 import { ANYONE, type Principal } from '../../../src/read/rights/principal.ts';

@@ -1,7 +1,7 @@
 /** The merge of two listings, and what a plan makes of it. */
 import test from 'ava';
 import * as fc from 'fast-check';
-import type { FileChange } from '../../../src/base/model/file-changes.ts';
+import type { FileChange } from '../../../src/base/model/reports/file-changes.ts';
 import { PlannedChanges } from '../../../src/load/job/plan/planned-changes.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { comparePaths } from '../../../src/stores/path.ts';

@@ -6,7 +6,7 @@
 import type { Ailment } from '../../../base/ailments.ts';
 import { backoff, type Clock } from '../../../base/clock.ts';
 import { HUNG, type RingloadError } from '../../../base/errors.ts';
-import { shortageText, type DiskShortage } from '../../../base/model/disk-shortage.ts';
+import { shortageText, type DiskShortage } from '../../../base/model/reports/disk-shortage.ts';
 import { formatSize } from '../../../base/units.ts';
 import { isDiskFull, isShortOfFiles } from './disk.ts';
 

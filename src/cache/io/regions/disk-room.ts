@@ -14,7 +14,7 @@
  * be evicted stays, so a kill at any moment leaves a directory that the next start shrinks further.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
-import type { DiskShortage } from '../../../base/model/disk-shortage.ts';
+import type { DiskShortage } from '../../../base/model/reports/disk-shortage.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Region } from '../../regions/region.ts';
 import type { NoPlace } from '../../regions/region-reclaimer.ts';

@@ -1,7 +1,7 @@
 /** The first lines of `cluster status`: whether the cluster works, and whether it has its data. */
 import { snapshotStatesOf } from '../../../findings/cluster-checks.ts';
 import { shell } from '../../../base/text/shell.ts';
-import { PATH_STATES, type PathCondition } from '../../../base/model/path-state.ts';
+import { PATH_STATES, type PathCondition } from '../../../base/model/reports/path-state.ts';
 import { spareVoterCount } from '../../../base/model/quorum.ts';
 import type { ClusterView, MemberView } from '../../../contract/values.ts';
 import { startOrRemove } from '../../../findings/check.ts';

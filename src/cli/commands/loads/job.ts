@@ -17,7 +17,7 @@ import type {
   VerifyProgress,
   VerifyReport,
 } from '../../../repair/verify/verify-report.ts';
-import type { CopySums } from '../../../base/model/copy-sums.ts';
+import type { CopySums } from '../../../base/model/reports/copy-sums.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import {
   fieldLines,

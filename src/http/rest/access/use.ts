@@ -9,7 +9,7 @@ import {
   partsOf,
   type Role,
 } from '../../../read/rights/principal.ts';
-import type { AuditEntry } from '../../../base/model/audit.ts';
+import type { AuditEntry } from '../../../base/model/reports/audit.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
 

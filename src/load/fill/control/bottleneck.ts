@@ -4,7 +4,7 @@
  * A peer sees its own threads and its cache, and can only infer the store and the network. So it blames these
  * only while its own parts are clearly idle. Between that and a part that is clearly full, it does not know.
  */
-import type { Bottleneck } from '../../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../base/model/reports/bottleneck.ts';
 import type { RequestLimit } from './request-limit.ts';
 
 /** `streams`: a mount whose bytes no lane receives. */

@@ -5,7 +5,7 @@
  *
  * While it is in use, it measures the delay of the main thread's event loop for them.
  */
-import type { Bottleneck } from '../../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../base/model/reports/bottleneck.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { bottleneckOf, type BusiestEndpoint, type EndpointKind } from './bottleneck.ts';
 import { LATE_MS, RequestLimit, type LimitBounds } from './request-limit.ts';

@@ -23,7 +23,7 @@
  *
  * Peers do not tell each other of refusals.
  */
-import type { Bottleneck } from '../../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../base/model/reports/bottleneck.ts';
 import { emptySample, type Sample } from './request-meter.ts';
 
 export interface LimitBounds {

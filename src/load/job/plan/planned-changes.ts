@@ -7,7 +7,7 @@
  */
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { errorText } from '../../../base/errors.ts';
-import type { FileChange } from '../../../base/model/file-changes.ts';
+import type { FileChange } from '../../../base/model/reports/file-changes.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import {
   FileComparison,

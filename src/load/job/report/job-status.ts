@@ -1,5 +1,5 @@
 /** The status of a job: one value that all reports, API dialects and progress bars use. */
-import { BOTTLENECKS } from '../../../base/model/bottleneck.ts';
+import { BOTTLENECKS } from '../../../base/model/reports/bottleneck.ts';
 import { type JobSpec, jobSpec } from '../spec/spec.ts';
 import {
   choice,
@@ -24,7 +24,7 @@ import {
   type Schema,
   type ValueOf,
 } from '../../../base/model/json-schema.ts';
-import { copySums } from '../../../base/model/copy-sums.ts';
+import { copySums } from '../../../base/model/reports/copy-sums.ts';
 
 export const JOB_STATES = [
   'WAITING',

@@ -16,7 +16,7 @@ import {
   text,
   type ValueOf,
 } from '../../../base/model/json-schema.ts';
-import { changeTotals, fileChange } from '../../../base/model/file-changes.ts';
+import { changeTotals, fileChange } from '../../../base/model/reports/file-changes.ts';
 import { PRIORITIES } from '../../../base/model/path-rule.ts';
 
 const plannedPeer = object({

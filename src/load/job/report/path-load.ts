@@ -11,8 +11,8 @@ import {
 } from '../../../cluster/state/records/loaded-paths.ts';
 import type { JobState } from './job-status.ts';
 import { commonDirectoryOf, isWithin, reachOf } from '../../../cluster/state/records/guests.ts';
-import type { PathCondition } from '../../../base/model/path-state.ts';
-import type { PathCheck } from '../../../base/model/path-check.ts';
+import type { PathCondition } from '../../../base/model/reports/path-state.ts';
+import type { PathCheck } from '../../../base/model/reports/path-check.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 
 export interface PathLoad extends Copies, Partial<PathCondition> {

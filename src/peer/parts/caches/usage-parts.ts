@@ -1,5 +1,5 @@
 /** Opens what knows who uses the caches: the book of reads, the meter of pins, and the service. */
-import type { TalliedReads } from '../../../base/model/read-tally.ts';
+import type { TalliedReads } from '../../../base/model/reports/read-tally.ts';
 import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';

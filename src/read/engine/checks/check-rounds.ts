@@ -13,7 +13,7 @@ import { repeat, sleep, type Timer } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { PathCheck } from '../../../base/model/path-check.ts';
+import type { PathCheck } from '../../../base/model/reports/path-check.ts';
 import type { Random } from '../../../base/random.ts';
 import { CHECKS_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';

@@ -5,7 +5,7 @@
  * reader gets every byte of one version, or an error.
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { isDiskFull } from '../../../base/model/disk-shortage.ts';
+import { isDiskFull } from '../../../base/model/reports/disk-shortage.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { isInPart } from '../../../base/model/part.ts';

@@ -2,7 +2,7 @@
 import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../../src/base/model/audit.ts';
+import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../../src/base/model/reports/audit.ts';
 import { presentIds } from '../../../../src/cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
 import { AuditTrail } from '../../../../src/auth/audit-trail.ts';

@@ -5,7 +5,7 @@ import { Ailments } from '../../../../src/base/ailments.ts';
 import { toRingloadError } from '../../../../src/base/errors.ts';
 import { jobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import { isDiskFull } from '../../../../src/base/model/disk-shortage.ts';
+import { isDiskFull } from '../../../../src/base/model/reports/disk-shortage.ts';
 import { PROBE_INTERVAL_MS } from '../../../../src/cache/io/disk-watch.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';

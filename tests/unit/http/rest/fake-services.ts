@@ -9,7 +9,7 @@ import { ReplicatedState } from '../../../../src/cluster/membership/consensus/re
 import { EventBook } from '../../../../src/services/event-book.ts';
 import { createServer, type Server } from 'node:http';
 import { connect, type AddressInfo, type Socket } from 'node:net';
-import type { AuditEntry } from '../../../../src/base/model/audit.ts';
+import type { AuditEntry } from '../../../../src/base/model/reports/audit.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type JobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';

@@ -12,7 +12,7 @@ import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts'
 import { DifferenceLog } from '../../../../src/repair/verify/difference-log.ts';
 import { JobVerifier } from '../../../../src/repair/verify/job-verifier.ts';
 import type { VerifyReport } from '../../../../src/repair/verify/verify-report.ts';
-import type { CopySums } from '../../../../src/base/model/copy-sums.ts';
+import type { CopySums } from '../../../../src/base/model/reports/copy-sums.ts';
 import type { Restored, VerifyNetwork } from '../../../../src/repair/verify/verify-network.ts';
 import type { CopyOrder } from '../../../../src/repair/repair-network.ts';
 

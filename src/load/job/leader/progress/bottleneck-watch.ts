@@ -3,7 +3,7 @@
  * owner. An owner counts with its share of the outstanding tasks, because the job waits for these, and
  * by time, because owners send frames at very different rates. Pure.
  */
-import type { Bottleneck } from '../../../../base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../../base/model/reports/bottleneck.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { RunView } from '../run/run-contract.ts';
 

@@ -1,7 +1,7 @@
 /** Decides what follows a failed task: another attempt, or the failure of its file or job. */
 import { announcedWaitMs, type WireError } from '../../../../base/errors.ts';
 import type { PeerId, JobId } from '../../../../base/ids.ts';
-import { isDiskFull } from '../../../../base/model/disk-shortage.ts';
+import { isDiskFull } from '../../../../base/model/reports/disk-shortage.ts';
 import type { Assigner } from './assigner.ts';
 import type { PassFile } from '../pass/file-window.ts';
 import type { IncidentLog } from '../progress/incident-log.ts';

@@ -7,7 +7,7 @@
  */
 import { RingloadError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
-import { isDiskFull } from '../../../../base/model/disk-shortage.ts';
+import { isDiskFull } from '../../../../base/model/reports/disk-shortage.ts';
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import {
   isSameContent,

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Bottleneck } from '../../../../../src/base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../../../src/base/model/reports/bottleneck.ts';
 import {
   bottleneckOf,
   type EndpointKind,

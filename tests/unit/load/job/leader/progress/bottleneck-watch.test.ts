@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Bottleneck } from '../../../../../../src/base/model/bottleneck.ts';
+import type { Bottleneck } from '../../../../../../src/base/model/reports/bottleneck.ts';
 import { peerId, type PeerId } from '../../../../../../src/base/ids.ts';
 import type { PeerTally } from '../../../../../../src/cluster/state/records/job-record.ts';
 import { BottleneckWatch } from '../../../../../../src/load/job/leader/progress/bottleneck-watch.ts';

@@ -6,15 +6,15 @@
  */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { invalidArgument } from '../../base/errors.ts';
-import { parseMount, splitMount } from '../../admin/config/schema/list-items.ts';
-import { mount } from '../../admin/config/schema/mount.ts';
-import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
-import { parsePath } from '../../stores/path.ts';
-import { kindOf } from '../../stores/table.ts';
-import { isOfHub, WHOLE_HUB } from '../text/reader-addresses.ts';
-import { splitLock } from './locks.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
+import { invalidArgument } from '../../../base/errors.ts';
+import { parseMount, splitMount } from '../../../admin/config/schema/list-items.ts';
+import { mount } from '../../../admin/config/schema/mount.ts';
+import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import { parsePath } from '../../../stores/path.ts';
+import { kindOf } from '../../../stores/table.ts';
+import { isOfHub, WHOLE_HUB } from '../../text/reader-addresses.ts';
+import { splitLock } from '../locks.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
 
 export interface NamedPath {
   readonly path: string;

@@ -6,8 +6,12 @@
  * the daemon, and another one gets tasks only when it has loaded its code.
  */
 import type { Worker } from 'node:worker_threads';
-import { fromWireError, RingloadError } from '../../base/errors.ts';
-import { type PoolThread, WorkerPool, type WorkerPoolOptions } from '../../base/io/worker-pool.ts';
+import { fromWireError, RingloadError } from '../../../base/errors.ts';
+import {
+  type PoolThread,
+  WorkerPool,
+  type WorkerPoolOptions,
+} from '../../../base/io/worker-pool.ts';
 import {
   type SpoolTasks,
   type SpoolThreadData,

@@ -5,9 +5,9 @@
  * load of a path waits until the file has rested for longer. The longest rest is shorter than the time for which a
  * peer holds written bytes, and serves reads from them (`kept-writes.ts`).
  */
-import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { errorFields } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import { errorFields } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
 
 export interface WrittenLoadsOptions {
   readonly submit: (paths: string[]) => Promise<unknown>;

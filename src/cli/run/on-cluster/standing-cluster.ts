@@ -1,22 +1,22 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
-import { invalidArgument, RingloadError } from '../../base/errors.ts';
-import { silentLogger } from '../../base/logger.ts';
-import { snapshotPathOf } from '../../base/model/snapshots/snapshot-path.ts';
-import { shell } from '../../base/text/shell.ts';
-import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
-import type { ClientOptions } from '../../client/peer-caller.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
-import { type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
-import { type Start, untilPresent } from '../commands/loads/load-missing.ts';
-import { OUTAGE_MAX_DEFAULT_MS } from '../context.ts';
-import { formatDuration, printable } from '../text/format.ts';
-import { printWarnings } from '../text/warn.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { silentLogger } from '../../../base/logger.ts';
+import { snapshotPathOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import { shell } from '../../../base/text/shell.ts';
+import { RingloadClient, type SubmitRequest } from '../../../client/client.ts';
+import type { ClientOptions } from '../../../client/peer-caller.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import { type WaitContext, WaitEnded } from '../../commands/loads/job-end.ts';
+import { type Start, untilPresent } from '../../commands/loads/load-missing.ts';
+import { OUTAGE_MAX_DEFAULT_MS } from '../../context.ts';
+import { formatDuration, printable } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
 import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.ts';
-import { JobHold } from '../snapshots/job-hold.ts';
-import { NamedJob } from '../snapshots/named-job.ts';
+import { JobHold } from '../../snapshots/job-hold.ts';
+import { NamedJob } from '../../snapshots/named-job.ts';
 import { startPlainly } from './plain-start.ts';
-import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from './services.ts';
-import { untilImported } from '../snapshots/load-from.ts';
+import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from '../services.ts';
+import { untilImported } from '../../snapshots/load-from.ts';
 
 /** Of a load that the job starts, if the cluster has so many members. */
 const COPY_COUNT = 2;
@@ -41,7 +41,7 @@ export class StandingCluster implements Peers {
 
   /** Like a mount, it takes up a new token in `--token-file`. */
   static async open(options: ServiceOptions, cluster: ClusterPlan): Promise<StandingCluster> {
-    const { followAccess } = await import('../../fuse/access.ts');
+    const { followAccess } = await import('../../../fuse/access.ts');
     return new StandingCluster(
       options,
       cluster,
@@ -293,7 +293,7 @@ export class StandingCluster implements Peers {
 
   /** For a job without mounts, which would hold the snapshot. */
   async #hold(path: string, id: string): Promise<string> {
-    const { releaseHold, Renewal, takeHold } = await import('../../fuse/hold.ts');
+    const { releaseHold, Renewal, takeHold } = await import('../../../fuse/hold.ts');
     const client = this.#client;
     const { hold } = await takeHold(client, { path, mountpoint: 'ringload run' }, id);
     const onLost = (): void =>

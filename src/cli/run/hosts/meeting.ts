@@ -22,11 +22,11 @@ import { lstat, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:f
 import { get } from 'node:http';
 import { get as getSecurely } from 'node:https';
 import { join } from 'node:path';
-import { RingloadError } from '../../base/errors.ts';
-import type { Identity } from './authority.ts';
-import { systemWords } from '../text/format.ts';
-import { type Plan, termsOf } from './plan.ts';
-import { poll } from './poll.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import type { Identity } from '../own-cache/authority.ts';
+import { systemWords } from '../../text/format.ts';
+import { type Plan, termsOf } from '../plan.ts';
+import { poll } from '../poll.ts';
 
 export interface Secrets {
   readonly secret: string;

@@ -6,19 +6,19 @@
  * for, if the request changes the object. The store may have that request, and could still carry it out after a
  * later write that the program takes for stored.
  */
-import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { isRenaming } from '../../base/http/renaming.ts';
-import { KEEP_HEADER } from '../../base/http/write-headers.ts';
-import { usableCpuCount } from '../../base/limits/process-limits.ts';
-import type { Logger } from '../../base/logger.ts';
-import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
-import type { WriteOutcome } from '../../contract/values.ts';
-import { addressOf } from '../../client/peer-list.ts';
-import type { Peers } from '../../client/peers.ts';
-import type { FuseSettings } from '../settings.ts';
-import { patiently, requireCaller } from './patience.ts';
-import { PART_BYTES, type Receiver } from './spool-tasks.ts';
-import type { SpooledBody } from './spool.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { isRenaming } from '../../../base/http/renaming.ts';
+import { KEEP_HEADER } from '../../../base/http/write-headers.ts';
+import { usableCpuCount } from '../../../base/limits/process-limits.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { Exchanger, type PeerRequest } from '../../../client/exchange.ts';
+import type { WriteOutcome } from '../../../contract/values.ts';
+import { addressOf } from '../../../client/peer-list.ts';
+import type { Peers } from '../../../client/peers.ts';
+import type { FuseSettings } from '../../settings.ts';
+import { patiently, requireCaller } from '../patience.ts';
+import { PART_BYTES, type Receiver } from '../spool/spool-tasks.ts';
+import type { SpooledBody } from '../spool/spool.ts';
 
 export interface WriteRequestsOptions {
   readonly settings: FuseSettings;

@@ -1,5 +1,5 @@
 /** Sums over the copies of segments and records. A segment on two peers counts twice. */
-import { count, counts, text, type ObjectOf, type Schema } from './json-schema.ts';
+import { count, counts, text, type ObjectOf, type Schema } from '../json-schema.ts';
 
 const digest: Schema<string> = {
   ...text,

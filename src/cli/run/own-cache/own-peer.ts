@@ -6,25 +6,25 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { regionSizeFor } from '../../admin/config/small-caches.ts';
-import { hashOf } from '../../auth/access-list.ts';
-import { threadPoolVariables } from '../../base/io/thread-pool.ts';
-import { MIB } from '../../base/units.ts';
-import { RingloadClient, type SubmitRequest } from '../../client/client.ts';
-import { PUBLISHES_FIRST } from '../../load/job/snapshots/lock-file.ts';
-import { type Started, textOf } from '../processes.ts';
-import { ProgressReporter } from '../progress/reporter.ts';
-import { hubEndpointOf } from '../text/reader-addresses.ts';
-import { printWarnings } from '../text/warn.ts';
-import { waitForJob } from '../wait.ts';
+import { regionSizeFor } from '../../../admin/config/small-caches.ts';
+import { hashOf } from '../../../auth/access-list.ts';
+import { threadPoolVariables } from '../../../base/io/thread-pool.ts';
+import { MIB } from '../../../base/units.ts';
+import { RingloadClient, type SubmitRequest } from '../../../client/client.ts';
+import { PUBLISHES_FIRST } from '../../../load/job/snapshots/lock-file.ts';
+import { type Started, textOf } from '../../processes.ts';
+import { ProgressReporter } from '../../progress/reporter.ts';
+import { hubEndpointOf } from '../../text/reader-addresses.ts';
+import { printWarnings } from '../../text/warn.ts';
+import { waitForJob } from '../../wait.ts';
 import { adviceOnSize, type Cache, openCache } from './cache.ts';
-import { type Secrets, statusOf } from './meeting.ts';
-import { listenHostOf } from './place.ts';
-import { poll } from './poll.ts';
-import { CALL_MAX_MS, errorOf, loadFailure, type Peers, type Services } from './services.ts';
-import { whyTooFull } from './workspace.ts';
-import { withSentLock } from '../snapshots/lock-source.ts';
-import { makesSnapshot } from './plan.ts';
+import { type Secrets, statusOf } from '../hosts/meeting.ts';
+import { listenHostOf } from '../hosts/place.ts';
+import { poll } from '../poll.ts';
+import { CALL_MAX_MS, errorOf, loadFailure, type Peers, type Services } from '../services.ts';
+import { whyTooFull } from '../workspace.ts';
+import { withSentLock } from '../../snapshots/lock-source.ts';
+import { makesSnapshot } from '../plan.ts';
 
 const REGION_MAX_BYTES = 256 * MIB;
 /**
@@ -179,7 +179,7 @@ export class OwnPeer implements Peers {
     await writeFile(config, JSON.stringify(settings), { mode: 0o600 });
     await writeFile(secretFile, this.#secrets.secret, { mode: 0o600 });
     await writeFile(accessFile, JSON.stringify([principal]), { mode: 0o600 });
-    await (await import('../../peer/data-dir.ts')).resetDataDir(dataDir, cache.peerId);
+    await (await import('../../../peer/data-dir.ts')).resetDataDir(dataDir, cache.peerId);
     const words = [
       ...['serve', '--json', '--config', config],
       ...['--cache-dir', `${cache.path}=${cache.capacityBytes}`],

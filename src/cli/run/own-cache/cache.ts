@@ -8,14 +8,14 @@ import { randomUUID } from 'node:crypto';
 import { link, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RingloadError } from '../../base/errors.ts';
-import { diskSpace } from '../../base/io/disk-space.ts';
-import { isUuid, type PeerId, peerId } from '../../base/ids.ts';
-import { MIB } from '../../base/units.ts';
-import { formatSize, systemWords } from '../text/format.ts';
-import { isPrivate } from './meeting.ts';
-import { CACHE_MIN_BYTES, hasWrites, makesSnapshot, type Plan } from './plan.ts';
-import { memoryLimit } from '../../base/limits/process-limits.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { diskSpace } from '../../../base/io/disk-space.ts';
+import { isUuid, type PeerId, peerId } from '../../../base/ids.ts';
+import { MIB } from '../../../base/units.ts';
+import { formatSize, systemWords } from '../../text/format.ts';
+import { isPrivate } from '../hosts/meeting.ts';
+import { CACHE_MIN_BYTES, hasWrites, makesSnapshot, type Plan } from '../plan.ts';
+import { memoryLimit } from '../../../base/limits/process-limits.ts';
 
 export interface Cache {
   readonly path: string;

@@ -1,8 +1,8 @@
 /** What the request thread and the spool threads agree on. */
-import { RingloadError, type WireError } from '../../base/errors.ts';
-import type { PeerRequest } from '../../client/exchange.ts';
-import type { PayloadSource } from '../kernel/payloads.ts';
-import type { WrittenFile } from '../kernel/processes.ts';
+import { RingloadError, type WireError } from '../../../base/errors.ts';
+import type { PeerRequest } from '../../../client/exchange.ts';
+import type { PayloadSource } from '../../kernel/payloads.ts';
+import type { WrittenFile } from '../../kernel/processes.ts';
 
 /** Raise it with each change of this file: an upgrade may replace the program of a running daemon. */
 export const TASKS_FORMAT = 3;

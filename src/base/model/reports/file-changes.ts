@@ -10,7 +10,7 @@ import {
   path,
   text,
   type ValueOf,
-} from './json-schema.ts';
+} from '../json-schema.ts';
 
 export const CHANGE_KINDS = ['added', 'removed', 'replaced'] as const;
 

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../errors.ts';
+import type { ErrorCode } from '../../errors.ts';
 
 /** What the leader knows of its checks of a loaded path against the store. Times are dates. */
 export interface PathCheck {

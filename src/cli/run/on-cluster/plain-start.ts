@@ -4,14 +4,19 @@
  *
  * The job can do without that load if the path was loaded before, or if its token may only read.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { RingloadClient } from '../../client/client.ts';
-import type { JobStatus } from '../../load/job/report/job-status.ts';
-import { follow, OUTCOME_WORDS, type WaitContext, WaitEnded } from '../commands/loads/job-end.ts';
-import { type Start, submitIfMissing } from '../commands/loads/load-missing.ts';
-import { printable } from '../text/format.ts';
-import { printWarnings } from '../text/warn.ts';
-import { loadFailure } from './services.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
+import {
+  follow,
+  OUTCOME_WORDS,
+  type WaitContext,
+  WaitEnded,
+} from '../../commands/loads/job-end.ts';
+import { type Start, submitIfMissing } from '../../commands/loads/load-missing.ts';
+import { printable } from '../../text/format.ts';
+import { printWarnings } from '../../text/warn.ts';
+import { loadFailure } from '../services.ts';
 
 /** For a load of a path that was loaded before. */
 const UPDATE_MAX_MS = 60_000;

@@ -5,10 +5,10 @@
  * is repeated until the upload is worth it: the file has gained a tenth of its size, or has waited a second for each
  * 4 KiB, or for `--max-log-pause`.
  */
-import type { Logger } from '../../base/logger.ts';
-import { KIB, MIB } from '../../base/units.ts';
-import { keepsReplaced } from '../../stores/table.ts';
-import type { WriteOutcome } from '../../contract/values.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { KIB, MIB } from '../../../base/units.ts';
+import { keepsReplaced } from '../../../stores/table.ts';
+import type { WriteOutcome } from '../../../contract/values.ts';
 
 export interface Unstored {
   readonly sizeBytes: number;

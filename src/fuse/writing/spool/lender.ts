@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { toRingloadError } from '../../base/errors.ts';
-import { descriptorOf } from '../../base/limits/descriptors.ts';
-import { localSockets } from '../../base/net/io/local-socket.ts';
-import { lenderSocketOf, LOAN_PART_LENGTH } from '../../base/net/loans.ts';
-import { socketPathOf } from '../../base/net/places.ts';
+import { toRingloadError } from '../../../base/errors.ts';
+import { descriptorOf } from '../../../base/limits/descriptors.ts';
+import { localSockets } from '../../../base/net/io/local-socket.ts';
+import { lenderSocketOf, LOAN_PART_LENGTH } from '../../../base/net/loans.ts';
+import { socketPathOf } from '../../../base/net/places.ts';
 import type { SpooledBytes } from './spool-tasks.ts';
 
 /** Any user can connect, and must not use up the descriptors of the daemon. */

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { invalidArgument } from '../../base/errors.ts';
-import { advertisedHost } from '../../admin/config/trust.ts';
-import type { CommandInput } from '../input.ts';
+import { invalidArgument } from '../../../base/errors.ts';
+import { advertisedHost } from '../../../admin/config/trust.ts';
+import type { CommandInput } from '../../input.ts';
 import { isInStep, taskCountOf } from './slurm.ts';
 
 export interface PlaceInJob {

@@ -1,11 +1,11 @@
 /** A thread of the daemon that puts the bytes of writes into the spool, and sends them from there to peers. */
 import { readSync, writeSync } from 'node:fs';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { RingloadError, toWireError } from '../../base/errors.ts';
-import { continueCrc32c, foldingMemory } from '../../cache/io/checksums/folding-memory.ts';
-import { type ExchangeLimits, Exchanger, type PeerRequest } from '../../client/exchange.ts';
-import { payloadBytes } from '../kernel/payloads.ts';
-import { hasAsOutput } from '../kernel/processes.ts';
+import { RingloadError, toWireError } from '../../../base/errors.ts';
+import { continueCrc32c, foldingMemory } from '../../../cache/io/checksums/folding-memory.ts';
+import { type ExchangeLimits, Exchanger, type PeerRequest } from '../../../client/exchange.ts';
+import { payloadBytes } from '../../kernel/payloads.ts';
+import { hasAsOutput } from '../../kernel/processes.ts';
 import { Lender } from './lender.ts';
 import { PART_BYTES, spoolError, TASKS_FORMAT } from './spool-tasks.ts';
 import type {

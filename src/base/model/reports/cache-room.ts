@@ -1,5 +1,5 @@
 /** How much room the caches have left, and which snapshots could make more. */
-import { formatSize } from '../units.ts';
+import { formatSize } from '../../units.ts';
 
 /** A snapshot counts as unread after so many days. */
 export const UNREAD_DAYS = 7;

@@ -1,6 +1,6 @@
 /** A cache directory whose disk has too little room for its configured size, in numbers and words. */
-import type { WireError } from '../errors.ts';
-import { formatSize } from '../units.ts';
+import type { WireError } from '../../errors.ts';
+import { formatSize } from '../../units.ts';
 
 export interface DiskShortage {
   readonly freeBytes: number;

@@ -4,7 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../../base/errors.ts';
 
 /** Those that this process may run on, such as `0-3,8`. */
 export function ownCpus(): string {

@@ -2,11 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { combineCrc32c } from '../../base/checksums/crc-combine.ts';
-import { RingloadError } from '../../base/errors.ts';
-import { formatSize } from '../../base/units.ts';
-import type { PeerRequest } from '../../client/exchange.ts';
-import type { Payload } from '../kernel/payloads.ts';
+import { combineCrc32c } from '../../../base/checksums/crc-combine.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { formatSize } from '../../../base/units.ts';
+import type { PeerRequest } from '../../../client/exchange.ts';
+import type { Payload } from '../../kernel/payloads.ts';
 import { type OutputQuestion, PART_BYTES, type Receiver, spoolError } from './spool-tasks.ts';
 import type { SpoolThreads } from './spool-threads.ts';
 

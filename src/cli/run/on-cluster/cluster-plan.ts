@@ -1,15 +1,20 @@
 /** Checks the options of `run --cluster`, which reads from a standing cluster and changes none of its settings. */
 import { resolve } from 'node:path';
-import { splitMount } from '../../admin/config/schema/list-items.ts';
-import { invalidArgument } from '../../base/errors.ts';
-import { isJobName, JOB_NAME_RULE, RESUME_MS } from '../../base/model/job-names.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
-import { parseDurationMs } from '../../base/units.ts';
-import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
-import { authoritiesIn, type ClusterAccess, clusterAccessOf, parseTimeoutMs } from '../context.ts';
-import { type CommandInput, flagName } from '../input.ts';
-import { splitLock } from './locks.ts';
-import { batchJobOf } from './slurm.ts';
+import { splitMount } from '../../../admin/config/schema/list-items.ts';
+import { invalidArgument } from '../../../base/errors.ts';
+import { isJobName, JOB_NAME_RULE, RESUME_MS } from '../../../base/model/job-names.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import { parseDurationMs } from '../../../base/units.ts';
+import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import {
+  authoritiesIn,
+  type ClusterAccess,
+  clusterAccessOf,
+  parseTimeoutMs,
+} from '../../context.ts';
+import { type CommandInput, flagName } from '../../input.ts';
+import { splitLock } from '../locks.ts';
+import { batchJobOf } from '../hosts/slurm.ts';
 
 /** One `--load`. */
 export interface WantedPath {

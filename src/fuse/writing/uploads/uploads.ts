@@ -1,19 +1,24 @@
 /** Stores, copies and deletes objects through the peers, large ones in parts. */
-import { crc32InBase64 } from '../../base/checksums/crc-combine.ts';
-import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
-import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../base/http/write-headers.ts';
-import type { RingloadClient } from '../../client/client.ts';
-import { entityTagOf } from '../../contract/conditions.ts';
-import type { WriteOutcome } from '../../contract/values.ts';
-import { AppendNotes } from '../appends/append-notes.ts';
-import type { Node } from '../nodes/node-table.ts';
-import type { Counters } from '../settings.ts';
+import { crc32InBase64 } from '../../../base/checksums/crc-combine.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import {
+  type ErrorCode,
+  errorFields,
+  RingloadError,
+  toRingloadError,
+} from '../../../base/errors.ts';
+import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../../base/http/write-headers.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import { entityTagOf } from '../../../contract/conditions.ts';
+import type { WriteOutcome } from '../../../contract/values.ts';
+import { AppendNotes } from '../../appends/append-notes.ts';
+import type { Node } from '../../nodes/node-table.ts';
+import type { Counters } from '../../settings.ts';
 import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
-import { patiently } from './patience.ts';
-import { PART_BYTES } from './spool-tasks.ts';
-import type { SpoolFile } from './spool.ts';
+import { patiently } from '../patience.ts';
+import { PART_BYTES } from '../spool/spool-tasks.ts';
+import type { SpoolFile } from '../spool/spool.ts';
 import {
   type Query,
   type Step,
