@@ -12,7 +12,7 @@ import type { PlannedTasks } from '../load/job/owner/planned-tasks.ts';
 import { planLoad } from '../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../load/job/plan/planned-owners.ts';
 import type { LoadPlan, LockPlanEvent } from '../load/job/report/load-plan.ts';
-import { plannedCopyWarnings } from '../load/job/report/warnings.ts';
+import { plannedCopyWarnings, secondCopyWarnings } from '../load/job/report/warnings.ts';
 import {
   CLUSTER_FORMAT,
   membersHolding,
@@ -118,11 +118,15 @@ export class PlanService {
       return { ...plan, fits: plan.fits && !refusal, ...fewer, warnings };
     };
     let plan = await planOf(inherited.spec, withinMs);
-    for (;;) {
-      const fewer = !plan.fits && fewerCopies(plan.spec, inherited.ownCopies, state());
-      if (!fewer) return plan;
+    while (!plan.fits) {
+      const fewer = fewerCopies(plan.spec, inherited.ownCopies, state());
+      if (!fewer) {
+        const ofSecond = secondCopyWarnings(plan.spec, inherited.ownCopies);
+        return { ...plan, warnings: [...plan.warnings, ...ofSecond] };
+      }
       plan = await planOf(fewer, Math.max(JOB_LIMITS.planMinMs, untilMs - clock.nowMs()));
     }
+    return plan;
   }
 
   /** Tells which versions of a lock file the store cannot supply. @throws as the submit of an import */

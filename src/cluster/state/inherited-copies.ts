@@ -8,7 +8,8 @@
  *
  * A directory that is published for the first time inherits two copies, because the store may not have them again.
  *
- * What is inherited gives way: to the members that there are, and then to whatever would fail the job. A snapshot
+ * What is inherited gives way: to the members that there are, and then to whatever would fail the job. The second
+ * copy of a publication gives way only to the members, because without it the loss of a host loses data. A snapshot
  * records what it has wanted, so that the next load tries again. On a lone peer that count waits for a second one.
  */
 import type { ErrorCode } from '../../base/errors.ts';
@@ -40,8 +41,7 @@ import { hasAllFiles } from '../../base/model/load-filters.ts';
 import { currentOf, snapshotSetAt, type SnapshotRecord } from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
-/** More copies can cause these failures. */
-const CODES_OF_COPIES: readonly ErrorCode[] = ['cache_full', 'limit_exceeded', 'conflict'];
+const CODES_OF_ROOM: readonly ErrorCode[] = ['cache_full', 'limit_exceeded'];
 
 const PUBLISHED_COPY_COUNT = 2;
 
@@ -153,14 +153,31 @@ export function fewerCopies<Spec extends RecordedSpec>(
   if (!own || isSameCopies(spec, own)) return undefined;
   const mostCount = Math.max(own.replicaCount, respondingCount(state));
   if (mostCount < spec.replicaCount) return { ...spec, replicaCount: mostCount };
-  const unselected = { ...own, replicaCount: spec.replicaCount };
-  const replicaCount = Math.floor((spec.replicaCount + own.replicaCount) / 2);
-  return withCopies(spec, isSameCopies(spec, unselected) ? { ...own, replicaCount } : unselected);
+  const isPublication = state.format >= TEAMS_FORMAT && mayPublish(spec);
+  const publishedCount = isPublication ? Math.min(PUBLISHED_COPY_COUNT, mostCount) : 1;
+  const leastCount = Math.max(own.replicaCount, publishedCount);
+  if (!isSameCopies(spec, { ...own, replicaCount: spec.replicaCount })) {
+    // Copies on every peer have included the second one.
+    const count = spec.on?.includes(EVERY_PEER) ? leastCount : 1;
+    return withCopies(spec, { ...own, replicaCount: Math.max(spec.replicaCount, count) });
+  }
+  if (spec.replicaCount <= leastCount) return undefined;
+  const replicaCount = Math.floor((spec.replicaCount + leastCount) / 2);
+  return withCopies(spec, { ...own, replicaCount });
 }
 
-export function mayHaveFailedForCopies({ failure, checkpoint }: JobRecord): boolean {
+/** More copies can cause a lack of room, and a conflict for lack of peers. */
+export function mayHaveFailedForCopies(job: JobRecord): boolean {
+  return hasFailedWith(job, [...CODES_OF_ROOM, 'conflict']);
+}
+
+export function mayHaveLackedRoom(job: JobRecord): boolean {
+  return hasFailedWith(job, CODES_OF_ROOM);
+}
+
+function hasFailedWith({ failure, checkpoint }: JobRecord, codes: readonly ErrorCode[]): boolean {
   const causes = failure ? [failure, ...(checkpoint?.failures ?? [])] : [];
-  return causes.some(({ code }) => CODES_OF_COPIES.includes(code));
+  return causes.some(({ code }) => codes.includes(code));
 }
 
 /** The jobs that run again with fewer copies. No pin protects what they have stored and do not need any more. */

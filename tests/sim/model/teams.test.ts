@@ -113,7 +113,7 @@ test.serial(
       return (owners[0]?.keptBytes ?? 0) / FILE_BYTES;
     };
     put(scene, 0, 120);
-    t.is(await publish(scene, 'speech'), 'SUCCEEDED');
+    t.is(await publish(scene, 'speech', { replicas: 1 }), 'SUCCEEDED');
     await scene.ask(as('speech'), 'POST /v1/snapshots/tag', {}, { path, tag: 'paper' });
     for (const day of [1, 2, 3]) {
       put(scene, 110 + 10 * day, 120 + 10 * day);

@@ -29,7 +29,7 @@ test.serial(
 );
 
 test.serial(
-  'wanted copies: after a lack of room each publication tries for two, until somebody asks for one',
+  'wanted copies: without room for two, a publication fails until somebody asks for one',
   inScene(async (t, scene) => {
     for (let at = 0; at < 120; at++) scene.store({ [`a/${at}`]: 4 * at + 3 });
     // The limit of this team has room for one copy.
@@ -42,20 +42,23 @@ test.serial(
         wait: '60s',
       });
       const { snapshots } = await scene.ask(ADMIN, 'GET /v1/snapshots', { path });
-      const { replicaCount, wantedReplicaCount } = snapshots.find(({ current }) => current)!;
-      return [state, replicaCount, wantedReplicaCount, warning.includes('1 of the 2 copies')];
+      const shown = snapshots.find(({ current }) => current);
+      return [state, shown?.replicaCount, warning.includes('--replicas 1')];
     };
-    t.deepEqual(await publish(speech), ['SUCCEEDED', 1, 2, true]);
-    t.deepEqual(await publish(speech), ['SUCCEEDED', 1, 2, true]);
+    t.deepEqual(await publish(speech), ['FAILED', undefined, true]);
     const plan = await scene.ask(speech, 'POST /v1/plan', {}, { path, snapshot: true });
-    t.regex(planReportLines(plan)[0] ?? '', /^fits +only with 1 of the 2 copies$/);
-    const { warnings } = plan;
-    t.regex(warnings.join(), /1 of the 2 copies/);
-    t.notRegex(warnings.join(), /--replicas 2/);
-    t.deepEqual(await publish(ADMIN), ['SUCCEEDED', 2, undefined, false]);
-    await publish(ADMIN, { replicas: 1 });
-    t.deepEqual(await publish(ADMIN), ['SUCCEEDED', 1, undefined, false]);
-  }),
+    t.like(plan, { fits: false, spec: { replicaCount: 2 } });
+    t.regex(planReportLines(plan).join(), /--replicas 1/);
+    t.deepEqual(await publish(speech, { replicas: 1 }), ['SUCCEEDED', 1, false]);
+    t.deepEqual(await publish(speech), ['SUCCEEDED', 1, false]);
+    t.deepEqual(await publish(ADMIN, { replicas: 3 }), ['SUCCEEDED', 3, false]);
+    // The third copy gives way, and readers stay on the snapshot that they have.
+    scene.store({ 'a/new': 5 });
+    t.deepEqual(await publish(speech), ['FAILED', 3, true]);
+    await publish(ADMIN, { replicas: 'all' });
+    scene.store({ 'a/newer': 9 });
+    t.like(await publish(speech), { 0: 'FAILED', 2: true });
+  }, 3),
 );
 
 test.serial(

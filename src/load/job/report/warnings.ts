@@ -14,7 +14,7 @@ import { kindOf } from '../../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { filtersText } from './filters-text.ts';
 import type { JobCounters } from './job-status.ts';
-import { hasSeveralCopies } from '../../../base/model/copies.ts';
+import { type Copies, hasSeveralCopies } from '../../../base/model/copies.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { scheduleOfRoot } from '../../../cluster/state/snapshots/directory-owners.ts';
 import { nextSnapshotText } from '../../../cluster/state/snapshots/next-snapshot.ts';
@@ -153,6 +153,14 @@ export function fewerCopyWarnings(
   if (replicaCount >= wantedCount) return [];
   const whose = snapshot ? 'of a published directory' : 'of earlier loads';
   return [`the load makes ${replicaCount} of the ${wantedCount} copies ${whose}, ${LACK_OF_ROOM}`];
+}
+
+/** For a load that has no room although it has given up all the copies that it may. */
+export function secondCopyWarnings({ replicaCount }: Copies, own: Copies | undefined): string[] {
+  if (!own || replicaCount <= own.replicaCount) return [];
+  return [
+    'a snapshot takes room for two copies; --replicas 1 takes half, but then the failure of a peer can lose files',
+  ];
 }
 
 /** Asking for more copies helps only a load that does not want them already. */

@@ -39,6 +39,13 @@ export function checkLimits(model: Model, job: Job, pass: Pass): void {
     const isTrue = maxKept < Infinity && model.crowdedUntilMs >= pass.sinceMs;
     model.require(isTrue, '3 a limit fails only a load above it', spec.path, failure.message);
   }
+  if (state === 'SUCCEEDED' && spec.snapshot && !spec.from && model.isCalm(createdAtMs))
+    model.require(
+      spec.replicaCount >= Math.min(2, pass.spec.replicaCount),
+      '3 a lack of room takes no second copy from a snapshot',
+      spec.path,
+      `it has ${spec.replicaCount}`,
+    );
   const isKept = spec.snapshot ?? model.rules.pins.some((it) => it.jobId === id);
   if (state === 'SUCCEEDED' && isKept && PARTS.includes(spec.path)) {
     // The job may have ended with fewer copies than it began with.

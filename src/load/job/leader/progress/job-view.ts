@@ -34,12 +34,14 @@ import {
   partWarning,
   pausedScheduleWarnings,
   refusalWarning,
+  secondCopyWarnings,
   setbackWarning,
   storeWaitWarning,
 } from '../../report/warnings.ts';
 import { departureWarningsOfJob, keptCountWarnings } from '../../snapshots/snapshot-warnings.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { jobBefore } from '../job-queue.ts';
+import { mayHaveLackedRoom } from '../../../../cluster/state/inherited-copies.ts';
 import { selectionText } from '../../../../base/model/copies.ts';
 import { roomTakerOf } from '../room-turns.ts';
 import type { LiveStores } from '../../../../cluster/state/live-stores.ts';
@@ -222,9 +224,11 @@ function turnWarnings(job: JobRecord, { state }: ViewContext): string[] {
   return before ? [`the load waits for job ${before.id}, which loads the same`] : [];
 }
 
-function copyWarnings({ spec, wantedCount, droppedOn }: JobRecord): string[] {
+function copyWarnings(job: JobRecord): string[] {
+  const { spec, wantedCount, droppedOn, ownCopies } = job;
   return [
     fewerCopyWarnings(spec, wantedCount),
+    mayHaveLackedRoom(job) ? secondCopyWarnings(spec, ownCopies) : [],
     droppedOn
       ? `unlike earlier loads it makes no copies on ${selectionText(droppedOn)}, ${LACK_OF_ROOM}`
       : [],
