@@ -131,7 +131,7 @@ async function openGround(
     metrics,
   });
   // Later parts see the stores as all members agree on them, and the catalogue as the changes leave it.
-  const stores = openMountParts({ wiring: wiringOver(local), ports });
+  const { stores, followed } = openMountParts({ wiring: wiringOver(local), ports });
   const compat = disks.openEarlierData({
     catalog: local.catalog,
     shared: local.shared,
@@ -140,7 +140,12 @@ async function openGround(
   });
   if (compat) closer.own('data of earlier releases', compat);
   const files = disks.openChangeFiles(cluster.membership.clusterId, logger);
-  const order = openChangeParts({ wiring: wiringOver({ ...local, stores }), files, compat });
+  const order = openChangeParts({
+    wiring: wiringOver({ ...local, stores }),
+    files,
+    compat,
+    followed,
+  });
   const wiring = wiringOver({ ...local, stores, catalog: order.catalog });
   watchDataDir(wiring);
   return { wiring, order, compat };

@@ -104,3 +104,11 @@ export interface MountConfig extends MountSettings {
   readonly path: string;
   readonly limits?: Partial<UfsLimits>;
 }
+
+/** The settings of a store decide what its paths show. They come into force later than the entries that change them. */
+export interface FollowedMounts {
+  /** Waits for those of the applied state. False: the peer still has those of its last run. */
+  areInForce(): Promise<boolean>;
+  /** The same for a peer that has proved its state to be current, and so no longer needs those of its last run. */
+  follow(): Promise<void>;
+}

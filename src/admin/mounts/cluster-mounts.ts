@@ -12,6 +12,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { FollowedMounts } from '../../stores/mounts.ts';
 import type { LiveMounts } from './live-mounts.ts';
 import { knowsStart } from '../../cluster/state/records/member.ts';
 
@@ -30,17 +31,17 @@ export interface FollowOptions {
   readonly logger: Logger;
 }
 
-export function followClusterMounts(mounts: LiveMounts, options: FollowOptions): void {
+export function followClusterMounts(mounts: LiveMounts, options: FollowOptions): FollowedMounts {
   const { file, state, self, generation, logger } = options;
   let seen: ClusterState['mounts'] | undefined;
   let written: Promise<void> = Promise.resolve();
-  const update = ({ mounts: ofCluster, members }: ClusterState): void => {
-    // Before this start of the peer is in the state, the log may lack the newest changes of mounts.
-    if (ofCluster === seen || !knowsStart({ members }, self, generation)) return;
+  let used: Promise<void> | undefined;
+  const take = ({ mounts: ofCluster }: ClusterState): void => {
+    if (ofCluster === seen) return;
     const isFirst = seen === undefined;
     seen = ofCluster;
     const records = [...ofCluster.values()];
-    mounts.use(records).catch((thrown: unknown) => {
+    used = mounts.use(records).catch((thrown: unknown) => {
       logger.error('the stores of the cluster are not in force here', errorFields(thrown));
     });
     if (isFirst && records.length === 0) {
@@ -51,6 +52,20 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
       logger.warn('the stores of the cluster are not in the data directory', errorFields(thrown));
     });
   };
+  const update = (now: ClusterState): void => {
+    // Until the state is known to be newer than this start, it may lack mounts that the file has.
+    if (seen || knowsStart(now, self, generation)) take(now);
+  };
   state.onChange(update);
   update(state.current);
+  return {
+    areInForce: async () => {
+      await used;
+      return seen !== undefined;
+    },
+    follow: async () => {
+      take(state.current);
+      await used;
+    },
+  };
 }

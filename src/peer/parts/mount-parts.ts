@@ -9,6 +9,7 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import { agreedStores } from '../../admin/mounts/agreed-stores.ts';
 import { EndpointWatch } from '../../admin/mounts/endpoint-watch.ts';
 import { followClusterMounts } from '../../admin/mounts/cluster-mounts.ts';
+import type { FollowedMounts } from '../../stores/mounts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import { troublesOf } from './access-parts.ts';
 import type { PortState } from './life-parts.ts';
@@ -23,14 +24,19 @@ interface Context {
   readonly ports: Pick<PortState, 's3Endpoint'>;
 }
 
-/** Returns the under stores for everything that asks which version an object has. */
-export function openMountParts(context: Context): UnderStores {
+interface MountParts {
+  /** For everything that asks which version an object has. */
+  readonly stores: UnderStores;
+  readonly followed: FollowedMounts;
+}
+
+export function openMountParts(context: Context): MountParts {
   const { platform, local, cluster, logger } = context.wiring;
   const { self, network, calls, state } = cluster;
   const { mounted, clock, identity } = local;
   const file = platform.disks.mountsFile;
   const { generation } = identity;
-  followClusterMounts(mounted, { file, state, self, generation, logger });
+  const followed = followClusterMounts(mounted, { file, state, self, generation, logger });
   local.hosts.connect(cluster);
   const addressOf = (peer: string): string =>
     [...state.current.members.values()].find(({ id }) => id === peer)?.address ?? peer;
@@ -44,7 +50,8 @@ export function openMountParts(context: Context): UnderStores {
   });
   calls.facts.handle(ownFacts(context, endpoints));
   const othersOf = (path: string) => endpoints.othersOf(path);
-  return agreedStores({ stores: local.stores, calls, othersOf, addressOf, self, clock });
+  const stores = agreedStores({ stores: local.stores, calls, othersOf, addressOf, self, clock });
+  return { stores, followed };
 }
 
 function ownFacts(

@@ -18,6 +18,7 @@ import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { watchCutOff } from '../../base/http/cut-off.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
+import type { FollowedMounts } from '../../stores/mounts.ts';
 import { LogProof, type LogProofOptions } from './log-proof.ts';
 import { CATCH_UP_MAX_MS, LEASE_MS, type ReadLease } from './read-lease.ts';
 
@@ -29,6 +30,7 @@ export const CUT_OFF =
 
 export interface CurrencyOptions extends LogProofOptions {
   readonly lease: Pick<ReadLease, 'leftMs' | 'want' | 'isExpected' | 'onChange'>;
+  readonly followed: Pick<FollowedMounts, 'follow'>;
   readonly whenCutOff: 'serve' | 'refuse';
   readonly clock: Clock;
   readonly timers: Pick<ShortTimers, 'majorityMs' | 'leaderMs'>;
@@ -136,6 +138,7 @@ export class Currency {
       const readers = [...this.#readers];
       const outcome = await this.#attempt(readers);
       if (outcome === 'current') {
+        await this.#options.followed.follow();
         this.isUnproven = false;
         this.#release(readers);
       } else if (outcome === 'alone' && !this.#hasLease()) {

@@ -12,6 +12,7 @@ import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { type Call } from '../../base/calls/peer-call.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
+import type { FollowedMounts } from '../../stores/mounts.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { LeaderLine } from './leader-line.ts';
 
@@ -39,6 +40,7 @@ export interface ReadLeaseOptions {
   };
   readonly changes: ChangesInForce;
   readonly line: LeaderLine;
+  readonly followed: Pick<FollowedMounts, 'areInForce'>;
   /** This peer tells the leader that it has applied a revision only when this has resolved too. */
   readonly afterApplied: () => Promise<unknown> | undefined;
   /** The mounts on which this peer takes writes. */
@@ -61,13 +63,13 @@ export class ReadLease {
   #dropCount = 0;
 
   constructor(options: ReadLeaseOptions) {
-    const { calls, changes } = options;
+    const { calls, changes, followed } = options;
     this.#options = options;
-    const onApplied = (isApplied: boolean): boolean | Promise<boolean> =>
-      isApplied && (options.afterApplied()?.then(() => true) ?? true);
-    calls.changesApplied.handle((revision) => {
-      const applied = this.#applied(revision, LEASE_MS);
-      return typeof applied === 'boolean' ? onApplied(applied) : applied.then(onApplied);
+    calls.changesApplied.handle(async (revision) => {
+      if (!(await this.#applied(revision, LEASE_MS))) return false;
+      await followed.areInForce();
+      await options.afterApplied();
+      return true;
     });
     let { mounts } = changes.log;
     changes.onChange(() => {
@@ -139,7 +141,7 @@ export class ReadLease {
   }
 
   async #renew(leader: PeerId): Promise<boolean> {
-    const { calls, askHost, clock } = this.#options;
+    const { calls, askHost, clock, followed } = this.#options;
     const [askedMs, dropCount] = [clock.nowMs(), this.#dropCount];
     const { revision, forMs } = askHost
       ? await askHost(leader)
@@ -147,7 +149,7 @@ export class ReadLease {
     // A peer that lags waits here and asks for no further lease, because each lease would make writes wait
     // for it.
     if (!(await this.#applied(revision, CATCH_UP_MAX_MS))) return false;
-    if (dropCount !== this.#dropCount) return false;
+    if (!(await followed.areInForce()) || dropCount !== this.#dropCount) return false;
     this.#untilMs = Math.max(this.#untilMs, askedMs + forMs);
     for (const listener of this.#listeners) listener();
     return this.leftMs > RENEW_MS;

@@ -9,6 +9,7 @@ import { ChangeQueue } from '../../../write/changes/change-queue.ts';
 import type { ChangeFiles } from '../../../write/changes/io/change-files.ts';
 import { LeaderLine } from '../../../versions/leases/leader-line.ts';
 import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
+import type { FollowedMounts } from '../../../stores/mounts.ts';
 import { ReadLease } from '../../../versions/leases/read-lease.ts';
 import { FlaggedRecords } from '../../../versions/checks/flagged-records.ts';
 import { RecordChecker } from '../../../versions/checks/record-checker.ts';
@@ -37,6 +38,7 @@ import { objectIn, writableMountsOf } from '../../../write/changes/written-store
 interface Context {
   readonly wiring: Wiring;
   readonly files: ChangeFiles;
+  readonly followed: FollowedMounts;
   /** Undefined: all peers and all stored data are of this version. */
   readonly compat: Translations | undefined;
 }
@@ -76,7 +78,7 @@ export function openChangeParts(context: Context): ChangeParts {
     clock,
     isSlow: (member) => ring.isSlow(member),
   });
-  const lease = closer.own('lease of reads', openLease(context.wiring, line, writableMounts));
+  const lease = closer.own('lease of reads', openLease(context, line, writableMounts));
   const currency = openCurrency(context, line, lease);
   const missedWrites = new MissedWrites({
     lease,
@@ -148,7 +150,13 @@ export function openChangeParts(context: Context): ChangeParts {
 
 /** A member has its lease from the leader, and shares it with its guests. */
 function openLease(
-  { local: { clock }, cluster }: Wiring,
+  {
+    wiring: {
+      local: { clock },
+      cluster,
+    },
+    followed,
+  }: Context,
   line: LeaderLine,
   writableMounts: () => string[],
 ): ReadLease {
@@ -159,6 +167,7 @@ function openLease(
     afterApplied: () => (mayHaveGuests() ? host?.untilHoldersKnow() : undefined),
     calls: cluster.calls,
     changes,
+    followed,
     writableMounts,
     clock,
     askHost: follower && ((peer) => calls.lease.ask(peer, null)),
@@ -175,6 +184,7 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     clock: local.clock,
     timers: local.timers,
     lease,
+    followed: context.followed,
     voters: votersOf(cluster),
     appliedIndex: () => consensus.status().appliedIndex,
     askLeader: () => line.ask((leader) => calls.readIndex.ask(leader, null)),

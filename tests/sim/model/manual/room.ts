@@ -39,7 +39,7 @@ export function checkLimits(model: Model, job: Job, pass: Pass): void {
     const isTrue = maxKept < Infinity && model.crowdedUntilMs >= pass.sinceMs;
     model.require(isTrue, '3 a limit fails only a load above it', spec.path, failure.message);
   }
-  if (state === 'SUCCEEDED' && spec.snapshot && !spec.from && model.isCalm(createdAtMs))
+  if (state === 'SUCCEEDED' && spec.snapshot && model.isCalm(createdAtMs))
     model.require(
       spec.replicaCount >= Math.min(2, pass.spec.replicaCount),
       '3 a lack of room takes no second copy from a snapshot',
