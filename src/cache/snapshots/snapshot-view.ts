@@ -124,9 +124,11 @@ export class SnapshotView {
       });
       const [end] = [plainEnd ?? [], kept[limit - 1]?.path ?? []].flat().sort(compareUtf8);
       const files = merged(plain, kept);
-      if (end === undefined || !isWanted(end))
-        return yield files.filter(({ path }) => isWanted(path));
-      yield files.slice(0, files.findIndex((it) => it.path === end) + 1);
+      const isLast = end === undefined || !isWanted(end);
+      yield isLast
+        ? files.filter(({ path }) => isWanted(path))
+        : files.slice(0, files.findIndex((it) => it.path === end) + 1);
+      if (isLast) return;
       after = end;
     }
   }

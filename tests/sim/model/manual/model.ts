@@ -494,6 +494,8 @@ export class Model {
       file.mostCopies = Math.max(
         file.mostCopies,
         spec.on || !spec.segmented ? Infinity : spec.replicaCount,
+        // Files keep the copies with which a job has begun, also if it ends with fewer.
+        begun.spec.replicaCount,
       );
       if (isComplete && isTaken && !spec.metadataOnly && !spec.fit)
         Object.assign(file, this.#fresh(pass), {
