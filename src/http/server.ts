@@ -32,7 +32,7 @@ export const SERVER_OPTIONS = {
 export function respondWhileStarting(
   request: IncomingMessage,
   response: ServerResponse,
-  detail = 'this peer is starting: it is not a member of a cluster yet',
+  detail = 'this peer is starting, and has not joined or rejoined its cluster yet',
 ): void {
   const reply =
     pathOf(request) === '/readyz'

@@ -111,11 +111,12 @@ export class PlanService {
         files && { snapshot: set.current, pages: shownFiles(files, set, isLive) };
       const plan = await this.#planOf(load, ms, signal, shown);
       const refusal = this.#refusalOfLimit(load, keepMs, plan.counters);
-      const ofCopies = plannedCopyWarnings(load, inherited.wantedCount);
+      const fits = plan.fits && !refusal;
+      const ofCopies = fits ? plannedCopyWarnings(load, inherited.wantedCount) : [];
       const warnings = [foreign ?? [], refusal ?? [], plan.warnings, ofCopies].flat();
       const { wantedCount = 1 } = inherited;
       const fewer = load.replicaCount < wantedCount && { wantedReplicaCount: wantedCount };
-      return { ...plan, fits: plan.fits && !refusal, ...fewer, warnings };
+      return { ...plan, fits, ...fewer, warnings };
     };
     let plan = await planOf(inherited.spec, withinMs);
     while (!plan.fits) {

@@ -75,7 +75,7 @@ function mountAfter({ mounts }: ClusterState, command: MountCommand): WrittenMou
 function effectOn(path: string, isLive: boolean): string {
   return isLive
     ? `readers of ${path} get the store's files in place of the loaded ones, and their reads fail while the store is down`
-    : `${path} is not live: where files are loaded, its readers get those until the next load, even if the store has newer ones`;
+    : `${path} is not live: its readers get the loaded files, and see the store's changes a minute or more late`;
 }
 
 /** The directories at, above and below the path that have snapshots, or are about to get one. */

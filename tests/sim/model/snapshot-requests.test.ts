@@ -106,3 +106,24 @@ test.serial(
     t.regex(changes[0]?.warnings?.join() ?? '', said);
   }),
 );
+
+test.serial(
+  'a schedule keeps the number of snapshots that a later load of its owner has raised',
+  inScene(async (t, scene) => {
+    const ids = async () =>
+      (await scene.ask(ADMIN, 'GET /v1/snapshots', { path: ROOT })).snapshots.map(({ id }) => id);
+    scene.store({ a: 1 });
+    const schedule = { path: ROOT, snapshot: true, every: '30s' };
+    const { jobId: id } = await scene.ask(ADMIN, 'POST /v1/schedules', {}, schedule);
+    await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' });
+    for (const a of [2, 3]) {
+      scene.store({ a });
+      await scene.publish({ keepSnapshots: 5 });
+    }
+    const before = await ids();
+    t.is(before.length, 3);
+    scene.store({ a: 4 });
+    await scene.sleep(70_000);
+    t.deepEqual((await ids()).slice(0, -1), before);
+  }),
+);

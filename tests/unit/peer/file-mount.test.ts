@@ -78,6 +78,11 @@ test('file mount: odd names and links are loaded and listed, or named', async (t
   const refused = await t.throwsAsync(peer.api.submit({ path: `${root}/hub/secret` }));
   t.regex(refused?.message ?? '', /symbolic link that leads outside the store/);
 
+  await mkdir(join(folder.path, 'elsewhere'));
+  await symlink(join(folder.path, 'elsewhere'), join(mount, 'names/away'));
+  t.is((await load(peer, `${root}/names`)).state, 'FAILED');
+  t.is((await load(peer, { path: `${root}/names`, exclude: ['away'] })).state, 'SUCCEEDED');
+
   await link(join(mount, 'names/plain.txt'), join(mount, 'names/new.txt'));
   t.deepEqual((await list(peer, 'prefix=names/')).keys, [
     'names/latin‛E9.txt',

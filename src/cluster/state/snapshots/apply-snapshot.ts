@@ -184,7 +184,19 @@ export function publish(
   );
   const owner = state.format >= SHARES_FORMAT && { owner: ownerAfter(state, set, madeBy) };
   const series = next?.series ?? set?.series ?? [];
-  return withStep(withSet(state, { root, current: id, ...owner, snapshots, series }), root);
+  const made = { root, current: id, ...owner, snapshots, series };
+  return withStep(withSet(withRaisedSchedule(state, job), made), root);
+}
+
+/** The owner's schedule takes a higher number of snapshots from a load. Otherwise its next run would remove them. */
+function withRaisedSchedule(state: ClusterState, { spec, scheduleId }: JobRecord): ClusterState {
+  const { path, owner, keepSnapshots = 1 } = spec;
+  const isByHand = state.format >= TEAMS_FORMAT && scheduleId === undefined;
+  const schedule = isByHand ? scheduleOfRoot(state, path) : undefined;
+  if (!schedule || schedule.spec.owner !== owner) return state;
+  if (keepSnapshots <= (schedule.spec.keepSnapshots ?? 1)) return state;
+  const raised = { ...schedule, spec: { ...schedule.spec, keepSnapshots } };
+  return { ...state, schedules: new Map(state.schedules).set(raised.id, raised) };
 }
 
 /** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */

@@ -32,7 +32,8 @@ export function unlistedFilter({
   const isWantedLink = ({ path, outside }: UnlistedPath): boolean =>
     outside === 'file'
       ? accepts({ path, ...facts })
-      : outside === 'directory' && mayEnter({ path: `${path}/${ANY_FILE}`, ...facts });
+      : outside === 'directory' &&
+        [path, `${path}/${ANY_FILE}`].every((it) => mayEnter({ path: it, ...facts }));
   return (page) => {
     const unlisted = page.unlisted?.map((each) => {
       if (isWantedLink(each)) {

@@ -159,7 +159,7 @@ export function fewerCopyWarnings(
 export function secondCopyWarnings({ replicaCount }: Copies, own: Copies | undefined): string[] {
   if (!own || replicaCount <= own.replicaCount) return [];
   return [
-    'a snapshot takes room for two copies; --replicas 1 takes half, but then the failure of a peer can lose files',
+    'a snapshot takes room for two copies; with --replicas 1, the files that are not cached yet get only one, which the failure of a peer can lose',
   ];
 }
 
