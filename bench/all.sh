@@ -6,7 +6,7 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 read_flags='--pairs 3 --seconds 2 --warm-seconds 4'
-fuse_rows=walk,epoch,epoch2,large,model,fastsafetensors
+fuse_rows=walk,epoch,epoch2,large,model
 thread_rows=write,hub,guest,s3,remote,local,scattered,direct,direct-remote
 
 runs=(
@@ -15,14 +15,14 @@ runs=(
   'load-far --rounds 3 --rows large,many --contenders ringload,s5cmd'
   'fuse --pairs 3 --rows beyond --count 7000 --size-kib 315 --processes 16 --only ringload,remote-cluster,juicefs'
   'fuse-write --fast --pairs 3'
-  "read-sweep $read_flags --sets 16x4000,16x60000,128x4000,1024x500"
+  "read-sweep $read_flags --sets 16x60000,128x4000,1024x500"
   "read-peers --pairs 3 --count 4000 --tools 'ringload,nginx cache'"
 
   # The other figures of elapsed time.
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   'fuse --pairs 3 --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16 --only ringload,remote,juicefs'
   "read-sweep $read_flags --sets 16x60000 --tls off"
-  'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad'
+  'load-far --rounds 3 --limit-s 12 --rows late,narrow,many-bad --contenders ringload,s5cmd'
   'load-far --rounds 3 --rows large --scale 4 --contenders ringload,s5cmd'
   'read-peers --pairs 3 --count 4000 --tools ringload,alluxio,juicefs'
   'load-large --pairs 3'
@@ -45,7 +45,7 @@ runs=(
   'day --aged --counts 12800 --names nested --steps 5'
   'lock-files --objects 1000000'
   'checks --objects 1000000'
-  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
+  'day --counts 300000,10000000 --names flat --replicas 1 --bytes 8'
 
   # From here on nothing is timed, so the host may do other work.
   'epochs --rounds 3 --ways s3'
