@@ -116,7 +116,6 @@ inCampaign('doors: a snapshot, under its root and under its own path', async (t)
   );
   const old = new Map(rows.flatMap(({ files }) => files).map((file) => [file, file.bytes()]));
   for (const file of old.keys()) file.change();
-  await Promise.all(roots.map((root) => stage.load(root, 1)));
   for (const { name, door, path, files } of rows) {
     for (const root of name === 'hub' ? [path] : [path, ownPaths.get(path) ?? '']) {
       for (const client of peers.map((peer) => stage.clientAt(peer))) {

@@ -16,6 +16,10 @@ requires(NO_FUSE)(
     await world.put(['model/a'], 'one');
     const publish = ['load', world.pathOf('model'), '--snapshot', '--replicas', '3'];
     t.is((await ringload([...publish, '--peer', peer.restUrl])).code, 0);
+    const listing = ['snapshot', 'list', world.pathOf('model'), '--json', '--peer', peer.restUrl];
+    const { snapshots } = JSON.parse((await ringload(listing)).stdout) as {
+      snapshots: [{ id: string }];
+    };
     const flags = ['--timeout', SHORT_TIMEOUT];
     await using folder = await Folder.mount(peer.restUrl, world.pathOf('data'), flags);
     const untilStatus = (test: string) => folder.until(`${test} "$M/~ringload-status"`);
@@ -25,9 +29,10 @@ requires(NO_FUSE)(
     const { code, stdout } = await ringload(['fuse', 'status', folder.path]);
     t.is(code, 0);
     t.regex(stdout, /is cut off: files may be out of date/);
+    // Only a leader could tell which one is current.
     await using held = await Folder.mount(peer.restUrl, world.pathOf('model'), [
       '--snapshot',
-      'current',
+      snapshots[0].id,
     ]);
     t.is(await held.sh('cat "$M/a"'), 'one');
 
