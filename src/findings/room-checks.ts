@@ -74,9 +74,6 @@ export function loadRemedyOf(
   const leastBytes = HELPFUL_SHARE * (load.bytes > 0 ? load.bytes : (largest?.bytes ?? 0));
   const helps = ({ bytes }: { readonly bytes: number }): boolean =>
     bytes > leastBytes && bytes >= lackBytes;
-  const { snapshotBytes = Infinity, freeBytes = 0 } = usage.room ?? {};
-  // The load is larger than the free room, to which even the removal of all snapshots would add little.
-  if (load.bytes === 0 && snapshotBytes < HELPFUL_SHARE * freeBytes) return MORE_ROOM;
   const doubt = load.bytes > 0 ? '' : UNKNOWN_LACK;
   const unread = (usage.unread ?? []).filter((it) => !isOwn(it) && helps(it));
   if (unread.length > 0) return doubt + (snapshotRemedyOf({ ...usage, unread }) ?? '');

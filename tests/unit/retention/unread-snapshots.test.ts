@@ -116,9 +116,6 @@ test('room: a load is advised what would help, and never to remove all of its ow
   );
   t.regex(needing(900), /run: ringload snapshot remove s3:\/\/b\/train --all$/);
   t.regex(remedy('s3://b/other', 0), /^this may free too little, .*--plan.* run: /);
-  const empty = { ...usage, room: { ...room, capacityBytes: 101_004, freeBytes: 100_000 } };
-  const unlisted = { path: 's3://b/other', bytes: 0 };
-  t.regex(loadRemedyOf(empty, { largest, spare: undefined }, unlisted) ?? '', /^add disks/);
   // A load that is refused at once has listed nothing.
   t.regex(remedy('s3://b/train', 0), /^the snapshots of s3:\/\/b\/train take (?!.*remove)/);
 });

@@ -72,7 +72,7 @@ export class RoomCheck {
     const lack =
       lackOfCapacity(spec, this.#listedBytes, placement, this.#advisesFit) ??
       (await this.#lackAtOwners(placed, placement));
-    return lack && path !== undefined ? { ...lack, details: { path } } : lack;
+    return lack && path !== undefined ? { ...lack, details: { ...lack.details, path } } : lack;
   }
 
   async #lackAtOwners(placed: PlacedFiles, placement: Placement): Promise<WireError | undefined> {

@@ -11,7 +11,7 @@
  * A free may delete files of the job until the cluster has agreed that the job SUCCEEDED. When a
  * free comes between the comparison and that agreement, the owners count again.
  */
-import { RingloadError, toWireError, type WireError } from '../../../../base/errors.ts';
+import { fromWireError, toWireError, type WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { invariant } from '../../../../base/invariant.ts';
 import type {
@@ -409,7 +409,7 @@ export class JobRun implements RunView {
   }
 
   #fail(error: WireError): void {
-    const failure = toWireError(new RingloadError(error.code, error.message));
+    const failure = toWireError(fromWireError(error));
     this.#finish({ state: 'FAILED', failure });
   }
 
