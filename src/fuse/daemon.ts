@@ -188,7 +188,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   });
   const pooled = { ...shared, ...access, deviceFd: fd, tree, changes, local, peers, reader };
   const pool =
-    spareCount > 0
+    spareCount > 0 && !settings.write
       ? new ReadPool({
           ...pooled,
           followers,
@@ -228,7 +228,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       ...(lastError && { lastError }),
     };
   };
-  const parts = { ...shared, peers, tree, changes, followers, reader, opened, pool, status, waits };
+  const parts = { ...shared, peers, tree, changes, followers, reader, opened, status, waits };
   if (settings.write) {
     const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads/uploads.ts'),

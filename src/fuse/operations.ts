@@ -10,7 +10,7 @@ import type { Followers } from './appends/followers.ts';
 import type { Changes } from './nodes/changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
 import { isAlias, shownName } from './nodes/names.ts';
-import { nameOf, type Node, type NodeTable, isShortRead } from './nodes/node-table.ts';
+import { nameOf, type Node, type NodeTable } from './nodes/node-table.ts';
 import {
   type Attributes,
   attributesResponse,
@@ -37,7 +37,6 @@ import type { Entry } from './nodes/entries.ts';
 import { compareKeys, type Page } from './nodes/listings.ts';
 import type { Tree } from './nodes/tree.ts';
 import { LISTING } from '../base/waits/activity.ts';
-import type { ReadPool } from './scattered/read-pool.ts';
 
 export interface ReadingParts {
   readonly settings: FuseSettings;
@@ -45,8 +44,6 @@ export interface ReadingParts {
   readonly tree: Tree;
   readonly reader: Reader;
   readonly opened: OpenedFiles;
-  /** Absent on a host with few cores. */
-  readonly pool: ReadPool | undefined;
   readonly changes: Changes;
   readonly followers: Followers;
   readonly counters: Counters;
@@ -83,7 +80,7 @@ const [AFTER_DOT, AFTER_DOTS] = [1, 2];
 const STATUS_FIRST_ID = 2 ** 52;
 
 export function readingOperations(parts: ReadingParts): Operations {
-  const { settings, table, tree, reader, pool, changes, counters, waits, overlay } = parts;
+  const { settings, table, tree, reader, changes, counters, waits, overlay } = parts;
   const statuses = new StatusFiles();
   const lookingUp = <T>(request: FuseRequest, work: () => Promise<T>): Promise<T> => {
     const path = `${table.get(request.nodeId).path}/`;
@@ -166,7 +163,6 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       const node = table.get(request.nodeId);
-      if (isShortRead(node, length) && pool?.take(request, body)) return;
       counters.reads++;
       request.wait = waits.meter.begin('read', node.path, '', request.arrivedAtMs);
       if (offset === 0) request.wait.amount = 1;

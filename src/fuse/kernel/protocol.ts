@@ -135,11 +135,6 @@ export function wantedBytesIn(bytes: Buffer, at = 0): WantedBytes {
   };
 }
 
-/** The whole request. @param body a part of the memory into which it was read */
-export function requestAround({ buffer, byteOffset, length }: Buffer): Uint8Array {
-  return new Uint8Array(buffer, byteOffset - IN_HEAD_BYTES, IN_HEAD_BYTES + length);
-}
-
 /** @param unique as the request has it. @param errno positive, or 0 */
 export function responseHead(
   unique: bigint,

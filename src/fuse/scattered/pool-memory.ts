@@ -7,7 +7,7 @@ import { READ_REQUEST_BYTES } from '../places/copy-queue.ts';
 import type { FuseSettings } from '../settings.ts';
 
 /** To be raised with each change of shared memory: a thread that starts after an upgrade has the new program. */
-export const POOL_FORMAT = 1;
+export const POOL_FORMAT = 2;
 /** A power of two. */
 export const SLIP_COUNT = 4096;
 
@@ -64,7 +64,6 @@ export interface Access {
 export type ToReadThread =
   | { readonly access: Access; readonly names: Uint32Array }
   | { readonly readsDevice: boolean }
-  | { readonly slips: readonly number[] }
   | { readonly ends: true };
 
 /** Without a field, it asks for a look at the slips. */

@@ -1,8 +1,8 @@
 /**
  * Has short READs in no order answered by *reading threads*, while they queue up at the request thread.
  *
- * - In a read-only mount the threads read the device, and also answer the lookups of known names. In a mount that
- *   writes, requests have to keep their order, so the request thread reads them and passes the READs on.
+ * - The threads read the device, and also answer the lookups of known names.
+ * - A mount that writes has no such threads. It lies in a live store, where each READ needs its version checked.
  * - A thread makes one attempt. What fails, or is slow, goes to the channel as if it had just been read there. So
  *   versions, deadlines, kills and the failover have one implementation. The kernel ignores a second response.
  * - The threads go off duty when they serve little, or less than they give back.
@@ -18,8 +18,8 @@ import type { Peer } from '../../client/peer-choice.ts';
 import type { Peers } from '../../client/peers.ts';
 import { CHECK_MS } from '../../client/retried.ts';
 import type { Followers } from '../appends/followers.ts';
-import type { Channel, FuseRequest } from '../kernel/channel.ts';
-import { IN_HEAD_BYTES, readU64, wantedBytesIn, requestAround } from '../kernel/protocol.ts';
+import type { Channel } from '../kernel/channel.ts';
+import { IN_HEAD_BYTES, readU64, wantedBytesIn } from '../kernel/protocol.ts';
 import type { ChangedPaths } from '../nodes/changed-paths.ts';
 import type { Changes } from '../nodes/changes.ts';
 import type { NodeTable } from '../nodes/node-table.ts';
@@ -36,7 +36,7 @@ import {
   POOL_FORMAT,
   type FromReadThread,
 } from './pool-memory.ts';
-import { ReadThreads, post } from './read-threads.ts';
+import { ReadThreads } from './read-threads.ts';
 import type { Reader } from '../reading/reader.ts';
 import type { FuseSettings, Counters } from '../settings.ts';
 
@@ -65,8 +65,6 @@ export interface ReadPoolOptions {
 const BUSY_MIN_COUNT = 32;
 /** Of the READs in one report, so many get the places that their threads lacked. */
 const PLACED_MAX_COUNT = 16;
-/** Passed on to one thread in a row, so that they can share a request. */
-const PASSED_MAX_COUNT = 16;
 
 export class ReadPool {
   readonly #options: ReadPoolOptions;
@@ -77,8 +75,6 @@ export class ReadPool {
   readonly #slow = new Map<number, number>();
   /** Since the last check: requests that call for the threads, and those that the request thread does better. */
   #votes = { for: 0, against: 0 };
-  #passed: { readonly number: number; readonly slips: number[] } | undefined;
-  #passedCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: ReadPoolOptions) {
@@ -87,7 +83,6 @@ export class ReadPool {
     this.#threads = new ReadThreads({
       maxCount: options.threadMaxCount,
       logger: options.logger,
-      readDevice: !settings.write,
       data: () => ({
         format: POOL_FORMAT,
         settings,
@@ -109,27 +104,6 @@ export class ReadPool {
       this.#votes.for++;
       this.#timer ??= setInterval(() => this.#check(), CHECK_MS).unref();
     };
-  }
-
-  /** Passes a short READ on. False: the request thread has to serve it. */
-  take(request: FuseRequest, body: Buffer): boolean {
-    const { onDuty } = this.#threads;
-    const thread = onDuty[this.#passedCount % onDuty.length];
-    if (!thread || request.isFromThread) return false;
-    if (this.#passed?.number !== thread.number) {
-      const { slips } = (this.#passed = { number: thread.number, slips: [] as number[] });
-      queueMicrotask(() => {
-        this.#endPassing(slips);
-        post(thread, { slips });
-      });
-    }
-    const slip = this.#slips.open(requestAround(body), thread.number, request.arrivedAtMs);
-    if (slip === undefined) return false;
-    if (this.#passed.slips.push(slip) === PASSED_MAX_COUNT) this.#endPassing(this.#passed.slips);
-    // It is counted with its slip.
-    this.#options.counters.requests--;
-    request.responded();
-    return true;
   }
 
   /** Takes over what the threads have done or left. */
@@ -178,12 +152,6 @@ export class ReadPool {
     return this.#threads.close();
   }
 
-  #endPassing(slips: readonly number[]): void {
-    if (this.#passed?.slips !== slips) return;
-    this.#passed = undefined;
-    this.#passedCount++;
-  }
-
   #hear({ request, changedPath }: FromReadThread): void {
     const { channel, changes } = this.#options;
     if (changedPath !== undefined) changes.report(changedPath);
@@ -202,7 +170,7 @@ export class ReadPool {
   }
 
   #check(): void {
-    const { channel, settings, token, cluster, peers, tree } = this.#options;
+    const { channel, token, cluster, peers, tree } = this.#options;
     const [threads, { control, states }] = [this.#threads, this.#slips.memory];
     const wasOnDuty = threads.onDuty.length > 0;
     this.#setTerms();
@@ -217,7 +185,7 @@ export class ReadPool {
       tree.names.index.slots,
     );
     threads.choose(isWanted ? count : 0, new Set(this.#slow.values()));
-    if (threads.onDuty.length > 0 && !settings.write) channel.pause(this);
+    if (threads.onDuty.length > 0) channel.pause(this);
     else channel.resume(this);
     if (isWanted || wasOnDuty || states.some((state) => state >= SLIP.served)) return;
     clearInterval(this.#timer);

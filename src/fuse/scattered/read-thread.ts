@@ -10,7 +10,6 @@ const requests = new ThreadRequests(data, (message) => parentPort?.postMessage(m
 
 parentPort?.on('message', (message: ToReadThread) => {
   if ('access' in message) requests.learn(message.access, message.names);
-  else if ('slips' in message) requests.serveSlips(message.slips);
   else requests.readDevice('readsDevice' in message && message.readsDevice);
   // A handle closes at the end of a turn.
   if ('ends' in message) setTimeout(() => process.exit());

@@ -10,7 +10,7 @@ import { REQUEST_MAX_BYTES } from '../kernel/protocol.ts';
 import { STUCK_MS } from '../places/copy-threads.ts';
 import type { ReadThreadData, ToReadThread, FromReadThread, Access } from './pool-memory.ts';
 
-export interface ReadThread extends PoolThread {
+interface ReadThread extends PoolThread {
   readonly number: number;
   readonly worker: Worker;
   hasStarted: boolean;
@@ -24,8 +24,6 @@ export interface ReadThreadsOptions {
   readonly maxCount: number;
   readonly logger: Logger;
   readonly data: () => Omit<ReadThreadData, 'number' | 'request'>;
-  /** Whether threads on duty read the device. */
-  readonly readDevice: boolean;
   readonly onMessage: (message: FromReadThread) => void;
   /** @param request the last one that it has read, or none */
   readonly onEnded: (number: number, request: Buffer) => void;
@@ -81,7 +79,6 @@ export class ReadThreads {
       fit.filter(({ hasStarted, told }) => hasStarted && told).slice(0, count),
     ];
     this.onDuty = chosen;
-    if (!this.#options.readDevice) return;
     for (const thread of new Set([...before, ...chosen]))
       if (before.includes(thread) !== chosen.includes(thread))
         post(thread, { readsDevice: chosen.includes(thread) });
@@ -132,6 +129,6 @@ export class ReadThreads {
   }
 }
 
-export function post({ worker }: ReadThread, message: ToReadThread): void {
+function post({ worker }: ReadThread, message: ToReadThread): void {
   worker.postMessage(message);
 }

@@ -103,11 +103,6 @@ export class ThreadRequests {
     this.#polling = isOn ? system().poll(this.#data.deviceFd, () => this.#readTurn()) : undefined;
   }
 
-  serveSlips(slips: readonly number[]): void {
-    for (const slip of slips) this.#serve(slip);
-    this.#endTurn();
-  }
-
   #readTurn(): void {
     const { deviceFd, slips } = this.#data;
     const request = this.#request;

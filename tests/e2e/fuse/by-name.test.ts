@@ -90,10 +90,9 @@ further('absent names share a page of the store, which hides no new file for lon
   }
 });
 
-for (const [test, title, env, flags] of [
-  [withFuse, 'over the network', REMOTE, []],
-  [further, 'on this host', {}, []],
-  [further, 'in a mount that writes', REMOTE, ['--write']],
+for (const [test, title, env] of [
+  [withFuse, 'over the network', REMOTE],
+  [further, 'on this host', {}],
 ] as const) {
   test(`a pool answers short reads ${title}, through a hung owner, a dead one and a new version`, async (t) => {
     await using store = await tempFolder('by-name');
@@ -106,11 +105,11 @@ for (const [test, title, env, flags] of [
     const root = `file://${store.path}`;
     await using cluster = await Cluster.start({
       peers: 3,
-      mounts: [flags.length > 0 ? `${root},writes=live` : root],
+      mounts: [root],
       env,
     });
     await load(cluster, root, 2);
-    await using folder = await Folder.mount(cluster.peers[0]!.restUrl, root, flags, {
+    await using folder = await Folder.mount(cluster.peers[0]!.restUrl, root, [], {
       env: withCores(8),
     });
     const reading = folder.js(
