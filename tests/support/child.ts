@@ -153,7 +153,7 @@ function killAll(): void {
  * stored bytecode, each start of Python would compile all its libraries.
  */
 const FOREIGN_SETTINGS =
-  /^(?:AWS_|AZURE_|IDENTITY_|IMDS_|MSI_|GOOGLE_|GCE_|STORAGE_EMULATOR_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|PYTHONDONTWRITEBYTECODE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
+  /^(?:AWS_|AZURE_|IDENTITY_|IMDS_|MSI_|GOOGLE_|GCE_|STORAGE_EMULATOR_|HF_|RINGLOAD_|(?:(?:https?|no|all)_proxy|NODE_V8_COVERAGE|PYTHONDONTWRITEBYTECODE|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE)$)/i;
 
 /**
  * This process's environment without what changes how clients and peers behave (AWS settings such

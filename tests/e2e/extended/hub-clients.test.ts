@@ -116,7 +116,7 @@ requires(hasTransformers ? undefined : `transformers: ${INSTALL}`)(
   'hub clients: a public model is opened by transformers and safetensors, the second time without the hub',
   async (t) => {
     t.timeout(300_000);
-    const relay = await startHubRelay();
+    await using relay = await startHubRelay();
     await using cluster = await Cluster.start({
       mounts: [`hf://sentence-transformers,endpoint=${relay.url}`],
     });
