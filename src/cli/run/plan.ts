@@ -170,6 +170,15 @@ function withoutLinks(path: string): string {
   }
 }
 
+/** The other terms are named as their options are. */
+const TERM_FLAGS: Readonly<Record<string, string>> = {
+  written: '--write-mount',
+  hasHub: '--hub',
+  isUnencrypted: '--unencrypted',
+  cluster: '--load',
+  mountpoints: '--mount',
+};
+
 /** What all hosts of a job must have in common, in words. The tasks of one host share more. */
 export function termsOf(plan: Plan, among: 'hosts' | 'tasks'): string {
   const { load, locks, stores, folders, hasHub, usesTls, cluster } = plan;
@@ -177,7 +186,7 @@ export function termsOf(plan: Plan, among: 'hosts' | 'tasks'): string {
     ...load,
     written: writtenIn(folders),
     hasHub,
-    usesTls,
+    isUnencrypted: !usesTls,
     cluster: cluster?.paths,
     ...(locks.length > 0 && { locks }),
   };
@@ -193,8 +202,15 @@ function writtenIn(folders: readonly Folder[]): string[] {
 export function requireSameTerms(terms: readonly string[], among: 'hosts' | 'tasks'): void {
   const [first, other] = new Set(terms);
   if (other === undefined) return;
+  const [one, another] = [first, other].map(
+    (text) => JSON.parse(text ?? '') as Record<string, unknown>,
+  );
+  const differences = Object.keys({ ...one, ...another }).flatMap((key) => {
+    const [a, b] = [one, another].map((it) => JSON.stringify(it?.[key] ?? null));
+    return a === b ? [] : `${TERM_FLAGS[key] ?? key} (${a} and ${b})`;
+  });
   throw invalidArgument(
-    `the ${among} of a job need the same options, but one has ${first} and another ${other}; --alone gives each a cache of its own`,
+    `the ${among} of a job need the same options, but they differ in ${differences.join(', ')}; --alone gives each a cache of its own`,
   );
 }
 

@@ -157,7 +157,10 @@ further('run: tasks or hosts whose options differ are all refused', async (t) =>
     [2, 2, 75, 2],
   );
   t.regex(jobs[1].logs(), /the tasks of a job need the same options.*mnt-0.*mnt-1/);
-  t.regex(jobs[2].logs(), /the hosts of a job need the same options.*"replicas":2/);
+  t.regex(
+    jobs[2].logs(),
+    /the hosts of a job need the same options, but they differ in replicas \(\w+ and 2\);/,
+  );
   for (const job of jobs) t.notRegex(job.logs(), /started/);
   await site.untilClean();
 });
