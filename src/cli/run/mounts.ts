@@ -8,6 +8,7 @@ import type { DaemonStatus } from '../../fuse/settings.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { Started } from '../processes.ts';
 import { printable } from '../text/format.ts';
+import { requireFilesAt } from './empty-path.ts';
 import { lastLineOf, reportsOf } from './last-line.ts';
 import { untilStored } from './output.ts';
 import type { Folder } from './plan.ts';
@@ -63,17 +64,9 @@ export class Mounts {
     const { plan, signal } = this.#services.options;
     if (plan.folders.some(({ isWritten }) => !isWritten)) return;
     await using client = this.#peers.connect(signal);
-    const isEmpty = async (path: string): Promise<boolean> => {
-      if ((await client.listFiles({ root: path, limit: 1 })).files.length > 0) return false;
-      const { files, directories } = await client.children({ path, limit: 2 });
-      if (files.length + directories.length > 0) return false;
-      return !(await client.stat(path).catch(() => undefined));
-    };
     const mayBeEmpty = [...plan.folders, ...plan.locks].map(({ path }) => path);
-    for (const path of paths.filter((it) => !mayBeEmpty.some((root) => isAtOrBelow(root, it)))) {
-      if (await isEmpty(path).catch(() => false))
-        throw new RingloadError('ufs_not_found', `${path} has no files`);
-    }
+    for (const path of paths.filter((it) => !mayBeEmpty.some((root) => isAtOrBelow(root, it))))
+      await requireFilesAt(client, path);
   }
 
   /**

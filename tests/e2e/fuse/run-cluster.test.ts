@@ -119,6 +119,9 @@ test('run --cluster: a named job resumes on its snapshot until it succeeds witho
   t.timeout(300_000);
   await using world = await open();
   const name = ['--job', 'train 7'];
+  const mistyped = await world.run('a', [...name, '--load', `${world.path}/x`]);
+  t.regex(mistyped.logs, /x has no files/);
+  await world.put('plain');
   const unpublished = await world.run('a', name, SEE, { RINGLOAD_TOKEN: 'writer' });
   t.like(unpublished, { code: 3, saw: undefined });
   t.regex(unpublished.logs, /job train 7 could not resume .* add --snapshot.*,snapshot=none/);
@@ -127,7 +130,6 @@ test('run --cluster: a named job resumes on its snapshot until it succeeds witho
     /s3:/,
     'a plain load would be in the way of --snapshot',
   );
-  await world.put('plain');
   const chosen = [...name, '--load', `${world.path},snapshot=none`, '--mount', 'mnt-a/data'];
   t.like(await world.run('a', chosen), { code: 0, saw: '[] plain' });
   const first = await world.publish('first');

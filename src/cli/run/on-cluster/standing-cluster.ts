@@ -15,6 +15,7 @@ import { type ClusterPlan, NO_SNAPSHOT, type WantedPath } from './cluster-plan.t
 import { JobHold } from '../../snapshots/job-hold.ts';
 import { NamedJob } from '../../snapshots/named-job.ts';
 import { startPlainly } from './plain-start.ts';
+import { requireFilesAt } from '../empty-path.ts';
 import { CALL_MAX_MS, loadFailure, type Peers, type ServiceOptions } from '../services.ts';
 import { untilImported } from '../../snapshots/load-from.ts';
 
@@ -155,8 +156,11 @@ export class StandingCluster implements Peers {
     const kept = (await this.#named?.hasSnapshotOf(path)) && (await this.#named?.takeCurrent(path));
     if (kept) return kept;
     // Before a plain load begins, which would be in the way of the publication.
-    if (!isLive && !snapshot && this.#named?.needsSnapshot && !(await this.#mayGetSnapshot(path)))
+    if (!isLive && !snapshot && this.#named?.needsSnapshot && !(await this.#mayGetSnapshot(path))) {
+      // A mistyped path needs no advice on publishing.
+      await requireFilesAt(this.#client, path);
       await this.#named.requireSame(path, undefined);
+    }
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
     await this.#named?.requireSame(path, current);
     if (current === undefined) return current;
