@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { averageRates } from '../../src/cli/progress/view.ts';
 import { repeatedText } from '../../src/cli/text/job-report.ts';
 import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
+import { leftOutText } from '../../src/load/job/report/filters-text.ts';
 import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { Failures } from '../parts/failures.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -170,7 +171,7 @@ function Figures({ job }: { readonly job: JobStatus }): JSX.Element {
         ]
       : []),
     ...(counters.filteredFiles > 0
-      ? [['left out', formatCount(counters.filteredFiles), 'by filters'] as const]
+      ? [['left out', formatCount(counters.filteredFiles), leftOutText(job.spec)] as const]
       : []),
     ...(counters.removedFiles > 0
       ? [['removed', formatCount(counters.removedFiles), 'deleted in the store'] as const]

@@ -1,6 +1,7 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
 import { selectionText } from '../../base/model/copies.ts';
 import { withoutRequestId } from '../../findings/findings.ts';
+import { leftOutText } from '../../load/job/report/filters-text.ts';
 import { markerWarning } from '../../load/job/report/warnings.ts';
 import { bottleneckText, bottleneckWord } from './bottleneck-text.ts';
 import {
@@ -205,12 +206,12 @@ function filterTexts(spec: JobStatus['spec']): string[] {
   ];
 }
 
-function filesText({ counters, listingDone }: JobStatus): string {
+function filesText({ spec, counters, listingDone }: JobStatus): string {
   const { listedFiles, loadedFiles, skippedFiles, failedFiles, filteredFiles } = counters;
   const counts = {
     'cached already': skippedFiles,
     failed: failedFiles,
-    'left out by filters': filteredFiles,
+    [`left out ${leftOutText(spec)}`]: filteredFiles,
   };
   const listed = `${formatCount(listedFiles)} listed${listingDone ? '' : ' so far'}`;
   return `${listed}: ${formatCount(loadedFiles)} loaded${countsText(counts, formatCount)}`;

@@ -1,6 +1,7 @@
 /** The end of a load, for a terminal: what is there, how long it took and how to read it, or why it has failed. */
 import { shell } from '../../base/text/shell.ts';
 import { hasSeveralCopies } from '../../base/model/copies.ts';
+import { leftOutText } from '../../load/job/report/filters-text.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import { cachedBytesOf } from '../../load/job/report/warnings.ts';
 import { bucketsOf } from '../../contract/buckets.ts';
@@ -46,7 +47,7 @@ export async function loadSummaryLines(
     files > 0 &&
       counters.filteredFiles > 0 && [
         'left out',
-        `${plural(counters.filteredFiles, 'file')}, by ${status.fit ? '--fit and ' : ''}filters`,
+        `${plural(counters.filteredFiles, 'file')}, ${leftOutText(spec)}`,
       ],
     isReadable && ['try it', printable(await readCommand(status, client, peerFlag))],
     ['details', shell`ringload job status ${id}` + peerFlag],

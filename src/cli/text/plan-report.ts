@@ -1,4 +1,5 @@
 /** The plan of a load for people: what it would load, where it would lie, and what would go. */
+import { leftOutText } from '../../load/job/report/filters-text.ts';
 import type { LoadPlan, PlannedEviction, PlannedPeer } from '../../load/job/report/load-plan.ts';
 import {
   type Field,
@@ -79,11 +80,11 @@ function exampleLines({ changes }: LoadPlan): string[] {
   ];
 }
 
-function filesText({ counters, complete }: LoadPlan): string {
+function filesText({ spec, counters, complete }: LoadPlan): string {
   const counts = {
     'cached already': counters.skippedFiles,
     failed: counters.failedFiles,
-    'left out by filters': counters.filteredFiles,
+    [`left out ${leftOutText(spec)}`]: counters.filteredFiles,
   };
   const listed = `${formatCount(counters.listedFiles)} listed${complete ? '' : ' so far'}`;
   return `${listed}: ${formatCount(counters.loadedFiles)} to load${countsText(counts, formatCount)}`;

@@ -24,3 +24,11 @@ export function filtersText(spec: LoadFilters): string {
     .filter((condition) => typeof condition === 'string')
     .join(' and ');
 }
+
+/** Why a load has `filteredFiles`. Without a selection they can only be links. */
+export function leftOutText(spec: LoadFilters & { readonly fit?: unknown }): string {
+  const causes = [Boolean(spec.fit) && '--fit', filtersText(spec) !== '' && 'filters'].filter(
+    Boolean,
+  );
+  return causes.length > 0 ? `by ${causes.join(' and ')}` : 'as links that are not followed';
+}

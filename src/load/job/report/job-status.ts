@@ -52,7 +52,10 @@ export const listedCounters = {
     'files whose listed version all owners had, also if it has returned',
   ),
   failedFiles: count,
-  filteredFiles: count,
+  filteredFiles: described(
+    count,
+    'left out by filters or by `fit`, and links that are not followed',
+  ),
   /** Sizes of the listed files that pass the filter. */
   listedBytes: count,
   /** Sizes of the files (unique, not per replica) that were loaded. */
