@@ -67,7 +67,9 @@ function sparingUnused(server: Server): (socket: Socket) => void {
     setResponse(null);
   };
   return (socket) => {
-    if (socket.bytesRead === 0) unused.add(socket.once('close', () => unused.delete(socket)));
+    // What another thread has read is in the buffer, and never counts as read here.
+    if (socket.bytesRead + socket.readableLength === 0)
+      unused.add(socket.once('close', () => unused.delete(socket)));
   };
 }
 
