@@ -129,7 +129,7 @@ withLibraries(
     const printed = await python(
       endpoint,
       'from kernels import get_kernel',
-      'print(get_kernel("trusted/fast", version=1).answer)',
+      'print(get_kernel("trusted/fast", version=1, backend="cpu").answer)',
       'print(open(snapshot_download("org/model") + "/weights").read())',
     );
     t.is(printed, `42\n${weights}\n`);
