@@ -20,7 +20,7 @@ for (let seed = first; seed <= last; seed++) {
   for (const name of names) {
     const tally = await (name === DRAWN_WRITES
       ? runHistory(seed, { log })
-      : runStory(seed, name, log));
+      : runStory(seed, name, { log }));
     for (const [what, count] of Object.entries({ ...tally.counts, checks: tally.heldCount })) {
       counts[what] = (counts[what] ?? 0) + count;
     }

@@ -60,7 +60,8 @@ export function runHistory(
     if (hasGuests) await scene.addGuests(2);
     // A peer that lacks a file has to ask others, and may catch up meanwhile.
     await rounds.begin(round && scene.peerCount);
-    if (!directed && seed % 3 === 0) await scene.declareImmutable();
+    // A check would undo what a directed round is to show.
+    if (directed || seed % 3 === 0) await scene.declareImmutable();
     if (round) return rounds.playDirected(round);
     const { random } = tally;
     const first = hasGuests ? [drawGuestRound(random, scene)] : drawn;
@@ -71,11 +72,16 @@ export function runHistory(
   });
 }
 
-export function runStory(seed: number, story: Story, log?: Log): Promise<Tally> {
+/** @param options.isImmutable no check finds what a peer has missed */
+export function runStory(
+  seed: number,
+  story: Story,
+  { log, isImmutable }: { readonly log?: Log; readonly isImmutable?: boolean } = {},
+): Promise<Tally> {
   const scene = new SimScene(seed, { log, isReadOnly: !needsWrites(story) });
   return simulate(scene, async (tally) => {
     await scene.addGuests(story === DRAWN_RELOADS && seed % 3 === 0 ? 1 : 0);
-    await play(story, scene, tally);
+    await play(story, scene, tally, isImmutable);
   });
 }
 

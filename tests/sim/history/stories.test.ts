@@ -237,6 +237,14 @@ const VARIANTS: readonly Story[] = [
   'a member misses a load that the next leader stops',
   'a load with fewer copies is stopped',
 ];
+/** A check may undo a defect before anybody reads. So these are also played without checks, and find it then. */
+const HEALED_BY_CHECKS: readonly Story[] = [
+  'a member misses deletes, and the job expires',
+  'a version returns, and a member has only seen the one in between',
+  'damaged catalogues bring back old records',
+  'a member misses a stopped load with fewer copies, and an owner dies',
+  'a stand-in still has its records when the next load is stopped',
+];
 const MAIN_STORIES = STORIES.filter((name) => name !== DRAWN_RELOADS && !VARIANTS.includes(name));
 
 for (const story of sampled(MAIN_STORIES, VARIANTS)) {
@@ -247,13 +255,24 @@ for (const story of sampled(MAIN_STORIES, VARIANTS)) {
   });
 }
 
+for (const story of sampled(HEALED_BY_CHECKS.slice(0, 1), HEALED_BY_CHECKS.slice(1))) {
+  test.serial(`stories: all promises hold for immutable files when ${story}`, async (t) => {
+    t.timeout(600_000);
+    for (const seed of SEEDS) {
+      const { failures } = await runStory(seed, story, { isImmutable: true });
+      t.deepEqual(failures, [], `seed ${seed}`);
+    }
+  });
+}
+
 for (const { name, stories, breaks, plant } of sampled(DEFECTS.slice(0, 3), DEFECTS.slice(3))) {
   test.serial(`stories: the checker finds that ${name}`, async (t) => {
     t.timeout(600_000);
     t.teardown(plant());
     for (const story of stories) {
+      const isImmutable = HEALED_BY_CHECKS.includes(story);
       for (const seed of SEEDS) {
-        const [failure = 'nothing'] = (await runStory(seed, story)).failures;
+        const [failure = 'nothing'] = (await runStory(seed, story, { isImmutable })).failures;
         t.regex(failure, new RegExp(`^${breaks}:`), `${story}, seed ${seed}`);
       }
     }

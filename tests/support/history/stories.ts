@@ -25,10 +25,16 @@ export function needsWrites(story: Story): story is keyof typeof UNDO_STORIES {
   return story in UNDO_STORIES;
 }
 
-export function play(story: Story, scene: Scene, tally: Tally): Promise<void> {
-  return needsWrites(story)
-    ? UNDO_STORIES[story](new UndoSteps(scene, tally))
-    : RELOADS[story](new Reloads(scene, tally));
+export async function play(
+  story: Story,
+  scene: Scene,
+  tally: Tally,
+  isImmutable = false,
+): Promise<void> {
+  if (needsWrites(story)) return UNDO_STORIES[story](new UndoSteps(scene, tally));
+  const reloads = new Reloads(scene, tally);
+  if (isImmutable) await reloads.turnChecksOff();
+  return RELOADS[story](reloads);
 }
 
 /** The histories that `--only` names. Ends the process if there is none. */
