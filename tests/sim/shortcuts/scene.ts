@@ -126,7 +126,9 @@ export class Scene {
     const { jobId } = await this.fleet.settle('a submit', this.services.jobs.submit(spec));
     await this.fleet.until('a load', () => !isActiveState(this.state.jobs.get(jobId)!.state));
     const { state, digest, checkpoint } = this.state.jobs.get(jobId)!;
-    const { taskCount: _, ...counters } = checkpoint!.counters;
+    const { taskCount: _, removedFiles, ...others } = checkpoint!.counters;
+    // In an ordinary directory, a check may find a deleted file before the load does.
+    const counters = more.snapshot ? { ...others, removedFiles } : others;
     return { state, digest, counters, pass: checkpoint!.pass, expected: checkpoint!.expected };
   }
 
