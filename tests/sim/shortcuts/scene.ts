@@ -1,7 +1,9 @@
 /** Plays steps on simulated peers, and tells after each one all that users could find out. */
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { CheckRounds } from '../../../src/read/engine/checks/check-rounds.ts';
 import { browseByList } from '../../../src/stores/browse.ts';
+import { replaced } from '../cluster/planted-bugs.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { statAsThread } from '../cluster/thread-reads.ts';
 import { CONFIG, type FleetPeer } from '../fleet/fleet-peer.ts';
@@ -20,6 +22,13 @@ const MOVE_MS = 20_000;
 const SNAPSHOT = { path: PUBLISHED, snapshot: true, keepSnapshots: 3, replicaCount: 2 } as const;
 const pathOf = (directory: Directory, file: number): string =>
   `${MOUNT}/${directory}/${file % 3}/${file}.${file % 4 ? 'txt' : 'bin'}`;
+
+/** A reader that meets a replaced file begins no round, which would race with the load of its step. */
+export const ROUNDS_BY_STEPS = replaced(CheckRounds.prototype, 'met', (original) => {
+  return function (this: CheckRounds, files) {
+    if (files.includes(PLAIN)) original.call(this, files);
+  };
+});
 
 export class Scene {
   readonly fleet: Fleet;
@@ -126,9 +135,7 @@ export class Scene {
     const { jobId } = await this.fleet.settle('a submit', this.services.jobs.submit(spec));
     await this.fleet.until('a load', () => !isActiveState(this.state.jobs.get(jobId)!.state));
     const { state, digest, checkpoint } = this.state.jobs.get(jobId)!;
-    const { taskCount: _, removedFiles, ...others } = checkpoint!.counters;
-    // In an ordinary directory, a check may find a deleted file before the load does.
-    const counters = more.snapshot ? { ...others, removedFiles } : others;
+    const { taskCount: _, ...counters } = checkpoint!.counters;
     return { state, digest, counters, pass: checkpoint!.pass, expected: checkpoint!.expected };
   }
 

@@ -10,7 +10,7 @@ import { RELOAD_STORIES } from './reload-stories.ts';
 import { Reloads } from './reloads.ts';
 import type { Scene } from './scene.ts';
 import type { Tally } from './tally.ts';
-import { UNDO_STORIES, UndoSteps } from './undo-stories.ts';
+import { playUndo, UNDO_STORIES, type UndoStory } from './undo-stories.ts';
 
 export const DRAWN_RELOADS = 'drawn reloads';
 /** The history of `rounds.ts`, whose rounds each kind of scene draws for itself. */
@@ -18,10 +18,10 @@ export const DRAWN_WRITES = 'drawn writes';
 
 const RELOADS = { ...RELOAD_STORIES, [DRAWN_RELOADS]: playDrawnReloads };
 
-export type Story = keyof typeof RELOADS | keyof typeof UNDO_STORIES;
+export type Story = keyof typeof RELOADS | UndoStory;
 export const STORIES = Object.keys({ ...UNDO_STORIES, ...RELOADS }) as Story[];
 
-export function needsWrites(story: Story): story is keyof typeof UNDO_STORIES {
+export function needsWrites(story: Story): story is UndoStory {
   return story in UNDO_STORIES;
 }
 
@@ -31,7 +31,7 @@ export async function play(
   tally: Tally,
   isImmutable = false,
 ): Promise<void> {
-  if (needsWrites(story)) return UNDO_STORIES[story](new UndoSteps(scene, tally));
+  if (needsWrites(story)) return playUndo(story, scene, tally);
   const reloads = new Reloads(scene, tally);
   if (isImmutable) await reloads.turnChecksOff();
   return RELOADS[story](reloads);

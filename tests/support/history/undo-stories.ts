@@ -1,11 +1,12 @@
 /**
  * Histories in which something tries to undo an acknowledged write or rollback: a request that its client
- * has given up or repeats, or the loss of the quorum. The store takes writes.
+ * has given up or repeats, or the loss of the quorum. The store takes writes, except below `PUBLISHED`.
  */
 import { randomInt } from '../../../src/base/random.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { nameOf } from './checker.ts';
 import { Contents, type Value } from './contents.ts';
+import { PUBLISHED } from './publisher.ts';
 import { readersOf, until, type Scene, type Sending, type Undo } from './scene.ts';
 import type { Tally } from './tally.ts';
 
@@ -22,7 +23,7 @@ interface Snapshot {
 }
 
 /** A directory of its own, a drawn member, and the steps that the stories share. */
-export class UndoSteps {
+class UndoSteps {
   readonly scene: Scene;
   readonly tally: Tally;
   readonly contents: Contents;
@@ -31,11 +32,11 @@ export class UndoSteps {
   readonly peer: number;
   readonly other: number;
 
-  constructor(scene: Scene, tally: Tally) {
+  constructor(scene: Scene, tally: Tally, parent: string) {
     this.scene = scene;
     this.tally = tally;
     this.contents = new Contents(scene.segmentBytes);
-    this.directory = `undone-${randomInt(tally.random, 2 ** 30)}`;
+    this.directory = `${parent}/undone-${randomInt(tally.random, 2 ** 30)}`;
     this.keys = NAMES.map((name) => `${this.directory}/${name}`);
     this.peer = randomInt(tally.random, scene.peerCount);
     this.other = (this.peer + 1) % scene.peerCount;
@@ -162,3 +163,10 @@ export const UNDO_STORIES = {
     await it.expect('a change happens once', mended.value);
   },
 } satisfies Record<string, (it: UndoSteps) => Promise<void>>;
+
+export type UndoStory = keyof typeof UNDO_STORIES;
+
+export function playUndo(story: UndoStory, scene: Scene, tally: Tally): Promise<void> {
+  const parent = story === 'writes are given up at a paused peer' ? 'written' : PUBLISHED;
+  return UNDO_STORIES[story](new UndoSteps(scene, tally, parent));
+}

@@ -3,7 +3,7 @@ import test from 'ava';
 import { ProcessScene } from '../../history/process-scene.ts';
 import { Rounds } from '../../../support/history/rounds.ts';
 import { Tally } from '../../../support/history/tally.ts';
-import { UNDO_STORIES, UndoSteps } from '../../../support/history/undo-stories.ts';
+import { playUndo, UNDO_STORIES, type UndoStory } from '../../../support/history/undo-stories.ts';
 
 test.serial(
   'history: every result is within the guarantees while peers and the store fail',
@@ -28,7 +28,8 @@ test.serial(
     t.timeout(400_000);
     await using scene = await ProcessScene.open('quick');
     const tally = new Tally(1, (line) => t.log(line));
-    for (const story of Object.values(UNDO_STORIES)) await story(new UndoSteps(scene, tally));
+    for (const story of Object.keys(UNDO_STORIES) as UndoStory[])
+      await playUndo(story, scene, tally);
     t.deepEqual(tally.failures, []);
   },
 );
