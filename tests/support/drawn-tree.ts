@@ -39,14 +39,19 @@ export async function growTree(
 
 export const bytes = (path: string): Buffer => Buffer.from(path, 'latin1');
 
-/** The files that the rules promise, found without the code under test: key and location. */
-export async function filesOf(mount: string): Promise<Map<string, string>> {
+/**
+ * The files that the rules promise, found without the code under test: key and location.
+ * @param outside gets the keys of the links that lead outside the mount
+ */
+export async function filesOf(mount: string, outside: string[] = []): Promise<Map<string, string>> {
   const files = new Map<string, string>();
   const visit = async (path: string, way: readonly string[]): Promise<void> => {
     const real = await realpath(bytes(path), 'latin1').catch(() => undefined);
-    if (real === undefined || !`${real}/`.startsWith(`${mount}/`)) return;
+    if (real === undefined) return;
+    const key = textOf(keyOfName(path.slice(mount.length + 1)));
+    if (!`${real}/`.startsWith(`${mount}/`)) return void outside.push(key);
     const stats = await lstat(bytes(real));
-    if (stats.isFile()) files.set(textOf(keyOfName(path.slice(mount.length + 1))), real);
+    if (stats.isFile()) files.set(key, real);
     const isLink = (await lstat(bytes(path))).isSymbolicLink();
     if (!stats.isDirectory() || (isLink && way.includes(real))) return;
     for (const name of NAMES) await visit(`${path}/${name}`, [...way, real]);

@@ -29,6 +29,8 @@ interface Mounted {
   readonly prefix: string;
   /** By key below the mount. */
   readonly files: ReadonlyMap<string, Buffer>;
+  /** The keys of the links that lead outside the store. A load fails at them. */
+  readonly outside: readonly string[];
 }
 
 async function load({ api }: TestNode, path: string): Promise<JobStatus> {
@@ -116,7 +118,9 @@ async function expectExactly(
 ): Promise<void> {
   const keys = [...mounted.files.keys()].sort();
   const { state, counters, failedFiles } = await load(node, mounted.root);
-  t.is(state, 'SUCCEEDED', `${mounted.root}: ${JSON.stringify(failedFiles)}`);
+  const failed = failedFiles.map(({ path }) => path.slice(mounted.root.length + 1));
+  t.deepEqual(failed.sort(), mounted.outside.toSorted(), JSON.stringify(failedFiles));
+  t.is(state, failed.length > 0 ? 'FAILED' : 'SUCCEEDED');
   t.is(counters.loadedFiles, keys.length, JSON.stringify(counters));
   t.deepEqual((await cachedKeys(node, mounted, 1 + randomInt(random, 8))).sort(), keys);
   for (const [key, content] of mounted.files) {
@@ -156,7 +160,13 @@ test('drawn stores: loads and listings hold exactly what the store holds', async
     t.log(`round ${round}: ${JSON.stringify({ ...order, arrange: order.arrange(keys) })}`);
     origin.script(listingsIn(order, origin.objects));
     const files = new Map(keys.map((key) => [key, origin.expectedBytes(prefix + key)]));
-    const bucket = { root: remote[round] ?? '', bucket: FaultyOrigin.BUCKET, prefix, files };
+    const bucket = {
+      root: remote[round] ?? '',
+      bucket: FaultyOrigin.BUCKET,
+      prefix,
+      files,
+      outside: [],
+    };
     await expectExactly(t, node, bucket, random);
 
     origin.objects.put(`${prefix}new`, 1);
@@ -169,8 +179,15 @@ test('drawn stores: loads and listings hold exactly what the store holds', async
     const path = latin1(local[round] ?? '');
     await growTree(random, path, [latin1(join(folder.path, 'outside')), path], 1);
     const tree = new Map<string, Buffer>();
-    for (const [key, real] of await filesOf(path)) tree.set(key, await readFile(bytes(real)));
+    const outside: string[] = [];
+    for (const [key, real] of await filesOf(path, outside))
+      tree.set(key, await readFile(bytes(real)));
     const root = `file://${local[round]}`;
-    await expectExactly(t, node, { root, bucket: `tree${round}`, prefix: '', files: tree }, random);
+    await expectExactly(
+      t,
+      node,
+      { root, bucket: `tree${round}`, prefix: '', files: tree, outside },
+      random,
+    );
   }
 });
