@@ -8,12 +8,13 @@ import { startWebServer } from '../../../support/stores/http.ts';
 test('a web server that errs costs the files that it errs about, and no cached byte', async (t) => {
   t.timeout(120_000);
   const statuses = new Map<string, number>();
+  let plain = 'plain';
   await using server = await startWebServer({
     intercept: ({ url = '' }, response) => {
       const name = url.slice(url.lastIndexOf('/') + 1);
       const status = statuses.get(name);
       if (name === 'enter') response.setHeader('content-type', 'text/html').end('<html></html>');
-      else if (name === 'plain.txt') response.setHeader('content-length', 5).end('plain');
+      else if (name === 'plain.txt') response.setHeader('content-length', 5).end(plain);
       else if (status !== undefined) response.writeHead(status, { location: '/enter' }).end();
       return response.writableEnded;
     },
@@ -37,12 +38,12 @@ test('a web server that errs costs the files that it errs about, and no cached b
     t.is((await cluster.readFile(`${server.root}/${name}`)).toString(), name);
   }
 
-  await server.put('plain.txt', Buffer.from('plain'));
+  await server.put('plain.txt', Buffer.from(plain));
   const { counters, warning = '' } = await load('SUCCEEDED', { exclude: ['*.bin'] });
   t.like(counters, { loadedFiles: 1, filteredFiles: 3 });
   t.regex(warning, /neither an ETag nor a time.*plain\.txt.*--reload/);
 
-  await server.put('plain.txt', Buffer.from('other'));
+  plain = 'other';
   const { failedFiles } = await load('FAILED', { exclude: ['*.bin'] });
   t.like(failedFiles, [{ path: `${server.root}/plain.txt`, code: 'conflict' }]);
   await load('SUCCEEDED', { path: `${server.root}/plain.txt` });
