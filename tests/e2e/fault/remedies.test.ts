@@ -267,11 +267,11 @@ inCampaign(
       ID: 'id',
       SECRET: 'secret',
     };
-    const envOf = (at: number) => (at === 1 ? { RINGLOAD_UFS_MOUNTS: 's3://other' } : {});
+    const envOf = (at: number) => (at === 1 ? { RINGLOAD_UFS_MOUNTS: 's3://origin/other' } : {});
     await using cluster = await Cluster.start({ peers: 1, mounts: [], env, envOf });
     const own = { cluster, origin } as Stage;
-    await mend(t, DOCTOR, /no store is configured/, own);
-    await cli(own, 'mount', 'remove', 's3://bucket');
+    // Its bucket is an example.
+    await find(DOCTOR, /no store is configured → ringload mount add s3:/, true, own);
     await cli(
       own,
       'mount',
@@ -281,10 +281,11 @@ inCampaign(
       'credentials=env:NO:SUCH',
       '--force',
     );
+    await find(DOCTOR, /no store is configured/, false, own);
     await mend(t, DOCTOR, /mount set \S+ credentials=/, own);
     await mend(t, DOCTOR, /mount set \S+ endpoint=/, own);
     await cluster.addPeer();
-    await mend(t, DOCTOR, /s3:..other differs/, own);
+    await mend(t, DOCTOR, /s3:..origin.other differs/, own);
   },
 );
 
