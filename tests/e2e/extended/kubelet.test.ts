@@ -205,6 +205,7 @@ step('install and load, at the level restricted', async (t) => {
   using bucket = await nodes.bucket('datasets');
   for (let n = 0; n < FILE_COUNT; n++) await bucket.put(`train/${n}`, Buffer.from(`sample ${n}\n`));
   await bucket.put('model/weights', WEIGHTS);
+  await bucket.put('raw/0', Buffer.from('not published'));
   await operator.setLevel('enforce', 'restricted');
   const said = await sh(PAGE.install);
   t.regex(said, /RINGLOAD_PEER=http:..ringload.default.svc.cluster.local/);
@@ -243,9 +244,9 @@ step('pods read an inline and a persistent volume', async (t) => {
   await startPod('claimant', { node: 'gpu-7', volume, script: 'cat /data/train/7; touch /data/x' });
   t.is((await outputOf('train')).match(/^-rw-r--r-- /gm)?.length, FILE_COUNT);
   t.regex(await outputOf('claimant'), /^sample 7\ntouch: .* Read-only file system$/);
-  const loading = { csi: { volumeAttributes: { path: 's3://datasets/train', load: 'true' } } };
+  const loading = { csi: { volumeAttributes: { path: 's3://datasets/raw', load: 'true' } } };
   await runPod('loader', { node: 'gpu-7', volume: loading, script: 'ls /data' });
-  t.regex(await sh('kubectl events --for pod/loader'), /Loaded .* 20 of 20 files/);
+  t.regex(await sh('kubectl events --for pod/loader'), /Loaded .* 1 of 1 files/);
 });
 
 step('the guest copies a model, and serves the pods of its node', async (t) => {

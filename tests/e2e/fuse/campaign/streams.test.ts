@@ -7,7 +7,7 @@ import { Cluster } from '../../../support/cluster.ts';
 import { requires } from '../../../support/requires.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { Folder, load, NO_FUSE } from '../folder.ts';
+import { Folder, NO_FUSE } from '../folder.ts';
 
 for (const socket of ['auto', 'off']) {
   requires(NO_FUSE)(
@@ -22,14 +22,17 @@ for (const socket of ['auto', 'off']) {
         mounts: [`${root},writes=live`],
         env,
       });
-      await load(cluster, root, 2);
+      // Threads take no READ of an ordinary path in a live store, whose version has to be checked.
+      const job = await cluster.submit({ path: root, replicas: 2, snapshot: true });
+      const { snapshotId } = await cluster.waitForState(job, 'SUCCEEDED');
+      const read = `$M/.snapshot/${snapshotId}/large`;
       await using folder = await Folder.mount(cluster.peers[0]!.restUrl, root, ['--write']);
       /** Two readers, which have read a part of the file when the fault comes. */
       const readAcross = (fault: string) =>
         folder.sh(`
-        dd if="$M/large" iflag=nocache count=0 status=none
-        dd if="$M/large" iflag=direct bs=100k status=none | cmp - "${large}" & other=$!
-        { head -c 9M; ${fault}; cat; } < "$M/large" | cmp - "${large}"
+        dd if="${read}" iflag=nocache count=0 status=none
+        dd if="${read}" iflag=direct bs=100k status=none | cmp - "${large}" & other=$!
+        { head -c 9M; ${fault}; cat; } < "${read}" | cmp - "${large}"
         wait $other`);
       const untilGranted = () =>
         waitFor(
