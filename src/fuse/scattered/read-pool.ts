@@ -9,7 +9,7 @@
  *
  * A reading thread finds or fetches the bytes of each READ after it has arrived. It cannot reach bytes that were read
  * ahead, and gives their READs back, as it does long ones. So sequential readers are served by
- * `../sequential/lending.ts`, which also works on two cores, and reads the device in a mount that writes.
+ * `../sequential/lending.ts`, which also works on two cores.
  */
 import { hashOfText } from '../../base/collections/change-marks.ts';
 import type { Logger } from '../../base/logger.ts';

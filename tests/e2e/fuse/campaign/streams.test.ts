@@ -7,11 +7,11 @@ import { Cluster } from '../../../support/cluster.ts';
 import { requires } from '../../../support/requires.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { Folder, NO_FUSE } from '../folder.ts';
+import { Folder, load, NO_FUSE } from '../folder.ts';
 
 for (const socket of ['auto', 'off']) {
   requires(NO_FUSE)(
-    `streams go on beside writes, and across faults: local socket ${socket}`,
+    `streams go on beside other requests, and across faults: local socket ${socket}`,
     async (t) => {
       await using disk = await tempFolder();
       const [root, large] = [`file://${disk.path}`, join(disk.path, 'large')];
@@ -19,20 +19,17 @@ for (const socket of ['auto', 'off']) {
       const env = { RINGLOAD_CACHE_LOCAL_SOCKET: socket };
       await using cluster = await Cluster.start({
         peers: 3,
-        mounts: [`${root},writes=live`],
+        mounts: [root],
         env,
       });
-      // Threads take no READ of an ordinary path in a live store, whose version has to be checked.
-      const job = await cluster.submit({ path: root, replicas: 2, snapshot: true });
-      const { snapshotId } = await cluster.waitForState(job, 'SUCCEEDED');
-      const read = `$M/.snapshot/${snapshotId}/large`;
-      await using folder = await Folder.mount(cluster.peers[0]!.restUrl, root, ['--write']);
+      await load(cluster, root, 2);
+      await using folder = await Folder.mount(cluster.peers[0]!.restUrl, root);
       /** Two readers, which have read a part of the file when the fault comes. */
       const readAcross = (fault: string) =>
         folder.sh(`
-        dd if="${read}" iflag=nocache count=0 status=none
-        dd if="${read}" iflag=direct bs=100k status=none | cmp - "${large}" & other=$!
-        { head -c 9M; ${fault}; cat; } < "${read}" | cmp - "${large}"
+        dd if="$M/large" iflag=nocache count=0 status=none
+        dd if="$M/large" iflag=direct bs=100k status=none | cmp - "${large}" & other=$!
+        { head -c 9M; ${fault}; cat; } < "$M/large" | cmp - "${large}"
         wait $other`);
       const untilGranted = () =>
         waitFor(
@@ -45,10 +42,7 @@ for (const socket of ['auto', 'off']) {
         );
 
       await untilGranted();
-      await readAcross(
-        `head -c 3M "${large}" | dd of="$M/copy" bs=256k iflag=fullblock status=none`,
-      );
-      await folder.sh(`head -c 3M "${large}" | cmp - "${disk.path}/copy"`);
+      await readAcross('ls -l "$M" > /dev/null; ! test -e "$M/absent"');
       const { daemonPid, kernel } = await folder.status();
       if (kernel.resends) await readAcross(`kill -9 ${daemonPid}`);
       await untilGranted();
