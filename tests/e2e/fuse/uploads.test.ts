@@ -56,7 +56,7 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
  * Notes the file of each part, and of each write that inherits, in `$T/sent`.
  * While `$T/lose` exists, the next response to a change is lost;
  * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete,
- * and until then the peer seems to be of a version that renames nothing. While `$T/overtaken` exists, the next
+ * and until then the peer seems unable to rename. While `$T/overtaken` exists, the next
  * end of an upload is treated as AWS treats it after another write of its key. Requests wait while `$T/hold` exists,
  * if it had their method when they came; `$T/held` then has their URLs. While `$T/unlent` exists, a pattern
  * in it and its replacement change the URL of each loan.
@@ -66,8 +66,8 @@ function startRelay(target: string): Server {
   return createServer({ keepAliveTimeout: 0 }, (incoming, outgoing) => {
     const { method, headers, url = '' } = incoming;
     if (url.startsWith('/v1/writes/rename') && existsSync(join(folder.scratch, 'delay'))) {
-      outgoing.writeHead(404, { 'content-type': 'application/problem+json' });
-      outgoing.end(JSON.stringify({ code: 'not_found', detail: 'no such route' }));
+      outgoing.writeHead(405, { 'content-type': 'application/problem+json' });
+      outgoing.end(JSON.stringify({ code: 'method_not_allowed', detail: 'cannot rename' }));
       return;
     }
     const query = new URL(url, target).searchParams;
