@@ -168,7 +168,7 @@ inNamespaces('trust: a mount holds on a peer as soon as it is in reach', async (
   net.isolate(away);
   await net.apply();
   await stage.cluster.waitForLeader({ other: away });
-  const { waitingFor } = await first.api.json<MountAnswer>('POST', '/v1/mounts', {
+  const { waitingFor } = await first.api.json<MountAnswer>('POST', '/v1/mounts?force=true', {
     path,
     endpoint: stage.origin.endpoint,
     credentials: { kind: 'anonymous' },
