@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { packageVersion } from '../../../../src/cli/commands/version.ts';
 import { ContainerImage } from './container-image.ts';
 
 const run = promisify(execFile);
@@ -37,7 +38,7 @@ export async function writeImages(archive: string, drive: string): Promise<void>
   const base = await layer('files-are-on-the-drive', '');
   const images = [
     {
-      names: ['registry.example/ringload:latest', 'registry.example/ringload:0.8.0'],
+      names: ['latest', await packageVersion()].map((tag) => `registry.example/ringload:${tag}`),
       config: {
         User: settings.user,
         Env: [PATH, ...Object.entries(settings.env).map(([name, value]) => `${name}=${value}`)],
