@@ -159,6 +159,8 @@ exec "$@"`;
 
 const PACKAGED: ReadonlySet<string> = new Set([
   ...['dist', 'docs', 'package.json', 'node_modules'],
+  // They have only the pages to which the manual links.
+  ...['bench', 'src', 'tests'],
   ...['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'NOTICE', 'README.md'],
 ]);
 
