@@ -194,8 +194,6 @@ function refuseSubmission(
 ): Applied | undefined {
   const live = [...state.members.values()].filter(isOnRing);
   const owners = live.length;
-  // The leader is about to announce itself, so the same request will succeed.
-  if (owners === 0) return refuse(state, 'no_leader', 'the cluster is starting: no peer is up yet');
   if (command.spec.replicaCount > owners) {
     return refuse(
       state,

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { clusterId, jobId, peerId } from '../../../../../src/base/ids.ts';
+import { jobId, peerId } from '../../../../../src/base/ids.ts';
 import { ENDED_JOB_MAX_COUNT } from '../../../../../src/cluster/state/apply/apply-submit.ts';
 import {
   jobOf,
@@ -8,7 +8,7 @@ import {
   serializeState,
 } from '../../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../../src/cluster/state/commands.ts';
-import { announcement, World } from '../support.ts';
+import { World } from '../support.ts';
 
 const world = (): World => new World().found('p1', 'p2');
 
@@ -28,16 +28,6 @@ test('job.submit: a command that arrives twice creates one job, also after the j
   t.deepEqual(w.value(command), { jobId: 'a', outcome: 'created' });
   t.is(w.stateOf('a'), 'SUCCEEDED');
   t.is(w.state.jobs.size, 1);
-});
-
-test('job.submit: before the founder has announced itself, the client is to try again', (t) => {
-  const w = new World();
-  const founder = announcement('p1');
-  w.value({ kind: 'cluster.create', clusterId: clusterId('c'), founder, atMs: 0 });
-  const command = w.submit('a', 's3://b/x');
-  t.is(w.code(command), 'no_leader');
-  w.announce('p1');
-  t.is(w.code(command), undefined);
 });
 
 test('job.submit: a job that ended is followed by a new one', (t) => {
