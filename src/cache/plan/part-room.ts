@@ -3,7 +3,7 @@
  * is gained only by emptying a region, and what has to stay is moved.
  */
 import { WHOLE_PART } from '../../base/model/part.ts';
-import { GAIN_MIN_SHARE, paddingOf } from '../regions/region-set.ts';
+import { GAIN_MIN_SHARE } from '../regions/region-set.ts';
 
 /** What a load would put on one peer. Bytes include padding. */
 export interface PartDemand {
@@ -83,7 +83,7 @@ function fitting(cache: CacheContents, demand: PartDemand) {
   const { regionSizeBytes: size, regions, freeRegionCount, quotas, heldBytes } = cache;
   const { typicalBytes, isUniform } = demand;
   const roomBeside = (stayingBytes: number): number => {
-    const gain = size - stayingBytes - paddingOf(stayingBytes);
+    const gain = size - stayingBytes;
     if (gain < Math.max(typicalBytes, size * GAIN_MIN_SHARE)) return 0;
     // The end of a region is too short for the next segment.
     return gain - (isUniform ? gain % typicalBytes : Math.min(typicalBytes, gain / 2));

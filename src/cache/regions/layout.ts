@@ -35,6 +35,10 @@ export function paddedBytesOf(lengthBytes: number): number {
   return roundUp(lengthBytes, alignmentOf(lengthBytes));
 }
 
+export function wholePagesOf(bytes: number): number {
+  return bytes - (bytes % LARGE_ALIGNMENT_BYTES);
+}
+
 /** First offset at or after `tail` where a segment may start. */
 export function placeAfter(tail: number, lengthBytes: number): number {
   return roundUp(tail, alignmentOf(lengthBytes));

@@ -16,6 +16,10 @@ import type { NewSegmentPlace, Region } from './region.ts';
 
 /** A smaller rest of a full cache is only the gaps between segments. */
 const REST_MIN_SHARE = 0.1;
+const REST_TEXTS: Readonly<Record<NoPlace, string>> = {
+  busy: 'the rest is being written or read',
+  full: 'the rest has data that this one may not evict, or gaps that are too small for it',
+};
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -70,7 +74,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
       if (!parts.reading.isDone) deadlineMs = clock.nowMs() + placeWaitMs;
       const nowMs = clock.nowMs();
       const leftMs = deadlineMs - nowMs;
-      if (found === 'full' || leftMs <= 0) throw this.#cacheFull(lengthBytes);
+      if (found === 'full' || leftMs <= 0) throw this.#cacheFull(lengthBytes, found);
       const waitMs = isPressed ? leftMs : Math.min(leftMs, beganMs + PRESSED_AFTER_MS - nowMs);
       if (waitMs > 0) await this.#options.changes.wait(changeCount, clock, waitMs);
       isPressed ||= clock.nowMs() >= beganMs + PRESSED_AFTER_MS;
@@ -157,7 +161,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     ];
   }
 
-  #cacheFull(lengthBytes: number): RingloadError {
+  #cacheFull(lengthBytes: number, obstacle: NoPlace): RingloadError {
     const { parts } = this.#options;
     const { leasedBytes } = parts.table;
     const pinnedBytes = parts.table.spaceAtRank[RANK_PINNED] ?? 0;
@@ -177,7 +181,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     const taken = takenRoomText({ capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths });
     const causes = fullDisks.map((disk) => shortageText(disk.directory, disk));
     const hasRest = capacityBytes - heldBytes - pinnedBytes > REST_MIN_SHARE * capacityBytes;
-    const rest = hasRest && causes.length === 0 ? ['the rest is being written or read'] : [];
+    const rest = hasRest && causes.length === 0 ? [REST_TEXTS[obstacle]] : [];
     return new RingloadError(
       'cache_full',
       `the cache is full: ${[...causes, taken, ...rest].join(', and ')}`,

@@ -14,9 +14,9 @@
  * place before its old region is reset.
  */
 import type { RingloadError } from '../../base/errors.ts';
-import { paddedBytesOf } from './layout.ts';
+import { LARGE_ALIGNMENT_BYTES, paddedBytesOf, wholePagesOf } from './layout.ts';
 import type { NewSegmentPlace, Region } from './region.ts';
-import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
+import { GAIN_MIN_SHARE, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
 import type { EvictionReason } from '../index/evictions.ts';
@@ -316,7 +316,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     }
     // There is no free region to move segments into. This happens after a crash, with an abandoned
     // region, or with a slow reader.
-    return { space: 0, room: set.open?.tailSpace ?? 0, mayTakeOpen: false };
+    return { space: 0, room: wholePagesOf(set.open?.tailSpace ?? 0), mayTakeOpen: false };
   }
 
   #findEmptiest(request: PlaceRequest, cost = asMoved): Region | undefined {
@@ -365,9 +365,9 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (spared) {
       const keptSpaceOf = (region: Region): number => {
         const kept = table.keptSpaceOf(region.slot, ranks, spared);
-        return kept > region.sizeBytes * (1 - DEAD_MIN_SHARE)
-          ? region.sizeBytes
-          : cost(region, kept);
+        if (kept > region.sizeBytes * (1 - DEAD_MIN_SHARE)) return region.sizeBytes;
+        // The spared segments are moved after the others, and may begin on another page.
+        return kept > 0 ? cost(region, kept) + LARGE_ALIGNMENT_BYTES : 0;
       };
       const choice = set.chooseVictim({ ...request, isSparing, keptSpaceOf });
       return choice.kind === 'victim' ? { ...step, region: choice.region } : choice.kind;
@@ -476,7 +476,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     const { table, set } = this.#directory;
     const half = set.regionSizeBytes / 2;
     const used = room - (set.open?.tailSpace ?? 0);
-    let budget = Math.min(half, room) - Math.max(0, used) - paddingOf(1);
+    let budget = Math.min(half, room) - Math.max(0, used) - 2 * LARGE_ALIGNMENT_BYTES;
     const hot = [...remaining].filter((id) => {
       if (!table.index.isLive(id) || !isHot(id)) return false;
       budget -= paddedBytesOf(table.index.lengthOf(id));
@@ -488,7 +488,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   /** False when the open region has no space for one of them. */
   async #moveAll(ids: readonly EntryId[], remaining: Set<EntryId>): Promise<boolean> {
     const { index } = this.#directory.table;
-    // The large segments go first, so that alignment wastes at most one page.
+    // The large segments go first: see `PlaceRequest.room`.
     const sorted = [...ids].sort((left, right) => index.lengthOf(right) - index.lengthOf(left));
     for (let start = 0; start < sorted.length; start += MOVE_BATCH_COUNT) {
       const batch = sorted.slice(start, start + MOVE_BATCH_COUNT);

@@ -12,7 +12,6 @@
  * *misfits*, which have another size. Those are only read until they are emptied, and add no capacity.
  */
 import { invariant } from '../../base/invariant.ts';
-import { LARGE_ALIGNMENT_BYTES } from './layout.ts';
 import type { Region } from './region.ts';
 
 /** Emptying a region must free at least this share of it. If no region can, the cache is full. */
@@ -30,7 +29,10 @@ const RESERVE_COUNT = 2;
 export interface PlaceRequest {
   /** Bytes that must be free after the kept segments of the victim were moved. */
   readonly space: number;
-  /** Free bytes for the moved segments and `space` together. */
+  /**
+   * Free bytes for the moved segments and `space` together, in whole pages. Large segments are moved first,
+   * so alignment takes nothing of them.
+   */
   readonly room: number;
   /**
    * Whether the region that is being filled may be chosen. It may not if the kept segments are to
@@ -53,14 +55,6 @@ export interface VictimRequest extends PlaceRequest {
 export type VictimChoice =
   | { readonly kind: 'victim'; readonly region: Region }
   | { readonly kind: 'busy' | 'full' };
-
-/**
- * Bytes that alignment can waste when `movedSpace` bytes are moved: up to one page before the large
- * segments and one after the small ones.
- */
-export function paddingOf(movedSpace: number): number {
-  return movedSpace > 0 ? 2 * LARGE_ALIGNMENT_BYTES : 0;
-}
 
 export class RegionSet {
   readonly regions: readonly Region[];
@@ -226,7 +220,7 @@ export class RegionSet {
       const live = liveSpaceOf(region);
       if (live >= least || region.pinCount > 0) continue;
       if (live > region.sizeBytes * (1 - DEAD_MIN_SHARE)) continue;
-      if (live + paddingOf(live) + space > room) continue;
+      if (live + space > room) continue;
       emptiest = region;
       least = live;
       if (live === 0) break;
@@ -241,7 +235,7 @@ export class RegionSet {
     for (const region of this.#candidates(request.mayTakeOpen)) {
       const kept = request.keptSpaceOf(region);
       const isWorth = region.sizeBytes - kept >= region.sizeBytes * GAIN_MIN_SHARE;
-      if (!isWorth || kept + paddingOf(kept) + request.space > request.room) continue;
+      if (!isWorth || kept + request.space > request.room) continue;
       if (region.pinCount > 0) {
         isBusy = true;
         continue;

@@ -113,10 +113,11 @@ test('regions: the one with the fewest live bytes is emptied first, if a quarter
   if (regions[2]) regions[2].pinCount = 1;
   t.is(emptiest(), 3, 'one in use is passed over');
   t.is(
-    emptiest(SIZE * 0.75),
+    emptiest(SIZE * 0.75 + 64),
     undefined,
     'its live segments and the new one need more than a region',
   );
+  t.is(emptiest(SIZE * 0.75), 3, 'they fill a region exactly');
   live.fill(SIZE * 0.8);
   t.is(emptiest(), undefined, 'too little to gain');
 });

@@ -61,7 +61,8 @@ inCampaign('room turns: inherited copies give way below a pin too', async (t) =>
     );
   await load({ replicas: 2, keep: '1h' });
   t.teardown(() => cli(stage, 'cache', 'unpin', path));
-  put('pinned-grown', 70);
+  // One copy takes 40 of a peer's 64 places on average, so it fits however the ring falls.
+  put('pinned-grown', 60);
   // The caches are nearly full when the listing shows that two copies cannot fit.
   stage.slowListing(700, 8);
   t.like(await load({}), { spec: { replicaCount: 1 } });

@@ -1,6 +1,7 @@
 /** Space that no segment uses any more is used again before any resident segment is evicted. */
 import { join } from 'node:path';
 import test from 'ava';
+import { jobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../../../src/cache/io/open-file-segment-cache.ts';
@@ -98,3 +99,23 @@ test('dead space: that of one directory is used before another one evicts', asyn
   t.is(cache.usage().evictedSegmentCount, 0);
   await cache.close();
 });
+
+for (const perRegion of [2, 4]) {
+  test(`dead space: a load gets every place between its leases, with ${perRegion} segments in a region`, async (t) => {
+    await using folder = await temporaryFolder();
+    const regionCount = 1 + 20 / perRegion;
+    const regionSizeBytes = perRegion * SEGMENT_BYTES;
+    const directories = [{ path: folder.path, capacityBytes: regionCount * regionSizeBytes }];
+    const cache = await openSmallCache(folder.path, { disk, directories, regionSizeBytes });
+    const load = async (index: number, path: string): Promise<void> => {
+      await storeBytes(cache, keyOf(index, path), bytesOf(index));
+      if (path === KEPT) cache.lease(keyOf(index, path), jobId('load'));
+    };
+    const all = Array.from({ length: 20 }, (_, index) => index);
+    // Each region has one segment that may go.
+    for (const index of all) await load(index, index % perRegion === 0 ? RELOADED : KEPT);
+    for (const index of all) if (index % perRegion === 0) await load(index, KEPT);
+    t.deepEqual(await resident(cache, KEPT, 20), all);
+    await cache.close();
+  });
+}
