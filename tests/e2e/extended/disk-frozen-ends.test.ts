@@ -59,7 +59,6 @@ requires(mountMissing())(
     };
 
     const first = await start();
-    await until('readiness', async () => (await fetch(`http://${address}/readyz`)).ok);
     t.is((await cli('load', store)).exitCode, 0);
     t.is((await put('early'))?.status, 200);
     {

@@ -86,6 +86,23 @@ inCampaign('start: a value out of its range is refused and named', async (t) => 
   expectRefusal(t, await serve(t, '--rest-port', '70000'), /rest-port|restPort/);
 });
 
+test.serial(
+  'start: the first load that a new cluster takes succeeds, however early it comes',
+  async (t) => {
+    const [args, store] = [await newPeerArgs('early'), place('early-store')];
+    await mkdir(store);
+    await writeFile(join(store, 'file'), 'bytes');
+    const child = await start(t, ...args, '--mount', `file://${store}`);
+    const url = `http://127.0.0.1:${args[3]}/v1/jobs`;
+    const headers = { 'content-type': 'application/json' };
+    const body = JSON.stringify({ path: `file://${store}` });
+    let response: Response | undefined;
+    while (!child.exit && (response?.status ?? 503) === 503)
+      response = await fetch(url, { method: 'POST', headers, body }).catch(() => undefined);
+    t.true(response?.ok, await response?.text());
+  },
+);
+
 test.serial('start: a port in use is refused, its owner goes on', async (t) => {
   const port = String(onlyPeer().restPort);
   const args = ['--data-dir', place('second'), '--rest-port', port];
