@@ -74,14 +74,14 @@ export class ProcessScene implements Scene, AsyncDisposable {
     { program = DEFAULT_PROGRAM, isReadOnly = false } = {},
   ): Promise<ProcessScene> {
     const store = await startGcs();
+    // With all its settings, because a peer of the previous release takes none from the store around it.
+    const published = store.mount.replace(/^[^,]+/, `${store.root}/${PUBLISHED}`);
     const cluster = await Cluster.start({
       program,
       proxied: true,
       timers,
       cacheCapacity: (index) => `${isReadOnly && index === 0 ? SMALL_CACHE_MIB : 64}MiB`,
-      mounts: isReadOnly
-        ? [store.mount]
-        : [`${store.mount},writes=live`, `${store.root}/${PUBLISHED}`],
+      mounts: isReadOnly ? [store.mount] : [`${store.mount},writes=live`, published],
       env: {
         ...store.env,
         ...(isReadOnly && FOR_RELOADS),

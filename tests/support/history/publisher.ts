@@ -42,19 +42,16 @@ export class Publisher {
     // Readers get a while to see the new bytes too early.
     await target.sleep(200);
     this.#steps.add(value);
-    for (;;) {
-      const id = await target.publish(PUBLISHED, copies).catch(() => undefined);
-      if (id === undefined) {
+    const id = await until(target, 'a publication', () =>
+      target.publish(PUBLISHED, copies).catch((thrown: unknown) => {
         count('snapshots.failed');
-        await target.sleep(200);
-        continue;
-      }
-      this.#snapshots = [...this.#snapshots.slice(-1), { id, value }];
-      this.#steps.promise(this.#steps.position);
-      count('snapshots');
-      void this.#readEverywhere(this.#snapshots);
-      return;
-    }
+        throw thrown;
+      }),
+    );
+    this.#snapshots = [...this.#snapshots.slice(-1), { id, value }];
+    this.#steps.promise(this.#steps.position);
+    count('snapshots');
+    void this.#readEverywhere(this.#snapshots);
   }
 
   /** Only in a calm cluster: a rollback without a response might still come after the next step. */
