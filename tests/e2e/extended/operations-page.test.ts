@@ -26,7 +26,7 @@ import os, subprocess
 user = os.environ["AWS_ACCESS_KEY_ID"] + ":" + os.environ["AWS_SECRET_ACCESS_KEY"]
 url = os.environ["AWS_ENDPOINT_URL"] + "/datasets/train/7.bin"
 sign = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
-print("trained on", len(subprocess.check_output(["curl", "--fail-with-body", "--silent", *sign, url])))
+print("trained on", len(subprocess.check_output(["curl", "--fail-with-body", "--silent", "--cacert", os.environ["AWS_CA_BUNDLE"], *sign, url])))
 `;
 
 requires(await TestHosts.missing())('operations page: every command works', async (t) => {
@@ -60,10 +60,14 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
   const expectClosed = async (): Promise<void> => {
     const urls = ['19999/v1/mounts', '29998/datasets/train/7.bin', '19998/segment?'];
     const curl = `curl --silent --output /dev/null --write-out '%{http_code} '`;
-    const line = urls.map((url) => `${curl} 'http://node1:${url}'`).join('; ');
+    // The data port takes no connection without a peer's certificate.
+    const tls = '--cacert ca.crt --cert tls.crt --key tls.key';
+    const line = urls.map((url) => `${curl} ${tls} 'https://node1:${url}'`).join('; ');
     // Both ask as root, without a token.
     for (const name of ['node2', 'node1'])
       t.is((await hosts.run(name, line)).trim(), '401 403 401');
+    const plain = await hosts.run('node2', `${curl} http://node1:19999/readyz || true`);
+    t.not(plain.trim(), '200', 'a request without TLS from another host');
     closedCount++;
   };
   for (const block of blocks) {

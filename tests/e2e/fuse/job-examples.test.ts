@@ -81,7 +81,7 @@ test('job examples: each works twice, and fails with its program', async (t) => 
       .replace(/\/(tmp|local)\//g, '$1/')
       .replace(/\S*\bexamples\//, `${resolve('deploy/examples')}/`)
       .replaceAll(/gpu(\d)/g, '127.0.0.$1')
-      .replace('--peer node1', `--peer ${restUrl}`)
+      .replace('--peer https://node1', `--peer ${restUrl}`)
       .replaceAll(/--write s3:\/\/\S+/g, `--write file://${at('out')}`)
       .replaceAll(/s3:\/\/[\w/-]+(?:,endpoint=\S+)?/g, store.root)
       .replace(/hf:\/\/\S+/, `$&,endpoint=${hub.url}`)
