@@ -1,16 +1,10 @@
 /** Lets any peer respond from its own copy of the state as if it were the leader. */
 import { pollUntil, sleep, type Clock } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 
 export interface CatchUpOptions extends Pick<ClusterParts, 'calls' | 'consensus' | 'leader'> {
   readonly clock: Clock;
-}
-
-interface FoundedOptions {
-  readonly clock: Clock;
-  readonly state: () => ClusterState;
 }
 
 /** Waits until this peer has applied all that is committed now. False if no leader confirms that. */
@@ -34,14 +28,4 @@ export async function untilCaughtUp(options: CatchUpOptions): Promise<void> {
     if (clock.nowMs() > untilMs) throw new RingloadError('no_leader', 'no leader could be asked');
     await sleep(clock, RETRY_DELAY_MS);
   }
-}
-
-/** A founder leads for a moment before it is on the ring, and a load would find no peer then. @throws no_leader */
-export async function untilFounded({ clock, state }: FoundedOptions): Promise<void> {
-  const isFounded = (): boolean =>
-    state()
-      .members.values()
-      .some((it) => it.state !== 'joining');
-  if (!(await pollUntil(clock, ELECTION_WAIT_MS, isFounded)))
-    throw new RingloadError('no_leader', 'the cluster is still being founded');
 }

@@ -34,7 +34,7 @@ import {
 import { loadedPathsOf } from '../cluster/state/records/loaded-paths.ts';
 import { inLiveOf, whyUnseenAt } from '../cluster/state/snapshots/published.ts';
 import { withRemembered } from '../cluster/state/snapshots/snapshot-settings.ts';
-import { untilCaughtUp, untilFounded } from './catch-up.ts';
+import { untilCaughtUp } from './catch-up.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../write/once/attempt.ts';
 import { unproved, type LoadCondition } from '../base/model/reports/path-state.ts';
@@ -109,7 +109,6 @@ export class JobService {
     mayLoad?: (path: string) => void,
     attempt = NO_CLIENT,
   ): Promise<Submitted> {
-    await untilFounded(this.#options);
     if (spec.from) {
       const start = (pinned: JobSpec) => this.#start(pinned, { mayLoad: undefined, attempt });
       const { ifMissing: onlyFinds, ...asked } = { ...spec, from: spec.from };

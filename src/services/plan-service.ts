@@ -40,7 +40,6 @@ import type { PermittedNames } from '../read/engine/permitted-files.ts';
 import { shownFiles } from '../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../base/model/principal-limits.ts';
 import type { LockFiles } from '../load/job/snapshots/lock-files.ts';
-import { untilFounded } from './catch-up.ts';
 import { planImport } from '../load/job/snapshots/lock-plan.ts';
 import { requireLockable } from '../load/job/snapshots/lock-file.ts';
 
@@ -93,7 +92,6 @@ export class PlanService {
     signal: AbortSignal,
     { files, mayLoad }: PlanCaller = {},
   ): Promise<LoadPlan> {
-    await untilFounded(this.#options);
     const { clock, rules } = this.#options;
     const state = (): ClusterState => this.#stateFor(asked);
     const unseen = whyUnseen(state(), asked, inLiveOf(asked, rules.live));

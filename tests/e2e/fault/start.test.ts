@@ -86,22 +86,55 @@ inCampaign('start: a value out of its range is refused and named', async (t) => 
   expectRefusal(t, await serve(t, '--rest-port', '70000'), /rest-port|restPort/);
 });
 
-test.serial(
-  'start: the first load that a new cluster takes succeeds, however early it comes',
-  async (t) => {
-    const [args, store] = [await newPeerArgs('early'), place('early-store')];
-    await mkdir(store);
-    await writeFile(join(store, 'file'), 'bytes');
-    const child = await start(t, ...args, '--mount', `file://${store}`);
-    const url = `http://127.0.0.1:${args[3]}/v1/jobs`;
-    const headers = { 'content-type': 'application/json' };
-    const body = JSON.stringify({ path: `file://${store}` });
-    let response: Response | undefined;
-    while (!child.exit && (response?.status ?? 503) === 503)
-      response = await fetch(url, { method: 'POST', headers, body }).catch(() => undefined);
-    t.true(response?.ok, await response?.text());
-  },
-);
+for (const count of [1, 3]) {
+  test.serial(
+    `start: the first publication of ${count} new peers gets its copies, however early it comes`,
+    async (t) => {
+      const store = place(`early-store-${count}`);
+      await mkdir(store);
+      await writeFile(join(store, 'file'), 'bytes');
+      const all = await Promise.all(
+        Array.from({ length: count }, (_, at) => newPeerArgs(`early-${count}-${at}`)),
+      );
+      const addresses = all.map((args) => `127.0.0.1:${args[3]}`);
+      const common = [
+        '--mount',
+        `file://${store}`,
+        '--join',
+        addresses.join(),
+        '--expect',
+        String(count),
+      ];
+      const children = await Promise.all(all.map((args) => start(t, ...args, ...common)));
+      const post = async (
+        route: string,
+        address: string,
+      ): Promise<{ jobId: string; spec: object }> => {
+        const headers = { 'content-type': 'application/json' };
+        const body = JSON.stringify({ path: `file://${store}`, snapshot: true });
+        for (;;) {
+          const response = await fetch(`http://${address}${route}`, {
+            method: 'POST',
+            headers,
+            body,
+          }).catch(() => undefined);
+          const text = await response?.text();
+          if (response?.ok) return JSON.parse(text!) as never;
+          if ((response?.status ?? 503) !== 503 || children.some(({ exit }) => exit))
+            throw new Error(text);
+        }
+      };
+      const spec = { replicaCount: Math.min(2, count) };
+      const [plans, [job]] = await Promise.all([
+        Promise.all(addresses.map((address) => post('/v1/plan', address))),
+        Promise.all(addresses.map((address) => post('/v1/jobs', address))),
+      ]);
+      for (const plan of plans) t.like(plan, { spec });
+      const status = await fetch(`http://${addresses[0]}/v1/jobs/${job!.jobId}?wait=60s`);
+      t.like(await status.json(), { state: 'SUCCEEDED', spec });
+    },
+  );
+}
 
 test.serial('start: a port in use is refused, its owner goes on', async (t) => {
   const port = String(onlyPeer().restPort);

@@ -140,4 +140,5 @@ export const PREFLIGHT_STAND_INS = {
   isSkipped: () => false,
   rules: { live: NO_LIVE_STORES },
   isCached: async () => false,
+  untilFounded: async () => undefined,
 } satisfies Partial<PreflightOptions>;

@@ -179,7 +179,7 @@ export const peer = z.strictObject({
 export const cluster = z.strictObject({
   expect: integer({
     description:
-      'Start a new cluster as soon as this many new peers see each other at the addresses of `peer.join`. It must be at least a majority of these addresses. 0: peers with `peer.join` only join an existing cluster.',
+      'Start a new cluster as soon as this many new peers see each other at the addresses of `peer.join`. It must be at least a majority of these addresses. The first load waits until they have all joined. 0: peers with `peer.join` only join an existing cluster.',
     flag: 'expect',
     default: 0,
     min: 0,

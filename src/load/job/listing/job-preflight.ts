@@ -32,6 +32,8 @@ export interface PreflightOptions {
   readonly limits: { readonly throttlePatienceMs: number };
   /** Largest segment: a segment must fit into one region of the cache. */
   readonly segmentMaxBytes: number;
+  /** Resolves when a new cluster has its first members. @throws no_leader */
+  readonly untilFounded: () => Promise<void>;
 }
 
 /** Only a load of one path without a marker has them. */
@@ -60,6 +62,7 @@ export class JobPreflight {
    */
   async check(spec: JobSpec, events?: PreflightEvents): Promise<JobSpec> {
     const { stores, segmentMaxBytes, clock, limits } = this.#options;
+    await this.#options.untilFounded();
     const store = stores.storeOf(spec.path);
     for (const path of [spec.path, ...(spec.paths ?? [])]) {
       stores.storeOf(path);
@@ -75,7 +78,7 @@ export class JobPreflight {
     const inside = spec.snapshot && this.#options.rules.live.inside(spec.path);
     if (inside) throw liveInsideError(spec.path, inside);
     if (spec.segmentSizeBytes > segmentMaxBytes) {
-      const message = `segment size ${formatExactSize(spec.segmentSizeBytes)}: a cache file holds at most ${formatExactSize(segmentMaxBytes)}`;
+      const message = `segment size ${formatExactSize(spec.segmentSizeBytes)}: a cache file holds at most ${formatExactSize(segmentMaxBytes)} (cache.regionSizeBytes)`;
       throw invalidArgument(message);
     }
     if (spec.index) {

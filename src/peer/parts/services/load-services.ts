@@ -1,6 +1,7 @@
 /** Opens the services that start loads, plan them and repeat them. */
 import { jobId } from '../../../base/ids.ts';
 import type { CacheService } from '../../../services/cache-service.ts';
+import { FirstMembers } from '../../../services/first-members.ts';
 import { JobService } from '../../../services/job-service.ts';
 import { JobWaits } from '../../../services/job-waits.ts';
 import { PlanService } from '../../../services/plan-service.ts';
@@ -62,6 +63,12 @@ export function openLoadServices(context: Context): LoadServices {
   const untilNumbered = (spec: RecordedSpec) => order.writes.untilNumbered(spec);
   const isSkipped = (path: string): boolean => rules.freshnessOf(path) === 'skip';
   const isCached = (path: string) => local.cached.has(path);
+  const first = new FirstMembers({
+    clock,
+    state: readState,
+    expect: settings.config.cluster.expect,
+  });
+  const untilFounded = () => first.untilJoined();
   const waits = closer.own('waits for jobs', new JobWaits({ state, clock }));
   const plans = new PlanService({
     state: readState,
@@ -79,6 +86,7 @@ export function openLoadServices(context: Context): LoadServices {
     isSkipped,
     rules,
     isCached,
+    untilFounded,
     segmentMaxBytes,
     guests: cluster.guests,
     calls,
@@ -116,6 +124,7 @@ export function openLoadServices(context: Context): LoadServices {
     isSkipped,
     rules,
     isCached,
+    untilFounded,
     limits,
     segmentMaxBytes,
     defaultSegmentBytes: load.segmentSizeBytes,
@@ -162,6 +171,7 @@ export function openLoadServices(context: Context): LoadServices {
     isSkipped,
     rules,
     isCached,
+    untilFounded,
     segmentMaxBytes,
     calls,
     leader,
@@ -174,7 +184,7 @@ export function openLoadServices(context: Context): LoadServices {
     newJobId,
     activeMaxCount: load.maxActiveJobs,
     proposer,
-    isLeading: () => coordinator.isLeading,
+    isLeading: () => coordinator.isLeading && first.haveJoined,
     onChange: (listener) => state.onChange(listener),
     onJob,
   });

@@ -28,7 +28,7 @@ import { inLiveOf } from '../../../../cluster/state/snapshots/published.ts';
 import { CheckedListing, type Pack } from '../checked-listing.ts';
 
 export interface SchedulerOptions extends RunCheckOptions {
-  /** True once this peer leads and has applied all that was committed before. */
+  /** True once this peer leads, has applied all that was committed before, and the cluster takes loads. */
   readonly isLeading: () => boolean;
   /** Appends to the log of this peer only. */
   readonly commit: (command: Command) => Promise<void>;
