@@ -70,11 +70,13 @@ export function inheriting<Spec extends RecordedSpec>(
   const wantedCount = omitsCount ? Math.max(leastCount, earlier.replicaCount) : asked.replicaCount;
   const replicaCount = Math.min(wantedCount, respondingCount(state));
   const inherits = on.length > 0 || wantedCount > asked.replicaCount;
+  const isLone = state.format >= TEAMS_FORMAT && isAlone(state) && !asked.on && on.length === 0;
   const isPlain = !asked.on && !asked.snapshot && !asked.metadataOnly && asked.fit === undefined;
   return {
     spec: withCopies(asked, withCopiesOf(asked, { replicaCount, ...(on.length > 0 && { on }) })),
     wantedCount,
     ...(inherits && { ownCopies: copiesOf(asked) }),
+    ...(omitsCount && isLone && mayPublish(asked) && { beganAlone: true }),
     ...(omitsCount && isPlain && { keepsCopies: true }),
   };
 }
@@ -86,12 +88,11 @@ function isAlone({ members }: ClusterState): boolean {
 /** The copies of the snapshot that a job has made. @param current the one that readers have been on */
 export function snapshotCopiesOf(
   state: ClusterState,
-  { spec, wantedCount: ofJob = 1 }: JobRecord,
+  { spec, wantedCount: ofJob = 1, beganAlone }: JobRecord,
   current: SnapshotRecord | undefined,
 ): Copies & Pick<SnapshotRecord, 'wantedCount'> {
-  const waits = isAlone(state) && mayPublish(spec) && !spec.hasOneCopy && !spec.on;
   const waitingCount = current ? (current.wantedCount ?? 1) : PUBLISHED_COPY_COUNT;
-  const wantedCount = Math.max(ofJob, waits ? waitingCount : 1);
+  const wantedCount = Math.max(ofJob, beganAlone ? waitingCount : 1);
   const hasFewer = state.format >= TEAMS_FORMAT && spec.replicaCount < wantedCount;
   return { ...copiesOf(spec), ...(hasFewer && { wantedCount }) };
 }

@@ -77,6 +77,33 @@ test.serial(
 );
 
 test.serial(
+  'wanted copies: a directory wants two also if the company comes during its load',
+  inScene(async (t, scene) => {
+    scene.store({ a: 3 });
+    const body = { path: ROOT, snapshot: true, when: 'done' };
+    const { jobId: id } = await scene.ask(ADMIN, 'POST /v1/jobs', {}, body);
+    scene.addPeer();
+    await scene.sleep(30_000);
+    scene.store({ done: 1 });
+    t.like(await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' }), { state: 'SUCCEEDED' });
+    t.deepEqual(await told(scene), [1, 2, true]);
+  }, 1),
+);
+
+test.serial(
+  'wanted copies: a lone peer that was asked for one copy wants no second',
+  inScene(async (t, scene) => {
+    scene.store({ a: 3 });
+    const body = { path: ROOT, snapshot: true, replicas: 1 };
+    const { jobId: id } = await scene.ask(ADMIN, 'POST /v1/jobs', {}, body);
+    await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id, wait: '60s' });
+    scene.addPeer();
+    await scene.sleep(30_000);
+    t.deepEqual(await told(scene), [1, undefined, false]);
+  }, 1),
+);
+
+test.serial(
   'a schedule makes no second snapshot of the files that an admin has published by hand',
   inScene(async (t, scene) => {
     scene.store({ a: 3 });

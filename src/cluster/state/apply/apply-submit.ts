@@ -72,7 +72,13 @@ export function submit(
   const refusal = refuseFurtherJob(state, command) ?? refuseSubmission(state, command);
   if (refusal) return refusal;
   if (known?.state === 'STOPPED' && (scheduleId ?? known.scheduleId) === undefined) {
-    const { ownCopies: _, keepsCopies: _keeps, droppedOn: _on, ...stopped } = known;
+    const {
+      ownCopies: _,
+      keepsCopies: _keeps,
+      droppedOn: _on,
+      beganAlone: _alone,
+      ...stopped
+    } = known;
     const { spec, ...inheritance } = inheritedBy(state, command);
     const resumed = startRun(withSpec({ ...stopped, ...inheritance }, spec), command.atMs);
     return done(withNewRun(state, resumed), {

@@ -289,6 +289,8 @@ export interface Inheritance {
   readonly ownCopies?: Copies | undefined;
   /** The count of the request, or the inherited one. The spec has fewer if that is not possible. */
   readonly wantedCount?: number | undefined;
+  /** A publication without a count of copies, on a lone peer: its snapshot wants the second copy later. */
+  readonly beganAlone?: true;
   /** Inherited selectors that would have failed the job. */
   readonly droppedOn?: readonly string[];
   /** A new version of a file also gets the further copies of the old one. */
