@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { takenRoomText } from '../../base/model/reports/cache-room.ts';
 import { shortageText } from '../../base/model/reports/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { formatSize } from '../../base/units.ts';
 import type { EvictionReason } from '../index/evictions.ts';
 import { RANK_PINNED } from '../index/retention.ts';
 import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
@@ -16,10 +17,6 @@ import type { NewSegmentPlace, Region } from './region.ts';
 
 /** A smaller rest of a full cache is only the gaps between segments. */
 const REST_MIN_SHARE = 0.1;
-const REST_TEXTS: Readonly<Record<NoPlace, string>> = {
-  busy: 'the rest is being written or read',
-  full: 'the rest has data that this one may not evict, or gaps that are too small for it',
-};
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -180,8 +177,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     const { pinnedPaths } = parts.retention;
     const taken = takenRoomText({ capacityBytes, holders, heldBytes, pinnedBytes, pinnedPaths });
     const causes = fullDisks.map((disk) => shortageText(disk.directory, disk));
-    const hasRest = capacityBytes - heldBytes - pinnedBytes > REST_MIN_SHARE * capacityBytes;
-    const rest = hasRest && causes.length === 0 ? [REST_TEXTS[obstacle]] : [];
+    const isMuch = (bytes: number): boolean => bytes > REST_MIN_SHARE * capacityBytes;
+    const hasRest = isMuch(capacityBytes - heldBytes - pinnedBytes) && causes.length === 0;
+    const otherBytes = (): number =>
+      parts.table.unleased().reduce((sum, it) => sum + (it.rank === RANK_PINNED ? 0 : it.space), 0);
+    const rest = hasRest ? [restText(obstacle, lengthBytes, isMuch(otherBytes()))] : [];
     return new RingloadError(
       'cache_full',
       `the cache is full: ${[...causes, taken, ...rest].join(', and ')}`,
@@ -217,6 +217,14 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   async idle(): Promise<void> {
     await Promise.all(this.#places.map((room) => room.idle()));
   }
+}
+
+function restText(obstacle: NoPlace, lengthBytes: number, hasOtherData: boolean): string {
+  if (obstacle === 'busy') return 'the rest is being written or read';
+  const gaps = `gaps that are too small for a segment of ${formatSize(lengthBytes)}`;
+  return hasOtherData
+    ? `the rest has other data that must stay, or ${gaps}`
+    : `the rest consists of ${gaps}: a load with a smaller --segment-size can use them`;
 }
 
 /** Bytes that all directories in service can hold. */

@@ -100,6 +100,19 @@ test('dead space: that of one directory is used before another one evicts', asyn
   await cache.close();
 });
 
+test('dead space: a full cache says so when only gaps are left', async (t) => {
+  await using folder = await temporaryFolder();
+  const cache = await openSmallCache(folder.path, { disk });
+  const store = (index: number) =>
+    storeBytes(cache, keyOf(index), new Uint8Array(2.5 * SEGMENT_BYTES), jobId('load'));
+  for (const index of [0, 1, 2]) await store(index);
+  await t.throwsAsync(store(3), {
+    message:
+      /hold 480 KiB, and the rest consists of gaps that are too small for a segment of 160 KiB: .*--segment-size/,
+  });
+  await cache.close();
+});
+
 for (const perRegion of [2, 4]) {
   test(`dead space: a load gets every place between its leases, with ${perRegion} segments in a region`, async (t) => {
     await using folder = await temporaryFolder();
