@@ -3,7 +3,7 @@
  * converts the result to an exit code and at most one error line on stderr.
  */
 import { Command, CommanderError, Option } from 'commander';
-import { invalidArgument, type RingloadError, toRingloadError } from '../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from './command.ts';
 import { withUnits } from './durations.ts';
 import { CommandInput } from './input.ts';
@@ -222,7 +222,11 @@ function textError(error: RingloadError, noPeerAdvice: string): string {
   const request =
     error.code === 'internal' && requestId !== undefined ? ` (request ${String(requestId)})` : '';
   const isAlone = error.code === 'peer_unreachable' && /^no peer answers .*\)$/.test(error.message);
-  const advice = isAlone ? noPeerAdvice : STORE_AWAY.test(error.message) ? STORE_ADVICE : '';
+  // After any other failure, something listens there or the address is wrong.
+  const isRefused =
+    error.cause instanceof RingloadError && error.cause.details['systemCode'] === 'ECONNREFUSED';
+  const ofPeer = isRefused ? noPeerAdvice : PEER_ADVICE;
+  const advice = isAlone ? ofPeer : STORE_AWAY.test(error.message) ? STORE_ADVICE : '';
   return `ringload: ${error.message}${request}${advice}`;
 }
 

@@ -270,7 +270,7 @@ export function transportError(
       : new RingloadError('cancelled', 'interrupted', { cause: thrown });
   }
   const code = systemCodeOf(thrown);
-  const message = `${addressOf(origin)}: ${TRANSPORT_WORDS.get(code) ?? (code || messageOf(thrown))}`;
+  const message = `${addressOf(origin)}: ${TRANSPORT_WORDS.get(code) ?? (code || messageOf(thrown))}${namesOf(thrown)}`;
   const details: ErrorDetails = { systemCode: code };
   const kind = TIMEOUT_CODES.has(code) ? 'deadline_exceeded' : 'peer_unreachable';
   return new RingloadError(kind, message, { details, cause: thrown });
@@ -278,7 +278,7 @@ export function transportError(
 
 const TIMEOUT_CODES: ReadonlySet<string> = new Set(['HEADERS_TIMEOUT', 'BODY_TIMEOUT']);
 
-const UNKNOWN_AUTHORITY = 'certificate from an unknown CA: name its file with --ca-file';
+const UNKNOWN_AUTHORITY = 'certificate from an unknown CA: name the file of that CA with --ca-file';
 const NO_TLS = 'no TLS at this port: use http://';
 
 const TRANSPORT_WORDS: ReadonlyMap<string, string> = new Map([
@@ -299,9 +299,20 @@ const TRANSPORT_WORDS: ReadonlyMap<string, string> = new Map([
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_AUTHORITY],
   ['CERT_HAS_EXPIRED', 'certificate has expired'],
   ['ERR_TLS_CERT_ALTNAME_INVALID', 'certificate for another name'],
+  [
+    'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED',
+    'it wants a certificate, as a data port does: name the REST port',
+  ],
   ['EPROTO', NO_TLS],
   ['ERR_SSL_WRONG_VERSION_NUMBER', NO_TLS],
 ]);
+
+/** Node hands over the certificate whose names do not match. */
+function namesOf(thrown: unknown): string {
+  const names = (thrown as { cert?: { subjectaltname?: string } } | undefined)?.cert
+    ?.subjectaltname;
+  return names === undefined ? '' : `: ${names}`;
+}
 
 function systemCodeOf(thrown: unknown): string {
   if (thrown instanceof AggregateError && thrown.errors.length > 0) {
@@ -328,9 +339,12 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
   const code =
     reported !== undefined && isErrorCode(reported) ? reported : codeOfStatus(reply.status);
   const requestId = field('requestId');
+  const isS3 = reply.headers['x-amz-request-id'] !== undefined;
   const retryAfterSeconds = Number(reply.headers['retry-after'] ?? Number.NaN);
   const message =
-    field('detail') ?? field('title') ?? `${addressOf(reply.origin)} answered HTTP ${reply.status}`;
+    field('detail') ??
+    field('title') ??
+    `${addressOf(reply.origin)} answered HTTP ${reply.status}${isS3 ? ', as an S3 port does: name the REST port' : ''}`;
   return new RingloadError(code, message.split('\n'), {
     details: {
       httpStatus: reply.status,

@@ -172,11 +172,11 @@ function withoutLinks(path: string): string {
 
 /** The other terms are named as their options are. */
 const TERM_FLAGS: Readonly<Record<string, string>> = {
-  written: '--write-mount',
+  written: '--write',
   hasHub: '--hub',
   isUnencrypted: '--unencrypted',
   cluster: '--load',
-  mountpoints: '--mount',
+  mountpoints: '--mount or --write-mount',
 };
 
 /** What all hosts of a job must have in common, in words. The tasks of one host share more. */
@@ -209,8 +209,9 @@ export function requireSameTerms(terms: readonly string[], among: 'hosts' | 'tas
     const [a, b] = [one, another].map((it) => JSON.stringify(it?.[key] ?? null));
     return a === b ? [] : `${TERM_FLAGS[key] ?? key} (${a} and ${b})`;
   });
+  const own = one?.['cluster'] ? 'mounts' : 'a cache';
   throw invalidArgument(
-    `the ${among} of a job need the same options, but they differ in ${differences.join(', ')}; --alone gives each a cache of its own`,
+    `the ${among} of a job need the same options, but they differ in ${differences.join(', ')}; --alone gives each ${own} of its own`,
   );
 }
 

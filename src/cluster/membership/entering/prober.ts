@@ -129,6 +129,8 @@ export function describeWait(
     return `peer.join does not name this peer, ${ownAddress}, so it founds no cluster and waits for one${missing}`;
   }
   const count = emptyPeers(view).length;
+  if (count >= expect)
+    return `${String(count)} new peers are here, and are founding the cluster${missing}`;
   return `a new cluster needs ${String(expect)} new peers, ${String(count)} are here${missing}`;
 }
 

@@ -31,6 +31,14 @@ test.serial('trust: TLS comes and the secret changes, no read and no load fails'
   const told = await runInside([...status, '--ca-file', caFile], { env });
   t.is(told.exitCode, 0, told.stderr);
   t.regex((await runInside(status)).stderr, /certificate from an unknown CA.*--ca-file/);
+  const errorAt = async (url: string): Promise<string> =>
+    (await runInside(['cluster', 'status', '--peer', url, '--ca-file', caFile])).stderr;
+  const { host, dataPort, restPort } = stage.cluster.peers[0]!;
+  t.regex(
+    await errorAt(`https://${host}:${dataPort}`),
+    /as a data port does: name the REST port\): check --peer or RINGLOAD_PEER$/m,
+  );
+  t.regex(await errorAt(`https://[::ffff:${host}]:${restPort}`), /for another name: DNS:localhost/);
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
 });

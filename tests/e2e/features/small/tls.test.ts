@@ -18,3 +18,8 @@ test.serial(
     );
   },
 );
+
+test.serial('tls: a client that names the S3 port is told so', async (t) => {
+  const { stderr } = await cli(stage, 'cluster', 'status', '--peer', somePeer(stage).s3Url);
+  t.regex(stderr, /as an S3 port does: name the REST port/);
+});
