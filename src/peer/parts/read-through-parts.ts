@@ -3,10 +3,11 @@ import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { ReadThroughVersions } from '../../read/engine/records/file-finder.ts';
 import { ReadThroughRecords } from '../../read/engine/records/read-through.ts';
+import { RunMarks } from '../../versions/loads/run-marks.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
 export function openReadThroughVersions(
-  { local, cluster: { calls, changes, state }, closer, logger }: Wiring,
+  { local, cluster: { self, calls, changes, state }, closer, logger }: Wiring,
   rules: RulesInForce,
   files: () => FileReader,
 ): ReadThroughVersions {
@@ -14,6 +15,7 @@ export function openReadThroughVersions(
     catalog: local.catalog,
     cache: local.cache,
     changes,
+    loads: new RunMarks({ self, state, changes }),
     numbers: () => ({ afterChange: changes.log.last, afterFree: state.current.lastFree }),
     isImmutable: (path) => rules.explicitFreshnessOf(path) === 'immutable',
     logger,

@@ -9,9 +9,9 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { CatalogRepairs } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
-import { scopeOfRun, type MarkTable } from '../loads/mark-table.ts';
+import type { MarkTable } from '../loads/mark-table.ts';
+import { RunMarks } from '../loads/run-marks.ts';
 import type { RecordSweep } from '../record-sweep.ts';
 
 export interface RepairedCatalogOptions {
@@ -24,13 +24,14 @@ export interface RepairedCatalogOptions {
 
 export class RepairedCatalog {
   readonly #options: RepairedCatalogOptions;
-  #known: { readonly runs: unknown; readonly marks: MarkTable } | undefined;
+  readonly #marks: RunMarks;
 
   constructor(options: RepairedCatalogOptions) {
-    const { self, repairs, state, changes, sweep } = options;
+    const { repairs, state, changes, sweep } = options;
     this.#options = options;
+    this.#marks = new RunMarks(options);
     if (!repairs) return;
-    changes.ownDoubts.push((record) => this.isDue && this.#marks().isBehind(self, record));
+    changes.ownDoubts.push((record) => this.isDue && this.#marks.isBefore(record));
     repairs.onRepair = () => {
       sweep.restart();
       changes.notice({ roots: [''] });
@@ -64,23 +65,8 @@ export class RepairedCatalog {
     const { repairs } = this.#options;
     while (repairs && this.isDue) {
       const count = repairs.uncheckedCount;
-      await run(this.#marks());
+      await run(this.#marks.table);
       if (count === repairs.uncheckedCount) await repairs.noteChecked();
     }
-  }
-
-  #marks(): MarkTable {
-    const { self, state, changes } = this.#options;
-    const runs = loadedPathsOf(state.current);
-    if (this.#known?.runs === runs) return this.#known.marks;
-    const marks = runs.map((run) => {
-      const { number, jobId: job } = run;
-      return { ...scopeOfRun(state.current, run), number, pass: number, job, waitsFor: [self] };
-    });
-    this.#known = {
-      runs,
-      marks: changes.loadMarks.with(marks.sort((a, b) => a.number - b.number)),
-    };
-    return this.#known.marks;
   }
 }

@@ -307,6 +307,16 @@ export const RELOAD_STORIES = {
       await it.readEverywhere();
     }
   },
+  'immutable files were read before their load, whose records are lost': async (it) => {
+    await it.turnChecksOff();
+    await it.readEverywhere();
+    it.change({ written: 1 });
+    await it.load({ copies: 1 });
+    for (const peer of it.present) {
+      await it.damage('compacted', peer);
+      await it.readEverywhere();
+    }
+  },
   'a catalogue loses records while their other owner is away': async (it) => {
     await it.load({ copies: 2 });
     it.change({ written: 1 });

@@ -4,8 +4,9 @@
  *
  * These records have a space of their own, so listings, loads and repair do not take them for loaded files.
  * Each has the numbers that its home knew when it asked, and counts only while the judge of records says
- * that it holds. A free deletes them. Those that a write has ended, or whose bytes have left the cache, go
- * in a walk that takes place whenever their number may have doubled.
+ * that it holds. A later load of the file ends it too, or it would be served again if the loaded record were lost.
+ * A free deletes them. Those that a write or a load has ended, or whose bytes have left the cache, go in a walk
+ * that takes place whenever their number may have doubled.
  *
  * While that home is unreachable, the reader asks the store as it does without a rule.
  */
@@ -21,6 +22,7 @@ import {
 import { segmentKeyOf, type SegmentCache } from '../../../cache/segment-cache.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isInForce } from '../../../versions/decide.ts';
+import type { RunMarks } from '../../../versions/loads/run-marks.ts';
 
 /** What a reader asks of the home of a file. */
 export interface VersionRequest {
@@ -33,6 +35,7 @@ export interface ReadThroughOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan' | 'putAll' | 'deleteAll'>;
   readonly cache: Pick<SegmentCache, 'lookup'>;
   readonly changes: { standingOf(record: FileRecord): Standing };
+  readonly loads: Pick<RunMarks, 'isBefore'>;
   /** The numbers of the newest change and free that this peer knows. */
   readonly numbers: () => Required<Pick<FileRecord, 'afterChange' | 'afterFree'>>;
   readonly isImmutable: (path: string) => boolean;
@@ -111,7 +114,8 @@ export class ReadThroughRecords {
   }
 
   #holds(record: FileRecord): boolean {
-    return isInForce(record, this.#options.changes);
+    const { changes, loads } = this.#options;
+    return isInForce(record, changes) && !loads.isBefore(record);
   }
 
   /** Other peers may have segments of a longer file, so its record stays. */

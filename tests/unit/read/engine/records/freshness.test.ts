@@ -24,6 +24,7 @@ class FreshWorld extends ReadWorld {
       changes: {
         standingOf: ({ afterFree = 0 }) => (afterFree < this.#lastFree ? 'freed' : 'holds'),
       },
+      loads: { isBefore: () => false },
       numbers: () => ({ afterChange: 0, afterFree: this.#lastFree }),
       isImmutable: () => freshness === 'immutable',
       logger: silentLogger,

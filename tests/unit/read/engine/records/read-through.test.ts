@@ -30,6 +30,7 @@ class Home {
         standingOf: ({ path, afterChange = 0 }) =>
           (this.changed.get(path) ?? 0) > afterChange ? 'doubted' : 'holds',
       },
+      loads: { isBefore: () => false },
       numbers: () => ({ afterChange: this.changed.size, afterFree: 0 }),
       isImmutable: () => true,
       logger: silentLogger,
