@@ -62,8 +62,16 @@ export class LoadReaders {
     }
   }
 
-  /** Lists between two reads of each file. Nobody may load or change the files meanwhile. */
-  async list(peer: number, directory: string, keys: readonly string[]): Promise<void> {
+  /**
+   * Lists between two reads of each file. Nobody may load or change the files meanwhile.
+   * @param hasCopy false: a file may have lost its last copy, and so be no longer loaded
+   */
+  async list(
+    peer: number,
+    directory: string,
+    keys: readonly string[],
+    hasCopy: boolean,
+  ): Promise<void> {
     const { scene, tally, checker } = this.#options;
     const readAll = () => Promise.all(keys.map((key) => this.read(peer, key)));
     const before = await readAll();
@@ -82,7 +90,8 @@ export class LoadReaders {
         states.find(states.promisedAt(peer), fits) >= 0,
         () => `peer ${peer} ${listed ? 'lists' : 'does not list'} ${key}`,
       );
-      if (!listed || !got.bytes || (this.isImmutable && !checker.isLoaded(key))) continue;
+      const isLoaded = hasCopy && checker.isLoaded(key);
+      if (!listed || !got.bytes || (this.isImmutable && !isLoaded)) continue;
       const [shown, read] = [
         `${listed.sizeBytes} ${listed.stamp}`,
         `${got.bytes.length} ${got.stamp}`,

@@ -315,7 +315,7 @@ export class Reloads {
 
   async list(peer = this.pick(this.running)): Promise<void> {
     await this.#outwaitLookups();
-    await this.#readers.list(peer, OUTER, KEYS);
+    await this.#readers.list(peer, OUTER, KEYS, this.#hasCopy());
   }
 
   /** Every listing is a check. It needs all members and the store. */
