@@ -94,7 +94,8 @@ export class LoadChecker {
       if (!holds('a little late', checked)) return;
       if (!holds('no way back', seen) || this.#begunCount > endedCount) return;
       const position = find(Math.max(proved, checked, seen));
-      const isSurelyLoaded = position <= loaded[0];
+      // An unfinished load may not have reached the file.
+      const isSurelyLoaded = position <= proved;
       if (!isSurelyLoaded && (wasMemberAway || this.isMemberAway)) return;
       const bind = (who: number | 'members', from: number): unknown =>
         served.set(who, Math.max(served.get(who) ?? 0, from));
