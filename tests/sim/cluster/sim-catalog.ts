@@ -7,7 +7,7 @@ import type {
   RecordInventory,
   StoredCatalog,
 } from '../../../src/cache/file-catalog.ts';
-import { nameOf } from '../../../src/cache/file-catalog.ts';
+import { nameOf, READ_THROUGH_SPACE } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { Chance } from '../raft/chance.ts';
 import type { Life } from './life.ts';
@@ -37,6 +37,13 @@ export class DurableCatalog extends MemoryFileCatalog {
     this.onReplaced(() => undefined);
     this.onStored(() => undefined);
     this.repairs.uncheckedCount++;
+    await this.#uncover(table, chance);
+    // As the real catalogue does after a repair.
+    const read = (await this.scan(ALL)).filter(({ space }) => space === READ_THROUGH_SPACE);
+    await this.deleteAll(read.map(nameOf));
+  }
+
+  async #uncover(table: 'newest' | 'compacted', chance: Chance): Promise<void> {
     const names = (await this.scan(ALL)).map(nameOf);
     const older = await this.#older;
     if (table === 'newest') return this.deleteAll(names).then(() => this.putAll(older));

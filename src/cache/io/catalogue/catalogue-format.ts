@@ -9,7 +9,14 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { JobId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { hexOfWord } from '../../digest.ts';
-import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
+import {
+  endOfPrefix,
+  nameOf,
+  READ_THROUGH_SPACE,
+  withHolder,
+  type FileRecord,
+  type HeldRecord,
+} from '../../file-catalog.ts';
 import { cacheIoError } from '../regions/disk.ts';
 import { openLevel, type Level, type Operation } from './open-level.ts';
 import { Stamps, type StampChange, type StampedSpan } from './stamps.ts';
@@ -109,8 +116,13 @@ async function storedStamps(level: Level): Promise<Stamps> {
   return new Stamps(Number((await level.get(STAMP_COUNT_KEY)) ?? 0), spans);
 }
 
-/** A repair can bring back entries that no pass has seen, so all stamps go. */
+/**
+ * A repair can bring back entries that no pass has seen, so all stamps go. So do the versions of files that were
+ * read through: nothing tells which of them had ended, and each costs only a request.
+ */
 async function recount(level: Level): Promise<void> {
+  const read = FILE + nameOf({ path: '', space: READ_THROUGH_SPACE });
+  await level.clear({ gte: read, lt: endOfPrefix(read) });
   let [count, stampCount] = [0, 0];
   for await (const [key, text] of level.iterator({ gte: FILE, lt: endOfPrefix(FILE) })) {
     const entry = openEntry(key.slice(FILE.length), text);

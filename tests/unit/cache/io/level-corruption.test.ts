@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import test from 'ava';
 
 import { type RingloadError } from '../../../../src/base/errors.ts';
+import { nameOf, READ_THROUGH_SPACE } from '../../../../src/cache/file-catalog.ts';
 import { LevelFileCatalog } from '../../../../src/cache/io/catalogue/level-file-catalog.ts';
 import { damageOfTable } from '../../../../src/cache/io/catalogue/level-table-check.ts';
 import { DamageTally, everyDamage, type Outcome } from '../../../support/damages.ts';
@@ -134,4 +135,21 @@ test('level catalog: a repair that brings back an old record is remembered acros
   t.deepEqual(await inOneStart(), ['old', true]);
   t.deepEqual(await inOneStart(({ repairs }) => repairs.noteChecked()), ['old', true]);
   t.deepEqual(await inOneStart(), ['old', false]);
+});
+
+test('level catalog: a repair brings back no version of a file that was read through', async (t) => {
+  await using folder = await temporaryFolder();
+  const record = { ...recordOf('s3://bucket/f', 'ended'), space: READ_THROUGH_SPACE };
+  for (const isKept of [true, false]) {
+    const catalog = await LevelFileCatalog.open(folder.path);
+    await (isKept ? catalog.putAll([record]) : catalog.deleteAll([nameOf(record)]));
+    await catalog.close();
+  }
+  // LevelDB makes a table of its log when it opens.
+  await (await LevelFileCatalog.open(folder.path)).close();
+  const tables = (await readdir(folder.path)).filter((name) => name.endsWith('.ldb')).sort();
+  await writeFile(join(folder.path, tables.at(-1)!), Buffer.alloc(100));
+  const catalog = await LevelFileCatalog.open(folder.path);
+  t.deepEqual([await catalog.get(nameOf(record)), await catalog.count()], [undefined, 0]);
+  await catalog.close();
 });

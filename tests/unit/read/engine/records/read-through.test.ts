@@ -14,6 +14,8 @@ class Home {
   readonly catalog = new MemoryFileCatalog();
   /** The number of the last change, by path. */
   readonly changed = new Map<string, number>();
+  /** The number of the last load of all files. */
+  loadNumber = 0;
   askedCount = 0;
   version = 'v1';
   isCached = (_path: string): boolean => true;
@@ -30,8 +32,8 @@ class Home {
         standingOf: ({ path, afterChange = 0 }) =>
           (this.changed.get(path) ?? 0) > afterChange ? 'doubted' : 'holds',
       },
-      loads: { isBefore: () => false },
-      numbers: () => ({ afterChange: this.changed.size, afterFree: 0 }),
+      loads: { isBefore: ({ afterChange = 0 }) => afterChange < this.loadNumber },
+      numbers: () => ({ afterChange: this.changed.size + this.loadNumber, afterFree: 0 }),
       isImmutable: () => true,
       logger: silentLogger,
     });
@@ -62,6 +64,15 @@ test('read through: any number of versions outlive a restart, and are no loaded 
   await Promise.all(paths.map((path) => home.find(path)));
   t.is(home.askedCount, paths.length);
   t.deepEqual(await home.catalog.scan({ root: 's3://', limit: 1 }), []);
+});
+
+test('read through: a load ends a version, and the next one stays', async (t) => {
+  const home = new Home();
+  await home.find('s3://b/a');
+  [home.version, home.loadNumber] = ['v2', 1];
+  t.is(await home.find('s3://b/a'), 'v2');
+  home.version = 'v3';
+  t.is(await home.find('s3://b/a'), 'v2');
 });
 
 test('read through: a change or a loss ends a version, also one that the store is just sending', async (t) => {
