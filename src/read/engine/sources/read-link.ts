@@ -1,6 +1,6 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
 import type { HungMembers, SourceChoice } from '../../../base/calls/source-choice.ts';
-import { RingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { AskedKey, SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
@@ -109,8 +109,13 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
   }
 
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined> {
-    const { onRecord } = this.#options;
-    const asked = this.#options.calls.record.ask(peer, { path });
+    const { onRecord, calls } = this.#options;
+    const ask = () => calls.record.ask(peer, { path });
+    // The question may have gone to a process that had died unnoticed. Its successor is reachable, and has the record.
+    const asked = ask().catch((thrown: unknown) => {
+      if (toRingloadError(thrown).details['reason'] !== 'replaced') throw thrown;
+      return ask();
+    });
     return onRecord ? asked.then((record) => record && onRecord(record).then(() => record)) : asked;
   }
 
