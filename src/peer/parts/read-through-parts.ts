@@ -15,7 +15,7 @@ export function openReadThroughVersions(
     catalog: local.catalog,
     cache: local.cache,
     changes,
-    loads: new RunMarks({ self, state, changes }),
+    loads: new RunMarks({ self, state, changes, counts: (run) => run.state === 'SUCCEEDED' }),
     numbers: () => ({ afterChange: changes.log.last, afterFree: state.current.lastFree }),
     isImmutable: (path) => rules.explicitFreshnessOf(path) === 'immutable',
     logger,

@@ -2,7 +2,7 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { loadedPathsOf, type PathRecord } from '../../cluster/state/records/loaded-paths.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun, type MarkTable } from './mark-table.ts';
 
@@ -10,6 +10,8 @@ export interface RunMarksOptions {
   readonly self: PeerId;
   readonly state: { readonly current: ClusterState };
   readonly changes: Pick<ChangesInForce, 'loadMarks'>;
+  /** Default: every run. */
+  readonly counts?: (run: PathRecord) => boolean;
 }
 
 export class RunMarks {
@@ -21,10 +23,10 @@ export class RunMarks {
   }
 
   get table(): MarkTable {
-    const { self, state, changes } = this.#options;
+    const { self, state, changes, counts = () => true } = this.#options;
     const runs = loadedPathsOf(state.current);
     if (this.#known?.runs === runs) return this.#known.marks;
-    const marks = runs.map((run) => {
+    const marks = runs.filter(counts).map((run) => {
       const { number, jobId: job } = run;
       return { ...scopeOfRun(state.current, run), number, pass: number, job, waitsFor: [self] };
     });

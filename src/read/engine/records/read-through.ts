@@ -4,9 +4,9 @@
  *
  * These records have a space of their own, so listings, loads and repair do not take them for loaded files.
  * Each has the numbers that its home knew when it asked, and counts only while the judge of records says
- * that it holds. A later load of the file ends it too, or it would be served again if the loaded record were lost.
- * A free deletes them. Those that a write or a load has ended, or whose bytes have left the cache, go in a walk
- * that takes place whenever their number may have doubled.
+ * that it holds. A later load that succeeds ends it too, or it would be served again if the loaded record were
+ * lost. A free deletes them. Those that a write or a load has ended, or whose bytes have left the cache, go in a
+ * walk that takes place whenever their number may have doubled.
  *
  * While that home is unreachable, the reader asks the store as it does without a rule.
  */
