@@ -68,6 +68,7 @@ export class Reloads {
   #outdated: ReadonlySet<string> | undefined;
   #faultCount = 0;
   #changedAtMs = 0;
+  #storeBackAtMs = 0;
   /** When the last whole load began. */
   #loadedAtMs = 0;
 
@@ -262,6 +263,7 @@ export class Reloads {
     await step();
     await undo();
     this.#outdated = undefined;
+    this.#storeBackAtMs = this.scene.nowMs();
     this.tally.say('the store is back');
   }
 
@@ -320,7 +322,8 @@ export class Reloads {
 
   /** Every listing is a check. It needs all members and the store. */
   async checkByListing(directory = OUTER, peer = this.pick(this.running)): Promise<void> {
-    await this.#outwaitLookups();
+    // Until a probe has found the store again, a listing comes from the caches.
+    await this.#outwaitLookups(Math.max(this.#changedAtMs, this.#storeBackAtMs));
     await this.#readers.check(peer, directory, keysBelow(directory));
   }
 
@@ -406,8 +409,8 @@ export class Reloads {
     this.#changedAtMs = this.scene.nowMs();
   }
 
-  #outwaitLookups(): Promise<void> {
-    return this.scene.sleep(Math.max(0, this.#changedAtMs + LOOKUP_AGE_MS - this.scene.nowMs()));
+  #outwaitLookups(sinceMs = this.#changedAtMs): Promise<void> {
+    return this.scene.sleep(Math.max(0, sinceMs + LOOKUP_AGE_MS - this.scene.nowMs()));
   }
 
   #note(what: string, detail = ''): void {

@@ -12,6 +12,8 @@ import type { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import type { Executor } from '../../../src/load/job/owner/executor.ts';
 import type { ResultFrame, TaskBatch } from '../../../src/load/job/protocol.ts';
 import { ownerLink as openOwnerLink } from '../../../src/load/job/owner-link.ts';
+import type { WireEnd } from '../../../src/cluster/links/frames/wire.ts';
+import { linkEnded } from '../../../src/cluster/links/sessions/session-context.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
 import {
@@ -169,6 +171,25 @@ test('read link: a record of another peer, or that there is none', async (t) => 
   await far.catalog.putAll([recordOf('/f')]);
   t.deepEqual(await world.settle(near.link.recordAt(b.id, '/f')), recordOf('/f'));
   t.is(await world.settle(near.link.recordAt(b.id, '/g')), undefined);
+  await world.close();
+});
+
+test('read link: a record is asked for again only if a new link has replaced the old one', async (t) => {
+  const { world, a, b } = await twoPeers();
+  const ends: WireEnd[] = ['replaced', 'closed'];
+  const { record } = a.calls;
+  let end: WireEnd | undefined;
+  const ask: typeof record.ask = (...asked) => {
+    const failure = end && linkEnded(b.id, end);
+    end = undefined;
+    return failure ? Promise.reject(failure) : record.ask(...asked);
+  };
+  const near = readLink({ ...a, calls: { ...a.calls, record: { ...record, ask } } });
+  await readLink(b).catalog.putAll([recordOf('/f')]);
+  const found = [];
+  for (end of ends)
+    found.push(await world.settle(near.link.recordAt(b.id, '/f').catch(() => 'away')));
+  t.deepEqual(found, [recordOf('/f'), 'away']);
   await world.close();
 });
 
