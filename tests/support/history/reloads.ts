@@ -227,6 +227,11 @@ export class Reloads {
     this.#away.delete(peer);
     if (this.#away.size > 0) return;
     await scene.calm();
+    // A guest dials a member again later than the members do.
+    for (const guest of readersOf(scene).slice(scene.peerCount)) {
+      const isLinked = async () => (await scene.unreachedCount(guest)) === 0;
+      await until(scene, `the links of peer ${guest}`, isLinked);
+    }
     this.#checker.isMemberAway = false;
   }
 
