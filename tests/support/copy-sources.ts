@@ -26,6 +26,10 @@ export class SetSources implements Pick<CopySources, keyof CopySources> {
     return this.#suspects.has(endpoint);
   }
 
+  hasMissedReload(): boolean {
+    return false;
+  }
+
   noteCopied(): void {}
 
   watchSuspects(listener: Parameters<CopySources['watchSuspects']>[0]): void {

@@ -88,7 +88,6 @@ export class SegmentLoader {
   readonly #reported = new BoundedMap<string, ObjectAttributes>(REPORTED_MAX_COUNT);
   #storedCount = 0;
   #sources: Sources | undefined;
-  readonly #isSuspect = (endpoint: string): boolean => this.#sources?.isSuspect(endpoint) === true;
 
   constructor(options: SegmentLoaderOptions) {
     this.#options = options;
@@ -245,7 +244,9 @@ export class SegmentLoader {
     const endpoints = asksDraining
       ? [...new Set([...request.peerEndpoints, ...draining])]
       : request.peerEndpoints;
-    const isSuspect = request.job === undefined ? isNobody : this.#isSuspect;
+    const isSuspect = (endpoint: string): boolean =>
+      this.#sources?.hasMissedReload(endpoint, request.key.path) === true ||
+      (request.job !== undefined && this.#sources?.isSuspect(endpoint) === true);
     const route =
       endpoints.length > 0
         ? new CopyRoute(request, endpoints, { hungPeers, isSuspect, logger })
@@ -314,10 +315,6 @@ export class SegmentLoader {
 /** A reload takes only what its own job has stored. */
 function isOutdated({ segment }: LoadOutcome, { reload, job }: LoadRequest): boolean {
   return reload === true && (job === undefined || segment.loadedBy !== job);
-}
-
-function isNobody(): boolean {
-  return false;
 }
 
 function hasNoSource({ allowUfs, peerEndpoints }: LoadRequest): boolean {

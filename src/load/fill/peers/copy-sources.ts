@@ -4,9 +4,10 @@ import type { ReplicatedState } from '../../../cluster/membership/consensus/repl
 import type { RingView } from '../../../cluster/membership/ring-view.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isPresent, isSuspected } from '../../../cluster/state/records/member.ts';
+import { RootSet } from '../../../cluster/state/root-set.ts';
 
 export interface CopySourcesOptions {
-  readonly state: Pick<ReplicatedState, 'onChange'>;
+  readonly state: Pick<ReplicatedState, 'onChange' | 'current'>;
   readonly ring: Pick<RingView, 'drainingPeers' | 'wasHeardLately' | 'isFarEndpoint'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** A copy has received so many bytes from another zone. */
@@ -32,6 +33,17 @@ export class CopySources {
   isSuspect(endpoint: string): boolean {
     const peer = this.#suspects.size > 0 ? this.#suspects.get(announced(endpoint)) : undefined;
     return peer !== undefined && !this.#options.ring.wasHeardLately(peer);
+  }
+
+  /** Whether that peer may still have bytes of the file which a reload has replaced. No copy asks it. */
+  hasMissedReload(endpoint: string, path: string): boolean {
+    const { state, endpointOf } = this.#options;
+    return state.current.loadMarks.some(
+      ({ reload, paths, waitsFor }) =>
+        reload !== undefined &&
+        waitsFor.some((peer) => endpointOf(peer) === endpoint) &&
+        (paths.includes('') || RootSet.of(paths).covers(path)),
+    );
   }
 
   /** A copy has received these bytes, also if it has failed. */
