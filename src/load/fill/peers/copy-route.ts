@@ -1,7 +1,7 @@
 /**
  * The sources of one copy, and the way from one to the next: they are asked in their order, except
- * those that did not respond in time a moment ago, or that the cluster suspects. `source-choice.ts` says
- * when a member is left for another source.
+ * those that did not respond in time a moment ago, that the cluster suspects, or that have missed a reload
+ * of the file. `source-choice.ts` says when a member is left for another source.
  *
  * A copy in a chain keeps its whole blocks when its source fails or is replaced, and asks the next
  * source for the rest. Its own followers notice only a pause. The checksum of the segment, which the
