@@ -88,6 +88,14 @@ test('runner: shows a failure in full and exits with 1', async (t) => {
   t.regex(run.stdout, /Failed:\n {2}✘ t\/a › bad\n/);
 });
 
+test('runner: names a test whose error has no frame, and runs the tests after it', async (t) => {
+  const body = `import { rmdir } from 'node:fs';
+test.serial('bad', () => new Promise((_, reject) => rmdir('absent', reject)));`;
+  const run = await runFiles(t, { 'a.test.js': `${body}\n${PASSING}` });
+  t.is(run.lastLine, '1 passed, 1 failed');
+  t.regex(run.stdout, /✘ t\/a › bad\n[^]*ENOENT/);
+});
+
 test('runner: names what was skipped, and why', async (t) => {
   const run = await runFiles(t, {
     'a.test.js': `${PASSING}\ntest.skip('cut off [needs root]', (t) => t.fail());`,
