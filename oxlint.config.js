@@ -174,6 +174,7 @@ export default defineConfig({
       rules: { 'no-console': 'error', 'ringload/no-spread-literal': 'error' },
     },
     { files: ['src/**/*.ts', 'web/**'], rules: { 'ringload/quoted-advice': 'error' } },
+    { files: ['tests/**'], rules: { 'ringload/folder-outlives-teardown': 'error' } },
     { files: ['src/cli/**'], excludeFiles: ['src/cli/sample/**'], rules: { 'no-console': 'off' } },
     {
       files: CORE.map(globOf),

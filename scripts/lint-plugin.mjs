@@ -20,6 +20,17 @@ export default {
         },
       }),
     },
+    'folder-outlives-teardown': {
+      create: (context) => ({
+        'VariableDeclaration[kind="await using"]:has(Identifier[name="tempFolder"])': (node) => {
+          if (!context.sourceCode.text.slice(node.end, node.parent.end).includes('.teardown('))
+            return;
+          const message =
+            'use `testFolder(t)`: this folder is removed before the teardown stops what may write into it';
+          context.report({ node, message });
+        },
+      }),
+    },
     'no-spread-literal': {
       create: (context) => ({
         'ObjectExpression > SpreadElement > ObjectExpression': (node) => {

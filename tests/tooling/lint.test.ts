@@ -55,6 +55,11 @@ const IN_A_TEST: readonly (readonly [line: string, rule: string | undefined])[] 
     "test('unchecked', (t) => { fc.assert(fc.property(fc.nat(), () => false)); t.pass(); });",
     'no-floating-promises',
   ],
+  ["import { tempFolder } from './support/temp-folder.ts';", undefined],
+  [
+    "test('early', async (t) => { await using it = await tempFolder(); t.teardown(() => {}); t.truthy(it); });",
+    'folder-outlives-teardown',
+  ],
   ["test.only('alone', (t) => { t.pass(); });", 'no-only-test'],
   ["test('loose', (t) => { t.is(JSON.parse('{}').a, [1][0]!); });", undefined],
 ];

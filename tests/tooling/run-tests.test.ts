@@ -3,7 +3,7 @@ import { mkdir, readlink, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { requires } from '../support/requires.ts';
-import { tempFolder } from '../support/temp-folder.ts';
+import { testFolder } from '../support/temp-folder.ts';
 
 interface Run {
   readonly code: number;
@@ -17,8 +17,7 @@ async function runFiles(
   files: Readonly<Record<string, string>>,
   { env = {}, timeout = '30s' }: { env?: NodeJS.ProcessEnv; timeout?: string } = {},
 ): Promise<Run> {
-  const folder = await tempFolder('runner');
-  t.teardown(() => folder[Symbol.asyncDispose]());
+  const folder = await testFolder(t, 'runner');
   const root = process.cwd();
   await mkdir(join(folder.path, 't/deep'), { recursive: true });
   await symlink(join(root, 'node_modules'), join(folder.path, 'node_modules'));

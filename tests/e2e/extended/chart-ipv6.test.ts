@@ -10,7 +10,7 @@ import { CertificateAuthority } from '../../support/certificates.ts';
 import { Child, cleanEnvironment } from '../../support/child.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { KUBERNETES_BIN, PATIENCE_MS } from './support/control-plane.ts';
 import { HostsFile } from './support/hosts-file.ts';
@@ -128,8 +128,7 @@ async function layOut(
 for (const scheme of ['http', 'https']) {
   requires(missing)(`chart: members and a guest work with IPv6 and ${scheme}`, async (t) => {
     t.timeout(PATIENCE_MS);
-    const temporary = await tempFolder('ipv6');
-    t.teardown(() => temporary[Symbol.asyncDispose]());
+    const temporary = await testFolder(t, 'ipv6');
     const folder = temporary.path;
     const enter = await openNetwork(t, folder);
     const authority = new CertificateAuthority();

@@ -9,7 +9,7 @@ import { startProxy } from '../fuse/proxies.ts';
 import { cleanEnvironment } from '../../support/child.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { minioMissing, startMinio } from './support/minio.ts';
 import { Uploader } from './support/real-store.ts';
 
@@ -34,7 +34,7 @@ for (const [name, between] of Object.entries({ delta: 'Other', iceberg: 'extra',
   test(`growing tables: each snapshot of ${name} is whole`, async (t) => {
     t.timeout(540_000);
     await using minio = await startMinio();
-    await using folder = await tempFolder('tables');
+    const folder = await testFolder(t, 'tables');
     using uploader = new Uploader(minio, 'demo');
     await uploader.createBucket();
     for (let at = 0; at < BETWEEN_COUNT; at++)

@@ -16,7 +16,7 @@ import { hashOf } from '../../../src/auth/access-list.ts';
 import { cleanEnvironment } from '../../support/child.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { TestHub } from '../../support/test-hub.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -78,7 +78,7 @@ requires(existsSync(PYTHON) ? undefined : 'run tests/e2e/extended/install-hub-cl
   'hf_xet gets every byte of one version, from any peer',
   async (t) => {
     t.timeout(300_000);
-    await using home = await tempFolder('xet');
+    const home = await testFolder(t, 'xet');
     const accessFile = join(home.path, 'access.yaml');
     const principals = [
       `- {name: ops, role: admin, tokens: ["sha256:${hashOf('ops')}"]}`,

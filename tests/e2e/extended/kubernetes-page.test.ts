@@ -13,7 +13,7 @@ import { folderOf, PREVIOUS, releasedProgram } from '../released/releases.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { PeerApi } from '../../support/peer-api.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { ControlPlane, KUBERNETES_BIN, PATIENCE_MS } from './support/control-plane.ts';
 import { parseDockerfile } from './support/dockerfile.ts';
@@ -31,8 +31,7 @@ const ROLLED = [2, 1, 0].flatMap((n) => [`stopping ringload-${n}`, `ready ringlo
 /** A cluster of Kubernetes with five nodes and five volumes, in a namespace of the level `restricted`. */
 async function openSite(t: ExecutionContext) {
   t.timeout(2 * PATIENCE_MS);
-  const folder = await tempFolder('kubernetes');
-  t.teardown(() => folder[Symbol.asyncDispose]());
+  const folder = await testFolder(t, 'kubernetes');
   const plane = await ControlPlane.start(folder.path);
   t.teardown(() => plane[Symbol.asyncDispose]());
   for (const number of [0, 1, 2, 3, 4]) {

@@ -10,7 +10,7 @@ import { Cluster } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../../support/seaweedfs.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { writeCheckpoints } from './support/checkpoints.ts';
 import {
   NEWEST_HOME,
@@ -55,7 +55,7 @@ requires(missing ?? readersMissing ?? seaweedFsMissing())(
   'checkpoints: PyTorch saves and resumes on s3:// and file://, and an outage never takes it back',
   async (t) => {
     t.timeout(540_000);
-    await using folder = await tempFolder('torch-checkpoints');
+    const folder = await testFolder(t, 'torch-checkpoints');
     const files = join(folder.path, 'files');
     await mkdir(files);
     const store = await startSeaweedFs();

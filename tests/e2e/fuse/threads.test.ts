@@ -25,7 +25,7 @@ import { FetchThreads } from '../../../src/fuse/reading/fetch-threads.ts';
 import { Counters } from '../../../src/fuse/settings.ts';
 import { FRAMES } from '../../../src/contract/batch-formats.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { NO_FUSE } from './folder.ts';
 
@@ -55,7 +55,7 @@ function pieceIn(folder: string): Piece {
 }
 
 withFuse('threads serve granted bytes, and leave all else to the request thread', async (t) => {
-  await using disk = await tempFolder();
+  const disk = await testFolder(t);
   const ends = new Int32Array(2);
   system().socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends);
   ends.forEach(stopBlocking);

@@ -20,7 +20,7 @@ import {
   run,
 } from '../../support/installing.ts';
 import { PeerApi } from '../../support/peer-api.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { tempFolder, testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 const FOLDER = 'datasets/labels';
@@ -59,7 +59,7 @@ inCampaign('package: a git URL installs a command that works', async (t) => {
 test.serial(
   'package: the wheel and the tarball work on a host without Node and libatomic',
   async (t) => {
-    await using folder = await tempFolder('package');
+    const folder = await testFolder(t, 'package');
     const { version: number } = JSON.parse(await readFile('package.json', 'utf8')) as {
       version: string;
     };

@@ -10,7 +10,7 @@ import { DurableCatalog } from '../../sim/cluster/sim-catalog.ts';
 import { Chance } from '../../sim/raft/chance.ts';
 import { SEED } from '../../support/seed.ts';
 import { recordOf } from './file-catalog-suite.ts';
-import { temporaryFolder } from './support/fixtures.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
 
 const ROOTS = ['r', 'r-2', 'r/sub'];
 const PATHS = ROOTS.flatMap((root) => [root, `${root}/a`, `${root}/a-b`, `${root}/b`]).sort(
@@ -81,7 +81,7 @@ class Peer {
 
 for (const kind of ['memory', 'LevelDB']) {
   test(`shared records: drawn changes and kills leave each snapshot as it was, in ${kind} (seed ${SEED})`, async (t) => {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     const inner =
       kind === 'memory' ? new DurableCatalog() : await LevelFileCatalog.open(folder.path);
     const chance = new Chance(SEED, 1);

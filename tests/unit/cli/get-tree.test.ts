@@ -6,7 +6,7 @@ import { run } from '../../e2e/fuse/folder.ts';
 import { runInside } from './support/run-inside.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { startWebServer } from '../../support/stores/http.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { tempFolder, testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from './support/patient-wait.ts';
 import { MAIN, runCli, RunningCli } from './support/run-cli.ts';
 import { problem, TestPeer } from './support/test-peer.ts';
@@ -17,7 +17,7 @@ const namesIn = async (path: string): Promise<string[]> =>
   (await readdir(path, { recursive: true })).sort();
 
 test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner', async (t) => {
-  await using temp = await tempFolder('get-tree');
+  const temp = await testFolder(t, 'get-tree');
   const at = (name: string): string => join(temp.path, name);
   for (const name of ['store/d/sub', 'store/none', 'outside'])
     await mkdir(at(name), { recursive: true });

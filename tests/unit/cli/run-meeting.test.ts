@@ -8,7 +8,7 @@ import test from 'ava';
 import { CommandInput } from '../../../src/cli/input.ts';
 import { Meeting } from '../../../src/cli/run/hosts/meeting.ts';
 import { planOf } from '../../../src/cli/run/plan.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 const missing = new Map<unknown, unknown>();
@@ -30,7 +30,7 @@ test.before(() => {
 });
 
 test('run: a host that comes before the first peer opens no missing name', async (t) => {
-  await using shared = await tempFolder('meeting');
+  const shared = await testFolder(t, 'meeting');
   const values = {
     load: ['s3://b'],
     hosts: '127.0.0.1,127.0.0.2',

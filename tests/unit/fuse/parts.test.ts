@@ -18,7 +18,7 @@ import { Counters, type FuseSettings } from '../../../src/fuse/settings.ts';
 import { FRAMES } from '../../../src/contract/batch-formats.ts';
 import { segmentKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { ChangedPaths } from '../../../src/fuse/nodes/changed-paths.ts';
 
 const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts => ({
@@ -31,7 +31,7 @@ const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts =
 test.serial(
   'nodes: the next daemon finds each node under its id, also behind a torn record',
   async (t) => {
-    await using folder = await tempFolder();
+    const folder = await testFolder(t);
     const fd = openSync(join(folder.path, 'table'), 'w+');
     t.teardown(() => closeSync(fd));
     const first = new NodeTable(fd, 's3://b', 0);
@@ -181,7 +181,7 @@ test('a refusal of fusermount3 names AppArmor where that confines it', (t) => {
 });
 
 async function treeOf(t: ExecutionContext, refreshMs: number, children: () => Promise<unknown>) {
-  await using folder = await tempFolder();
+  const folder = await testFolder(t);
   const fd = openSync(join(folder.path, 'table'), 'w+');
   t.teardown(() => closeSync(fd));
   const table = new NodeTable(fd, 's3://b/d', 5);

@@ -6,10 +6,10 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { ConsoleFiles, isForConsole } from '../../../src/http/console.ts';
 import { portOf } from '../../../src/peer/ports/listen.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 
 test('console: serves its files and nothing else, under a strict policy', async (t) => {
-  await using folder = await tempFolder('console');
+  const folder = await testFolder(t, 'console');
   const script = 'let value = 1;\n'.repeat(100);
   await writeFile(join(folder.path, 'index.html'), '<!doctype html>');
   await writeFile(join(folder.path, 'app-1.js'), script);

@@ -2,12 +2,12 @@ import dns from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
-import { tempFolder } from '../../support/temp-folder.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 import { ready, startNode } from './support/test-node.ts';
 
 test('a new peer finds the cluster at any address of a name in peer.join', async (t) => {
   t.timeout(60_000);
-  await using folder = await tempFolder('join-name');
+  const folder = await testFolder(t, 'join-name');
   const mount = join(folder.path, 'mount');
   const env = { RINGLOAD_PEER_HOST: '127.0.0.3' };
   await using member = await startNode({ dataDir: join(folder.path, 'a'), mount, env });

@@ -6,7 +6,8 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { openFileLogStorage } from '../../../src/raft/io/file-log-storage.ts';
 import type { LogImage, LogStorage } from '../../../src/raft/log/log-storage.ts';
 import { MemoryLogStorage } from '../../support/memory/memory-log-storage.ts';
-import { entry, image, temporaryFolder } from './support.ts';
+import { entry, image } from './support.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 
 /** Opens the storage of one place; opening it again is a restart. */
 type Reopen = () => Promise<LogStorage>;
@@ -17,7 +18,7 @@ const IMPLEMENTATIONS: Record<string, (t: ExecutionContext) => Promise<Reopen>> 
     return Promise.resolve(() => Promise.resolve(storage));
   },
   file: async (t) => {
-    const folder = await temporaryFolder(t);
+    const { path: folder } = await testFolder(t);
     return () => openFileLogStorage(`${folder}/raft`, silentLogger);
   },
 };

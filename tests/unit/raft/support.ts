@@ -1,20 +1,10 @@
 /** Small helpers of the raft tests. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import type { ExecutionContext } from 'ava';
 import type { Clock } from '../../../src/base/clock.ts';
 import { logIndex, raftId, term } from '../../../src/base/ids.ts';
 import type { StateMachine } from '../../../src/raft/consensus.ts';
 import type { Configuration, LogEntry, LogImage } from '../../../src/raft/log/log-storage.ts';
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
-
-export async function temporaryFolder(t: ExecutionContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'ringload-raft-'));
-  t.teardown(() => rm(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 export const realClock: Clock = {
   nowMs: () => performance.now(),

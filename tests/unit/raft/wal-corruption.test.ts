@@ -12,7 +12,8 @@ import type { LogImage } from '../../../src/raft/log/log-storage.ts';
 import { HEADER_BYTES, scanSegment } from '../../../src/raft/log/wal-format.ts';
 import { DamageTally, everyDamage, type Damage, type Outcome } from '../../support/damages.ts';
 import { SEGMENT, load } from './one-segment.ts';
-import { entry, image, temporaryFolder } from './support.ts';
+import { entry, image } from './support.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 
 /** A log as it grows: its bytes, and what it holds, after the snapshot and after each record. */
 interface Stage {
@@ -21,7 +22,7 @@ interface Stage {
 }
 
 async function growingLog(t: ExecutionContext, snapshotBytes: number): Promise<Stage[]> {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const storage = await openFileLogStorage(folder, silentLogger);
   await storage.load();
   await storage.replaceWith(image({ snapshotIndex: 1, data: 'state '.repeat(snapshotBytes / 6) }));

@@ -13,7 +13,8 @@ import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';
 import { Chance } from '../../sim/raft/chance.ts';
 import { SimDisk } from '../../sim/raft/sim-disk.ts';
 import { SEGMENT, load } from './one-segment.ts';
-import { entry, image, temporaryFolder } from './support.ts';
+import { entry, image } from './support.ts';
+import { testFolder } from '../../support/temp-folder.ts';
 
 interface Sample {
   readonly bytes: Uint8Array;
@@ -24,7 +25,7 @@ interface Sample {
 }
 
 async function sample(t: ExecutionContext): Promise<Sample> {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const storage = await openFileLogStorage(folder, silentLogger);
   await storage.load();
   await storage.replaceWith(image({ snapshotIndex: 1 }));
@@ -125,7 +126,7 @@ test('wal: a record of several sectors with any of them unwritten is torn', (t) 
 });
 
 test('file log storage: leftovers of a crash are swept, the newest segment counts', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const storage = await openFileLogStorage(folder, silentLogger);
   await storage.load();
   await storage.replaceWith(image({ snapshotIndex: 1 }));
@@ -142,7 +143,7 @@ test('file log storage: leftovers of a crash are swept, the newest segment count
 });
 
 test('file log storage: a torn tail is cut off for good and writing goes on behind it', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const hardState = { term: term(3), vote: undefined, commit: logIndex(1) };
   const write = async (index: number): Promise<void> => {
     const storage = await openFileLogStorage(folder, silentLogger);
@@ -162,7 +163,7 @@ test('file log storage: a torn tail is cut off for good and writing goes on behi
 });
 
 test('file log storage: a segment of a newer format is refused', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const payload = JSON.stringify({ format: 2, snapshot: {}, hardState: [], entries: [] });
   await writeFile(join(folder, SEGMENT), encodeRecord(0, payload));
   const storage = await openFileLogStorage(folder, silentLogger);

@@ -11,9 +11,10 @@ import {
   type ReplacedReport,
 } from '../../../src/retention/versions/dead-versions.ts';
 import type { Verdict } from '../../../src/retention/versions/version-judge.ts';
-import { bytesOf, openSmallCache, storeBytes, temporaryFolder } from '../cache/support/fixtures.ts';
+import { bytesOf, openSmallCache, storeBytes } from '../cache/support/fixtures.ts';
 import { NO_USERS } from '../../support/stand-ins/cache.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
 
 const SIZE = 64 * 1024;
 /** Two of the cache's eight regions. */
@@ -21,7 +22,7 @@ const SEGMENT_COUNT = 8;
 
 /** A cache with a file that nobody changes, and one that is loaded in version after version. */
 async function openWorld(t: ExecutionContext, quotaBytes?: number) {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const cache = await openSmallCache(folder.path, {
     regionCount: 8,
     users: { ...NO_USERS, beforeEviction: () => dead.beforeEviction() },

@@ -4,7 +4,7 @@ import { freePort } from '../../../support/free-port.ts';
 import { requires } from '../../../support/requires.ts';
 import { silentPort } from '../../../support/silent-port.ts';
 import { TcpProxy } from '../../../support/tcp-proxy.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { expectBytes, expectLoaded } from '../expect.ts';
 import { SEGMENT_BYTES, Stage } from '../stage.ts';
 
@@ -15,7 +15,7 @@ const LATER = '127.0.8.5';
 requires(HostsFile.missing())(
   'addresses: a load and a read use all that work, without a retry, and follow the name',
   async (t) => {
-    await using folder = await tempFolder('hosts');
+    const folder = await testFolder(t, 'hosts');
     const hosts = await HostsFile.create(folder.path);
     await hosts.set(STORE, '::1', REFUSING, SILENT, ...SOUND);
     const port = await freePort();

@@ -6,7 +6,7 @@ import { sha256 } from '../../../support/faulty-origin.ts';
 import type { Peer } from '../../../support/peer-process.ts';
 import { Child, cleanEnvironment } from '../../../support/child.ts';
 import { SUITE_HEADERS } from '../../../support/suite-token.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { expectLoaded, metricOf, pathOf } from '../expect.ts';
 import { limitedTo, openCount } from '../limited.ts';
 import { SEGMENT_BYTES, Stage } from '../stage.ts';
@@ -53,7 +53,7 @@ function connections(peer: Peer, count: number, begin = ''): Socket[] {
 }
 
 test('descriptors: a limit that no peer can live with is refused by name', async (t) => {
-  await using folder = await tempFolder('few-files');
+  const folder = await testFolder(t, 'few-files');
   const { prefix } = limitedTo(64);
   const [command, ...args] = [...prefix, process.execPath, 'build/program/cli/main.js', 'serve'];
   const child = await Child.start({

@@ -11,7 +11,7 @@ import { PeerAnswerError } from '../../../support/peer-api.ts';
 import { cachedPath, fillCache } from '../../../support/fill-cache.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { Peer } from '../../../support/peer-process.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { seedOf } from '../../../support/seed.ts';
 
@@ -25,7 +25,7 @@ const FREED = { from: 700, count: 10 };
 
 test('a large cache is right while its index is read, and after each kill', async (t) => {
   const random = new SeededRandom(seedOf(t));
-  await using folder = await tempFolder('large-cache');
+  const folder = await testFolder(t, 'large-cache');
   const [store, dataDir] = [join(folder.path, 'store'), join(folder.path, 'data')];
   for (const path of [store, dataDir]) await mkdir(path);
   const cache = { path: join(folder.path, 'cache'), capacityBytes: 80 * REGION_BYTES };

@@ -12,7 +12,7 @@ import { hashOf } from '../../../../src/auth/access-list.ts';
 import { dataToken } from '../../../../src/load/fill/io/data-endpoint.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { freePort } from '../../../support/free-port.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { type Door, DOORS, keyOf, SEGMENT_BYTES } from '../doors.ts';
 
 const run = promisify(execFile);
@@ -74,7 +74,7 @@ function toyServer(): Server {
 }
 
 test('recipe: the toy store is mounted, checked, loaded, and read at every door', async (t) => {
-  await using folder = await tempFolder('recipe');
+  const folder = await testFolder(t, 'recipe');
   const program = await buildByRecipe(folder.path);
   const server = toyServer().listen(0, '127.0.0.1');
   const stop = (): void => {

@@ -12,7 +12,7 @@ import { Cluster } from '../../../support/cluster.ts';
 import type { Peer } from '../../../support/peer-process.ts';
 import { requires } from '../../../support/requires.ts';
 import { measureTransfers } from '../../../support/store-transfers.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { TestHub } from '../../../support/test-hub.ts';
 
 const onLinux = requires(process.platform === 'linux' ? undefined : 'Linux');
@@ -48,7 +48,7 @@ async function metric({ api }: Peer, series: string): Promise<number> {
 test('store thread: it follows the mounts, and shares listings, limits and metrics', async (t) => {
   const limitBps = 4 * MIB;
   const bytes = randomBytes(10 * MIB);
-  await using folder = await tempFolder('store-thread');
+  const folder = await testFolder(t, 'store-thread');
   await using hub = await TestHub.start();
   hub.commit('org/model', { weights: bytes.subarray(0, MIB) });
   const past = join(folder.path, 'past');

@@ -4,14 +4,14 @@ import test from 'ava';
 import { fillCache } from '../../../support/fill-cache.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { Peer } from '../../../support/peer-process.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { metricOf } from '../expect.ts';
 
 const REGION_BYTES = 1024 * 1024;
 
 test('warm-up: a peer with many small files reads some by itself, and counts none of it', async (t) => {
-  await using folder = await tempFolder('warm-up');
+  const folder = await testFolder(t, 'warm-up');
   const [store, dataDir] = [join(folder.path, 'store'), join(folder.path, 'data')];
   for (const path of [store, dataDir]) await mkdir(path);
   const cache = { path: join(folder.path, 'cache'), capacityBytes: 32 * REGION_BYTES };

@@ -10,14 +10,15 @@ import {
   tokenlessOf,
   unsignedOf,
 } from '../../../../src/admin/config/trust.ts';
-import { load, refused, temporaryFolder } from './support.ts';
+import { load, refused } from './support.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 const SECRET = 'canary-9f8e7d6c5b4a';
 
 const env = { RINGLOAD_CLUSTER_SECRET: `of-the-cluster-${SECRET}` };
 
 async function accessFileOf(t: ExecutionContext, more = ''): Promise<string> {
-  const file = join(await temporaryFolder(t), 'access.yaml');
+  const file = join((await testFolder(t)).path, 'access.yaml');
   const text = `- name: ops\r\n  role: admin\r\n  tokens: sha256:${hashOf('ops')}\r\n${more}`;
   await writeFile(file, text, { mode: 0o600 });
   return file;
@@ -79,7 +80,7 @@ test('config: where the kernel names no caller, loopback needs what a network ne
 });
 
 test('config: an access file that is missing or broken keeps a peer from starting', async (t) => {
-  const file = join(await temporaryFolder(t), 'access.yaml');
+  const file = join((await testFolder(t)).path, 'access.yaml');
   t.regex(await refused(t, { flags: { accessFile: file } }), /access\.file: open .*ENOENT/);
   await writeFile(file, '- name: ops\n  role: boss\n', { mode: 0o600 });
   t.regex(await refused(t, { flags: { accessFile: file } }), /access\.yaml line 2: role "boss"/);

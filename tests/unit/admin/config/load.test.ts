@@ -5,7 +5,8 @@ import test from 'ava';
 import { GIB, KIB, MIB } from '../../../../src/base/units.ts';
 import { loadConfig } from '../../../../src/admin/config/load.ts';
 import { CONFIG_OPTIONS } from '../../../../src/admin/config/schema/schema.ts';
-import { load, refused, temporaryFolder } from './support.ts';
+import { load, refused } from './support.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 const SECRET = 'canary-9f8e7d6c5b4a';
 
@@ -280,7 +281,7 @@ test('config: a wildcard needs the host that is told to others', async (t) => {
 });
 
 test('config: secrets come from the environment or a private file, and show nowhere', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const path = join(folder, 'secret');
   await writeFile(path, `${SECRET}\n`, { mode: 0o600 });
   const previous = { RINGLOAD_CLUSTER_PREVIOUS_SECRET: `old-${SECRET}` };
@@ -315,7 +316,7 @@ test('config: the final newline of a variable is no part of its secret', async (
 });
 
 test('config: bad secrets are refused without being shown', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const short = join(folder, 'short');
   await writeFile(short, 'canary', { mode: 0o600 });
   const messages = [
@@ -403,7 +404,7 @@ test('config: the result is frozen through and through', async (t) => {
 });
 
 test('config: the file is found by flag, by variable, in the home and by nothing else', async (t) => {
-  const folder = await temporaryFolder(t);
+  const { path: folder } = await testFolder(t);
   const write = async (path: string, level: string) => {
     await mkdir(join(path, '..'), { recursive: true });
     await writeFile(path, `log: {level: ${level}}`);

@@ -6,8 +6,9 @@ import { CONFIG_OPTIONS, OPTION_BY_KEY } from '../../../../src/admin/config/sche
 import { PRESETS } from '../../../../src/admin/config/schema/presets.ts';
 import { readEnv, readMountEnv } from '../../../../src/admin/config/sources/text-sources.ts';
 import { JOB_DEFAULTS, JOB_LIMITS } from '../../../../src/load/job/spec/spec.ts';
-import { load, refused, temporaryFolder } from './support.ts';
+import { load, refused } from './support.ts';
 import { STORE_KINDS } from '../../../../src/stores/table.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 test('options: names are unique, well-formed and follow from section and key', (t) => {
   const flags = CONFIG_OPTIONS.flatMap(({ flagName }) => flagName ?? []);
@@ -130,7 +131,7 @@ test('options: the ARN of an access point is refused with what to mount in its p
 });
 
 test('options: ~/ is the home directory, unless a folder of that name has data', async (t) => {
-  const home = await temporaryFolder(t);
+  const { path: home } = await testFolder(t);
   const flags = { dataDir: '~/ringload', 'cache-dir': ['~/a=1GiB'] };
   const { config } = await load(t, { flags, env: { HOME: `${home}/` } });
   t.is(config.peer.dataDir, `${home}/ringload`);
@@ -146,7 +147,7 @@ test('options: ~/ is the home directory, unless a folder of that name has data',
 });
 
 test('options: a file of key pairs without one is refused', async (t) => {
-  const path = join(await temporaryFolder(t), 'keys');
+  const path = join((await testFolder(t)).path, 'keys');
   await writeFile(path, '# none yet\n', { mode: 0o600 });
   const message = await refused(t, { flags: { 's3-access-keys-file': path } });
   t.is(message, `s3.accessKeysFile: ${path} has no key pair`);

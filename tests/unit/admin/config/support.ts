@@ -1,6 +1,5 @@
 /** Loads a configuration from text, in a folder of its own, untouched by the host's files. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
@@ -9,12 +8,7 @@ import {
   type LoadedConfig,
   loadConfig,
 } from '../../../../src/admin/config/load.ts';
-
-export async function temporaryFolder(t: ExecutionContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'ringload-config-'));
-  t.teardown(() => rm(folder, { recursive: true, force: true }));
-  return folder;
-}
+import { testFolder } from '../../../support/temp-folder.ts';
 
 export interface Given extends ConfigSources {
   /** Content of the file `ringload.yaml`. */
@@ -24,7 +18,7 @@ export interface Given extends ConfigSources {
 export async function load(t: ExecutionContext, given: Given = {}): Promise<LoadedConfig> {
   const { yaml, ...sources } = given;
   if (yaml === undefined) return loadConfig({ searchPaths: [], ...sources });
-  const configPath = join(await temporaryFolder(t), 'ringload.yaml');
+  const configPath = join((await testFolder(t)).path, 'ringload.yaml');
   await writeFile(configPath, yaml);
   return loadConfig({ configPath, ...sources });
 }

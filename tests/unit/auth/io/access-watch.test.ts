@@ -6,7 +6,7 @@ import { hashOf } from '../../../../src/auth/access-list.ts';
 import { readAccess } from '../../../../src/admin/config/secrets.ts';
 import { AccessWatch } from '../../../../src/auth/io/access-watch.ts';
 import { systemClock } from '../../../../src/peer/system.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { RecordingLogger } from '../../peer/support/fakes.ts';
 
@@ -15,7 +15,7 @@ function principal(name: string): string {
 }
 
 test('access watch: the last good file is in force', async (t) => {
-  await using folder = await tempFolder('access-watch');
+  const folder = await testFolder(t, 'access-watch');
   const file = join(folder.path, 'access.yaml');
   await writeFile(file, principal('anna'), { mode: 0o600 });
   const logger = new RecordingLogger();

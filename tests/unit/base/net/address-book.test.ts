@@ -18,7 +18,7 @@ import { freePort } from '../../../support/free-port.ts';
 import { requires } from '../../../support/requires.ts';
 import { PATIENT_LIMITS } from '../../../support/s3-fixture.ts';
 import { silentPort } from '../../../support/silent-port.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 
 const onLinux = requires(platform === 'linux' ? undefined : 'Linux (127.0.7.0/24 is loopback)');
@@ -226,7 +226,7 @@ onLinux('addresses: sockets stay while each look-up shows other ones', async (t)
 
 onLinux('addresses: the agents of a store pass a failed one, with TLS too', async (t) => {
   const authority = new CertificateAuthority();
-  await using folder = await tempFolder('authority');
+  const folder = await testFolder(t, 'authority');
   const file = join(folder.path, 'authority.pem');
   await writeFile(file, authority.cert);
   const read = async (name: string | undefined): Promise<string> => {

@@ -3,10 +3,10 @@ import { setImmediate as pause } from 'node:timers/promises';
 import test from 'ava';
 import { LevelFileCatalog } from '../../../../src/cache/io/catalogue/level-file-catalog.ts';
 import { recordOf } from '../file-catalog-suite.ts';
-import { temporaryFolder } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 test('catalogue: a reader sees every change that was acknowledged', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const catalog = await LevelFileCatalog.open(join(folder.path, 'files'));
   let isOver = false;
   const readers = Array.from({ length: 4 }, async () => {

@@ -5,18 +5,12 @@ import { jobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../../../src/cache/io/open-file-segment-cache.ts';
-import {
-  REGION_BYTES,
-  keyOf,
-  loadBytes,
-  openSmallCache,
-  storeBytes,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { REGION_BYTES, keyOf, loadBytes, openSmallCache, storeBytes } from '../support/fixtures.ts';
 import { unsyncedDisk as disk } from '../support/unsynced-disk.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
 import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
 const KEPT = 's3://bucket/kept';
@@ -45,7 +39,7 @@ async function resident(cache: FileSegmentCache, path: string, count: number): P
 }
 
 test('dead space: reloads of one data set evict nothing of another', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { disk, regionCount: 33 });
   await put(cache, KEPT, 50);
   for (let round = 0; round < 4; round++) await put(cache, RELOADED, 40);
@@ -56,7 +50,7 @@ test('dead space: reloads of one data set evict nothing of another', async (t) =
 });
 
 test('dead space: what lives between holes is moved, not evicted', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { disk, regionCount: 17 });
   await put(cache, KEPT, 60);
   // Every region is half dead then, and none of them is empty.
@@ -70,7 +64,7 @@ test('dead space: what lives between holes is moved, not evicted', async (t) => 
 });
 
 test('dead space: that of one directory is used before another one evicts', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openFileSegmentCache({
     scan: NO_SCAN,
     users: NO_USERS,
@@ -101,7 +95,7 @@ test('dead space: that of one directory is used before another one evicts', asyn
 });
 
 test('dead space: a full cache says so when only gaps are left', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { disk });
   const store = (index: number) =>
     storeBytes(cache, keyOf(index), new Uint8Array(2.5 * SEGMENT_BYTES), jobId('load'));
@@ -115,7 +109,7 @@ test('dead space: a full cache says so when only gaps are left', async (t) => {
 
 for (const perRegion of [2, 4]) {
   test(`dead space: a load gets every place between its leases, with ${perRegion} segments in a region`, async (t) => {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     const regionCount = 1 + 20 / perRegion;
     const regionSizeBytes = perRegion * SEGMENT_BYTES;
     const directories = [{ path: folder.path, capacityBytes: regionCount * regionSizeBytes }];

@@ -2,10 +2,10 @@ import test from 'ava';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { CatalogueDatabase } from '../../../../src/cache/io/catalogue/catalogue-database.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import { temporaryFolder } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 test('catalogue: a walk that deletes leaves no markers for later scans to step over', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const database = await CatalogueDatabase.open(folder.path, silentLogger);
   const write = async (type: 'put' | 'del') => {
     for (let page = 10; page < 42; page++) {

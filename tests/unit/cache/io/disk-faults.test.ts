@@ -17,11 +17,11 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
 import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const BLOCK = 64 * 1024;
 
@@ -45,7 +45,7 @@ function openTwo(path: string, disk = newFaultyDisk(), errorMaxCount = 3) {
 }
 
 test('faults: a failed data sync fails its commits, once, and gives the region up', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk });
   await storeBytes(cache, keyOf(0), bytesOf(0, BLOCK));
@@ -73,7 +73,7 @@ test('faults: a failed data sync fails its commits, once, and gives the region u
 });
 
 test('faults: a failed sidecar sync fails its commits', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk });
   await storeBytes(cache, keyOf(0), bytesOf(0, BLOCK));
@@ -94,7 +94,7 @@ test('faults: a failed sidecar sync fails its commits', async (t) => {
 });
 
 test('faults: a full disk is cache_io for the writer', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk });
   const reservation = await cache.reserve(keyOf(1), BLOCK);
@@ -113,7 +113,7 @@ test('faults: a full disk is cache_io for the writer', async (t) => {
 });
 
 test('faults: damage that a read meets is told, that of a check is its outcome', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const told: number[] = [];
   const cache = await openSmallCache(folder.path, {
     users: { ...NO_USERS, onDamaged: ({ index }) => told.push(index) },
@@ -129,7 +129,7 @@ test('faults: damage that a read meets is told, that of a check is its outcome',
 });
 
 test('faults: a process that may open nothing keeps its segments, regions and directories', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, {
     disk,
@@ -156,7 +156,7 @@ test('faults: a process that may open nothing keeps its segments, regions and di
 });
 
 test('faults: a disk smaller than the capacity is used as far as it goes', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk, regionCount: 20, errorMaxCount: 2 });
   disk.fault = (operation) =>
@@ -176,7 +176,7 @@ test('faults: a disk smaller than the capacity is used as far as it goes', async
 });
 
 test('faults: a disk that was full for a while costs no region and no segment', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk });
   for (let index = 0; index < 20; index++) {
@@ -203,7 +203,7 @@ test('faults: a disk that was full for a while costs no region and no segment', 
 });
 
 test('faults: an unreadable segment is dropped, the others are served', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk });
   for (const index of [0, 1]) await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
@@ -222,7 +222,7 @@ test('faults: an unreadable segment is dropped, the others are served', async (t
 });
 
 test('faults: after repeated errors a directory is out, the other serves', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openTwo(folder.path, disk);
   for (let index = 0; index < 8; index++) {
@@ -255,7 +255,7 @@ test('faults: after repeated errors a directory is out, the other serves', async
 });
 
 test('faults: a directory removed under a running store takes only itself out', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openTwo(folder.path);
   for (let index = 0; index < 8; index++) {
     await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
@@ -277,7 +277,7 @@ test('faults: a directory removed under a running store takes only itself out', 
 });
 
 test('faults: a directory that cannot be used at start does not keep the others down', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await writeFile(join(folder.path, 'a'), 'a file stands in the way');
   const cache = await openTwo(folder.path);
   t.deepEqual(
@@ -290,7 +290,7 @@ test('faults: a directory that cannot be used at start does not keep the others 
 });
 
 test('faults: with every directory out, reads miss and reservations say cache_full', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   disk.fault = (operation) => (operation === 'prepare' ? 'EROFS' : undefined);
   const cache = await openTwo(folder.path, disk);
@@ -302,7 +302,7 @@ test('faults: with every directory out, reads miss and reservations say cache_fu
 });
 
 test('faults: the files are for their owner alone, and the folder keeps its mode', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const path = join(folder.path, 'cache');
   await mkdir(path, { mode: 0o755 });
   await chmod(path, 0o755);
@@ -315,7 +315,7 @@ test('faults: the files are for their owner alone, and the folder keeps its mode
 });
 
 test('faults: a failure while a region is emptied keeps what is leased', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk, errorMaxCount: 100, regionCount: 6 });
   const job = jobId('job');
@@ -333,7 +333,7 @@ test('faults: a failure while a region is emptied keeps what is leased', async (
 });
 
 test('reservations wait for a reader when only its region could go', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { regionCount: 2, placeWaitMs: 10_000 });
   for (let index = 0; index < 4; index++) {
     await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
@@ -350,7 +350,7 @@ test('reservations wait for a reader when only its region could go', async (t) =
 });
 
 test('reservations give up with cache_full when a reader stays', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { regionCount: 2, placeWaitMs: 30 });
   for (let index = 0; index < 4; index++) {
     await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
@@ -392,7 +392,7 @@ test('options: less than two regions, odd sizes and doubled directories are refu
 });
 
 test('faults: a check reads what describes a segment from the disk, not from memory', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path);
   for (const index of [0, 1]) await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
   t.true(

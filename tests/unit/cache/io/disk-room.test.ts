@@ -20,10 +20,10 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { unsyncedDisk } from '../support/unsynced-disk.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
 const JOB = jobId('job');
@@ -42,7 +42,7 @@ function diskFor(regionCount: number): FaultyDisk & { regionCount: number } {
 }
 
 test('disk room: a disk with too little room is told with both numbers, until it has room', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const clock = new ManualClock();
   const disk = diskFor(3);
   const cache = await openSmallCache(folder.path, { disk, clock, regionCount: 9 });
@@ -70,7 +70,7 @@ test('disk room: a disk with too little room is told with both numbers, until it
 });
 
 test('disk room: with room for a single region, that one is used again and again', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { disk: diskFor(1), clock: new ManualClock() });
   t.is(cache.usage().capacityBytes, REGION_BYTES);
   for (let index = 0; index < 10; index++) {
@@ -82,7 +82,7 @@ test('disk room: with room for a single region, that one is used again and again
 
 test('disk room: memory is allocated ahead only where the cache could fill it', async (t) => {
   const storeIn = async (roomCount: number) => {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     const disk = Object.assign(diskFor(roomCount), { isMemory: () => true });
     const clock = new ManualClock();
     const cache = await openSmallCache(folder.path, { disk, clock, regionCount: 9 });
@@ -104,7 +104,7 @@ test('disk room: memory is allocated ahead only where the cache could fill it', 
 });
 
 test('disk room: where blocks cannot be reserved, one refused write is enough to stop', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = diskFor(2);
   const { preallocate } = disk;
   disk.preallocate = async (path, lengthBytes) => {
@@ -135,7 +135,7 @@ test('disk room: where blocks cannot be reserved, one refused write is enough to
 });
 
 test('disk room: a disk that refuses writes although it has room is left alone for a while', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const clock = new ManualClock();
   const disk = newFaultyDisk(unsyncedDisk);
   const cache = await openSmallCache(folder.path, { disk, clock });
@@ -157,7 +157,7 @@ test('disk room: a disk that refuses writes although it has room is left alone f
 });
 
 test('disk room: what a region file without records keeps of the disk is given back', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   // So ends a version that could not allocate the whole file.
   const path = join(folder.path, 'region-00003.dat');
   await writeFile(path, Buffer.alloc(REGION_BYTES / 2));
@@ -167,7 +167,7 @@ test('disk room: what a region file without records keeps of the disk is given b
 });
 
 test('disk room: nothing is stored while there is no room for records', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const clock = new ManualClock();
   const disk = diskFor(10);
   const cache = await openSmallCache(folder.path, { disk, clock });
@@ -190,7 +190,7 @@ test('disk room: nothing is stored while there is no room for records', async (t
 });
 
 test('disk room: regions leave the room that is kept for the data directory', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const directories = [
     { path: folder.path, capacityBytes: 9 * REGION_BYTES, keptFreeBytes: 2 * REGION_BYTES },
   ];
@@ -246,7 +246,7 @@ function sharedDisk(path: string) {
 }
 
 test('free share: the cache shrinks to what is pinned or leased, and grows again', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const world = sharedDisk(folder.path);
   let cache = await world.open();
   const shortage = () => cache.usage().directories[0]?.shortage;
@@ -279,7 +279,7 @@ test('free share: the cache shrinks to what is pinned or leased, and grows again
 });
 
 test('free share: an open segment stays readable, and then all room goes back', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const world = sharedDisk(folder.path);
   const cache = await world.open();
   for (let at = 0; at < 10; at++) await storeBytes(cache, keyOf(at), bytesOf(at, SEGMENT_BYTES));
@@ -296,7 +296,7 @@ test('free share: an open segment stays readable, and then all room goes back', 
 });
 
 test('scratch disk: a new cache gets a private directory, and an existing one stays', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const { path } = folder;
   const own = join(path, `ringload-${process.geteuid!()}`);
   t.is(await ownDirectoryOf(path), path);
@@ -323,7 +323,7 @@ test('scratch disk: a new cache gets a private directory, and an existing one st
 requires(process.geteuid!() === 0 ? undefined : 'root')(
   'a scratch disk: files of a third user keep the names of cache files',
   async (t) => {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     await writeFile(join(folder.path, 'region-00000.dat'), 'theirs');
     t.is(await ownDirectoryOf(folder.path), folder.path);
     await chown(join(folder.path, 'region-00000.dat'), 65534, 65534);

@@ -17,9 +17,9 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { unsyncedDisk } from '../support/unsynced-disk.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const BLOCK = 64 * 1024;
 const JOB = jobId('job');
@@ -28,7 +28,7 @@ const key = (file: number) => keyOf(0, `s3://bucket/${file}`);
 
 /** A cache that starts with two full regions. */
 async function open(t: ExecutionContext, codeAtStart?: string) {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const [disk, clock, ailments] = [
     newFaultyDisk(unsyncedDisk),
     new ManualClock(),

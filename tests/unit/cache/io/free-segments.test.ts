@@ -3,13 +3,8 @@ import { jobId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import type { SegmentCache } from '../../../../src/cache/segment-cache.ts';
 import { seedOf } from '../../../support/seed.ts';
-import {
-  bytesOf,
-  keyOf,
-  openSmallCache,
-  storeBytes,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { bytesOf, keyOf, openSmallCache, storeBytes } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const JOB = jobId('job');
 const ROOTS = ['s3://b/0', 's3://b/1'];
@@ -19,8 +14,8 @@ async function pathsIn(cache: SegmentCache): Promise<string[]> {
 }
 
 test('free of all: it leaves what a free of each key leaves, also after a restart', async (t) => {
-  await using one = await temporaryFolder();
-  await using all = await temporaryFolder();
+  await using one = await tempFolder();
+  await using all = await tempFolder();
   const random = new SeededRandom(seedOf(t));
   const below = (count: number): number => Math.floor(random.next() * count);
   const open = () => Promise.all([openSmallCache(one.path), openSmallCache(all.path)]);

@@ -15,13 +15,8 @@ import { retentionOf } from '../../../../src/retention/retention-keeper.ts';
 import { RecordingLogger } from '../../peer/support/fakes.ts';
 import { NO_USERS } from '../../../support/stand-ins/cache.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
-import {
-  bytesOf,
-  checksumsOf,
-  keyOf,
-  openSmallCache,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { bytesOf, checksumsOf, keyOf, openSmallCache } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SIZE = 16 * 1024;
 const BYTES = bytesOf(0, SIZE);
@@ -38,7 +33,7 @@ async function open(
   users = NO_USERS,
   placeWaitMs = 0,
 ) {
-  const [folder, clock] = [await temporaryFolder(), new ManualClock()];
+  const [folder, clock] = [await tempFolder(), new ManualClock()];
   const capacityBytes = (limit === 'cache' ? ROOM + REGION : 8 * ROOM) * SIZE;
   const directories = [{ path: folder.path, capacityBytes }];
   const cache = await openSmallCache(folder.path, {

@@ -1,11 +1,5 @@
 import test from 'ava';
-import {
-  bytesOf,
-  keyOf,
-  openSmallCache,
-  storeBytes,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { bytesOf, keyOf, openSmallCache, storeBytes } from '../support/fixtures.ts';
 import type { JobId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { hashSegmentKey } from '../../../../src/cache/index/key-hash.ts';
@@ -13,9 +7,10 @@ import { segmentKeyOf } from '../../../../src/cache/segment-cache.ts';
 import { kindOf, ShelfSum } from '../../../../src/versions/sums/shelf-sum.ts';
 import { seedOf } from '../../../support/seed.ts';
 import { recordOf } from '../file-catalog-suite.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 test('hashed segments: a kept shelf counts the lacks of a new one, and a load elsewhere costs it nothing', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path);
   const random = new SeededRandom(seedOf(t));
   const below = (count: number): number => Math.floor(random.next() * count);
@@ -48,7 +43,7 @@ test('hashed segments: a kept shelf counts the lacks of a new one, and a load el
 });
 
 test('hashed segments: their count of changes follows each segment and lease', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path);
   const [key, holder] = [keyOf(0), '@1' as JobId];
   await storeBytes(cache, key, bytesOf(0, 10));

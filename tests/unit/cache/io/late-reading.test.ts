@@ -19,8 +19,8 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const BLOCK = 64 * 1024;
 /** Four of them fill a region. */
@@ -81,7 +81,7 @@ const open = (path: string, disk?: Disk): Promise<FileSegmentCache> =>
   openSmallCache(path, { regionCount: REGION_COUNT, isReadLate: true, ...(disk && { disk }) });
 
 test('late reading: segments are found on the disk, and every change of them stays', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const disk = heldDisk('region-00005.idx');
   const cache = await open(folder.path, disk);
@@ -125,7 +125,7 @@ test('late reading: segments are found on the disk, and every change of them sta
 });
 
 test('late reading: what was written after a summary counts', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const cache = await open(folder.path);
   await cache.readRest();
@@ -141,7 +141,7 @@ test('late reading: what was written after a summary counts', async (t) => {
 
 for (const spoil of ['missing', 'damaged', 'of another content']) {
   test(`late reading: a region whose summary is ${spoil} is waited for`, async (t) => {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     await fill(folder.path);
     const [own, other] = [0, 3].map((id) => join(folder.path, `region-0000${id}.sum`)) as [
       string,
@@ -169,7 +169,7 @@ for (const spoil of ['missing', 'damaged', 'of another content']) {
 }
 
 test('late reading: a load that needs space waits, and evicts only afterwards', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const disk = heldDisk('region-00005.idx');
   const cache = await open(folder.path, disk);
@@ -192,7 +192,7 @@ test('late reading: a load that needs space waits, and evicts only afterwards', 
 });
 
 test('late reading: a cache that is closed meanwhile calls nothing missing', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   await rm(join(folder.path, 'region-00000.sum'));
   const disk = heldDisk('region-00005.idx');
@@ -210,7 +210,7 @@ test('late reading: a cache that is closed meanwhile calls nothing missing', asy
 });
 
 test('late reading: an unreadable region costs its own segments only', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const disk = heldDisk('region-00005.idx');
   const broken: Disk = {

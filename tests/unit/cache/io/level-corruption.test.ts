@@ -13,7 +13,7 @@ import { LevelFileCatalog } from '../../../../src/cache/io/catalogue/level-file-
 import { damageOfTable } from '../../../../src/cache/io/catalogue/level-table-check.ts';
 import { DamageTally, everyDamage, type Outcome } from '../../../support/damages.ts';
 import { recordOf } from '../file-catalog-suite.ts';
-import { temporaryFolder } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const RECORDS = Array.from({ length: 12 }, (_, number) =>
   recordOf(`s3://bucket/dir/file-${number}`, `"etag-${number * 7919}"`),
@@ -61,7 +61,7 @@ async function outcomeOf(path: string, damagedFile: string): Promise<Outcome> {
 
 test('level catalog: no corruption of its files makes it serve a wrong record', async (t) => {
   t.timeout(240_000);
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const sound = join(folder.path, 'sound');
   const damaged = join(folder.path, 'damaged');
   await fill(sound);
@@ -87,7 +87,7 @@ test('level catalog: no corruption of its files makes it serve a wrong record', 
 });
 
 test('level catalog: tables that LevelDB removes when it opens are checked before that', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const name = (await readdir(folder.path)).find((each) => each.endsWith('.ldb')) ?? '';
   // As a crash leaves them behind a compaction: whole, and no part of the database any more.
@@ -101,7 +101,7 @@ test('level catalog: tables that LevelDB removes when it opens are checked befor
 
 test('level catalog: every corruption of a table is found before it is opened', async (t) => {
   t.timeout(120_000);
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await fill(folder.path);
   const name = (await readdir(folder.path)).find((each) => each.endsWith('.ldb')) ?? '';
   const path = join(folder.path, name);
@@ -118,7 +118,7 @@ test('level catalog: every corruption of a table is found before it is opened', 
 });
 
 test('level catalog: a repair that brings back an old record is remembered across starts', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const inOneStart = async (work?: (catalog: LevelFileCatalog) => Promise<unknown>) => {
     const catalog = await LevelFileCatalog.open(folder.path);
     const { uncheckedCount } = catalog.repairs;
@@ -138,7 +138,7 @@ test('level catalog: a repair that brings back an old record is remembered acros
 });
 
 test('level catalog: a repair brings back no version of a file that was read through', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const record = { ...recordOf('s3://bucket/f', 'ended'), space: READ_THROUGH_SPACE };
   for (const isKept of [true, false]) {
     const catalog = await LevelFileCatalog.open(folder.path);

@@ -10,10 +10,10 @@ import { hexOfWord } from '../../../../src/cache/digest.ts';
 import { openEntry } from '../../../../src/cache/io/catalogue/catalogue-format.ts';
 import { LevelFileCatalog } from '../../../../src/cache/io/catalogue/level-file-catalog.ts';
 import { fileCatalogSuite, recordOf } from '../file-catalog-suite.ts';
-import { temporaryFolder } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 fileCatalogSuite(test, 'level catalog', async () => {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const catalog = await LevelFileCatalog.open(join(folder.path, 'files'));
   return {
     catalog,
@@ -25,7 +25,7 @@ fileCatalogSuite(test, 'level catalog', async () => {
 });
 
 test('level catalog: records and count survive a restart', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const first = await LevelFileCatalog.open(folder.path);
   await first.putAll([recordOf('a'), recordOf('b'), recordOf('c')]);
   await first.delete('b');
@@ -38,7 +38,7 @@ test('level catalog: records and count survive a restart', async (t) => {
 });
 
 test('level catalog: holders survive a restart', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const holder = jobId('a/1.1');
   const first = await LevelFileCatalog.open(folder.path);
   await first.putAll([recordOf('a'), recordOf('b')]);
@@ -51,7 +51,7 @@ test('level catalog: holders survive a restart', async (t) => {
 });
 
 test('level catalog: a page is full although a damaged entry lies in it', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const first = await LevelFileCatalog.open(folder.path);
   await first.putAll(['r/a', 'r/b', 'r/c', 'r/d'].map((path) => recordOf(path)));
   await first.close();
@@ -84,7 +84,7 @@ test('level catalog: holders and the count of stamps may be anywhere in an entry
 });
 
 test('level catalog: a second process is refused', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const first = await LevelFileCatalog.open(folder.path);
   const error = await t.throwsAsync(LevelFileCatalog.open(folder.path));
   t.is((error as { code?: unknown } | undefined)?.code, 'data_dir_locked');
@@ -92,7 +92,7 @@ test('level catalog: a second process is refused', async (t) => {
 });
 
 test('level catalog: damage is repaired or named, never served', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const first = await LevelFileCatalog.open(folder.path);
   await first.putAll([recordOf('a'), recordOf('b')]);
   await first.close();

@@ -2,21 +2,15 @@
 import test from 'ava';
 import { nodeDisk } from '../../../../src/cache/io/regions/disk.ts';
 import { waitFor } from '../../../support/wait-for.ts';
-import {
-  bytesOf,
-  keyOf,
-  loadBytes,
-  openSmallCache,
-  storeBytes,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { bytesOf, keyOf, loadBytes, openSmallCache, storeBytes } from '../support/fixtures.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
 
 /** A store whose preallocations are told, and fail as often as is said. */
 async function stageOf(failures: { count: number }, regionCount = 4) {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const preallocated: string[] = [];
   const cache = await openSmallCache(folder.path, {
     regionCount,
@@ -69,7 +63,7 @@ test('next region: none is made while the last one has to stay free', async (t) 
 });
 
 test('next region: large segments go to all disks before the first region is full', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const [lengthBytes, regionSizeBytes] = [256 * 1024, 4 * 1024 * 1024];
   const directories = ['a', 'b', 'c'].map((name) => ({
     path: `${folder.path}/${name}`,

@@ -1,6 +1,7 @@
 /** Thousands of readers that take their time hold little, and many that do not lose nothing. */
 import test from 'ava';
-import { keyOf, openSmallCache, storeBytes, temporaryFolder } from '../support/fixtures.ts';
+import { keyOf, openSmallCache, storeBytes } from '../support/fixtures.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -8,7 +9,7 @@ const SEGMENT_BYTES = 3 * MIB;
 const READER_COUNT = 200;
 
 test('read room: what slow readers hold is bounded, and the next one reads in large chunks', async (t) => {
-  await using folder = await temporaryFolder();
+  const folder = await testFolder(t);
   const cache = await openSmallCache(folder.path, {
     directories: [{ path: folder.path, capacityBytes: 8 * MIB }],
     regionSizeBytes: 4 * MIB,

@@ -14,11 +14,11 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { wallClock } from '../support/wall-clock.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
 import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const BLOCK = 64 * 1024;
 const jobA = jobId('00000000-0000-4000-8000-00000000000a');
@@ -39,7 +39,7 @@ async function during<T>(
 }
 
 test('recovery: segments, leases and usage are the same after a restart', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const before = await during(folder.path, async (cache) => {
     for (let index = 0; index < 8; index++) {
       const size = index % 2 === 0 ? BLOCK : 700;
@@ -63,7 +63,7 @@ test('recovery: segments, leases and usage are the same after a restart', async 
 });
 
 test('recovery: what was dropped or replaced stays so', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await during(folder.path, async (cache) => {
     for (let index = 0; index < 4; index++) await storeBytes(cache, keyOf(index), bytesOf(1, 100));
     await cache.drop(keyOf(1));
@@ -77,7 +77,7 @@ test('recovery: what was dropped or replaced stays so', async (t) => {
 });
 
 test('recovery: the region being filled is filled further, not over', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   for (let index = 0; index < 11; index++) {
     await during(folder.path, (cache) => storeBytes(cache, keyOf(index), bytesOf(index, BLOCK)));
   }
@@ -90,7 +90,7 @@ test('recovery: the region being filled is filled further, not over', async (t) 
 });
 
 test('recovery: eviction and leases go on after a restart', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   for (let round = 0; round < 6; round++) {
     await during(folder.path, async (cache) => {
       if (round === 0) await storeBytes(cache, keyOf(0), bytesOf(0, BLOCK), jobA);
@@ -105,7 +105,7 @@ test('recovery: eviction and leases go on after a restart', async (t) => {
 });
 
 test('recovery: a copy that was committed late into an older region counts', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   await during(folder.path, async (cache) => {
     const bytes = bytesOf(0, BLOCK);
     const late = await cache.reserve(keyOf(0), BLOCK, jobA);
@@ -125,7 +125,7 @@ test('recovery: a copy that was committed late into an older region counts', asy
 });
 
 test('recovery: copies in two directories count once, and stay dropped', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const open = () =>
     openFileSegmentCache({
       scan: NO_SCAN,

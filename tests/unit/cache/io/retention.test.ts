@@ -21,19 +21,19 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
   type TestCache,
 } from '../support/fixtures.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { sameBytes } from '../../../support/same-bytes.ts';
 import { waitFor } from '../../../support/wait-for.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SIZE = 16 * 1024;
 const keyAt = (path: string) => ({ path, version: 'v1', segmentSizeBytes: SIZE, index: 0 });
 const PINNED = retentionOf(new RuleBook([{ path: 's3://b/keep', pinned: true }]), 1);
 
 test('file store: what is pinned outlives a restart, and nothing goes before rules are known', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const before = await openSmallCache(folder.path);
   await before.setRetention(PINNED);
   for (let n = 0; n < 8; n += 1)
@@ -61,7 +61,7 @@ test('file store: what is pinned outlives a restart, and nothing goes before rul
 });
 
 test('file store: which data was loaded outlives a restart, and idle data gives way', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const clock = new ManualClock();
   const open = () => openSmallCache(folder.path, { clock, idleMs: 60_000, placeWaitMs: 0 });
   const job = jobId('00000000-0000-4000-8000-00000000000a');
@@ -101,7 +101,7 @@ test('file store: which data was loaded outlives a restart, and idle data gives 
   await readThrough(cache, 'new', 100);
   t.deepEqual(await leftOf(cache), ['new', 'used']);
 
-  await using guestFolder = await temporaryFolder();
+  await using guestFolder = await tempFolder();
   const guest = await openSmallCache(guestFolder.path);
   const takeRead = guest.readers.distantReads().collect();
   await storeBytes(guest, keyAt('used/0'), bytesOf(0, SIZE));
@@ -118,7 +118,7 @@ test('file store: which data was loaded outlives a restart, and idle data gives 
 });
 
 test('file store: a fill that needs room waits until all segments know their rules', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path);
   for (let n = 0; n < 8; n += 1)
     await storeBytes(cache, keyAt(`s3://b/keep/${n}`), bytesOf(n, SIZE));
@@ -133,7 +133,7 @@ test('file store: a fill that needs room waits until all segments know their rul
 });
 
 test('file store: a rule that comes while a region is emptied costs no room', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const cache = await openSmallCache(folder.path, { disk, placeWaitMs: 60_000 });
   const fill = (n: number, isLeased: boolean): Promise<void> =>
@@ -157,7 +157,7 @@ test('file store: a rule that comes while a region is emptied costs no room', as
 });
 
 test('file store: a kill while a region is emptied costs no room', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const disk = newFaultyDisk();
   const fill = (cache: TestCache, n: number, isLeased = true): Promise<void> =>
     storeBytes(cache, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
@@ -188,7 +188,7 @@ test('file store: a kill while a region is emptied costs no room', async (t) => 
 });
 
 test('file store: slow misses that fill the window do not wear away the stable part', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const clock = new ManualClock();
   const options = { clock, regionCount: 17, idleMs: 3_600_000, placeWaitMs: 0 };
   const cache = await openSmallCache(folder.path, options);
@@ -229,7 +229,7 @@ test('file store: slow misses that fill the window do not wear away the stable p
 });
 
 test('file store: a search by path finds all of it in regions that are used again, and passes over the rest', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path);
   const pathsOf = async (roots?: string[]): Promise<string[]> => {
     const paths: string[] = [];
@@ -251,7 +251,7 @@ test('file store: a search by path finds all of it in regions that are used agai
 });
 
 test('file store: no miss overwrites a segment that its reader has yet to open', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const store = await openSmallCache(folder.path, { clock: new ManualClock(), regionCount: 17 });
   const bytes = bytesOf(0, 8 * SIZE);
   const [main, serving]: [MessageCalls, MessageCalls] = [

@@ -3,14 +3,8 @@ import { setImmediate as pause } from 'node:timers/promises';
 import test from 'ava';
 import { jobId } from '../../../../src/base/ids.ts';
 import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
-import {
-  bytesOf,
-  keyOf,
-  openSmallCache,
-  REGION_BYTES,
-  storeBytes,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { bytesOf, keyOf, openSmallCache, REGION_BYTES, storeBytes } from '../support/fixtures.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 const SIZE = REGION_BYTES / 4;
 const COUNT = 16;
@@ -41,7 +35,7 @@ const QUESTIONS: Record<string, (cache: FileSegmentCache) => Promise<unknown>> =
 
 for (const [name, ask] of Object.entries(QUESTIONS)) {
   test(`room after a start: ${name} counts the leases that are still being taken`, async (t) => {
-    await using folder = await temporaryFolder();
+    const folder = await testFolder(t);
     const cache = await openSmallCache(folder.path, { regionCount: 7 });
     t.teardown(() => cache.close());
     for (const at of numbers) await storeBytes(cache, keyOf(at), bytesOf(at, SIZE));

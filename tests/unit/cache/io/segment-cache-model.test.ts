@@ -16,10 +16,10 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { seedOf } from '../../../support/seed.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const KEY_COUNT = 40;
 const JOBS = ['a', 'b', 'c'].map(jobId);
@@ -228,7 +228,7 @@ test('file store: random concurrent use agrees with the model', async (t) => {
   const seed = seedOf(t);
   await fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 150 }), async (steps) => {
-      await using folder = await temporaryFolder();
+      await using folder = await tempFolder();
       const cache = await openSmallCache(folder.path, { regionCount: 4, placeWaitMs: 300 });
       const run = new Run(folder.path, cache);
       try {

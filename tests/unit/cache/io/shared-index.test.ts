@@ -14,11 +14,11 @@ import {
   pathOf,
   sizeOf,
   storeBytes,
-  temporaryFolder,
   versionedKey,
 } from '../support/fixtures.ts';
 import type { ReaderThreadData, ReaderThreadReport } from '../support/reader-thread.ts';
 import { seedOf } from '../../../support/seed.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const FILE_COUNT = 12;
 const THREAD_COUNT = 2;
@@ -26,7 +26,7 @@ const CHANGE_COUNT = 200;
 
 test('shared index: threads see whole records and segments, of no version that was replaced', async (t) => {
   const random = new SeededRandom(seedOf(t));
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { regionCount: 5 });
   const records = new SharedRecords(2 ** 20);
   const versions = new SharedArrayBuffer(4 * (1 + 2 * FILE_COUNT));
@@ -70,7 +70,7 @@ test('shared index: threads see whole records and segments, of no version that w
 });
 
 test('shared index: the bytes of an evicted segment stay until its thread closes it or ends', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const segmentCache = await openSmallCache(folder.path, { regionCount: 4 });
   const shared = segmentCache.readers.shareWithThread();
   const cache = new SharedSegments({

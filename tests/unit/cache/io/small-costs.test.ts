@@ -9,7 +9,8 @@ import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cac
 import { nodeDisk, type Disk } from '../../../../src/cache/io/regions/disk.ts';
 import { RuleBook } from '../../../../src/cluster/state/rule-book.ts';
 import { retentionOf } from '../../../../src/retention/retention-keeper.ts';
-import { checksumsOf, keyOf, openSmallCache, temporaryFolder } from '../support/fixtures.ts';
+import { checksumsOf, keyOf, openSmallCache } from '../support/fixtures.ts';
+import { tempFolder, testFolder } from '../../../support/temp-folder.ts';
 
 const SIZE = 64;
 const SUMS = checksumsOf(new Uint8Array(SIZE));
@@ -25,7 +26,7 @@ async function fill(cache: FileSegmentCache, root: string, count: number): Promi
 }
 
 async function costsBeside(t: ExecutionContext, otherCount: number): Promise<object> {
-  await using folder = await temporaryFolder();
+  const folder = await testFolder(t);
   let cost = { logBytes: 0, entries: 0 };
   const disk: Disk = {
     ...nodeDisk,
@@ -120,7 +121,7 @@ test('file store: small things cost the same beside ten times as many segments',
 });
 
 test('file store: an emptied cache file and a lost directory leave the index in slices', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const count = SCAN_SLICE_ENTRIES + 1024;
   const regionSizeBytes = count * SIZE;
   const directories = [{ path: folder.path, capacityBytes: 3 * regionSizeBytes }];

@@ -17,9 +17,9 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../support/fixtures.ts';
 import { unsyncedDisk } from '../support/unsynced-disk.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const SEGMENT_BYTES = REGION_BYTES / 4;
 const JOB = jobId('job');
@@ -80,7 +80,7 @@ async function open(
 }
 
 async function filledFolder() {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   await using peer = await open(folder.path, 12);
   for (const key of KEYS)
     await storeBytes(

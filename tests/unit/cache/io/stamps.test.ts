@@ -10,7 +10,7 @@ import { nameAfter, spanBelow } from '../../../../src/cache/sums/spans.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 import { seedOf } from '../../../support/seed.ts';
 import { recordOf } from '../file-catalog-suite.ts';
-import { temporaryFolder } from '../support/fixtures.ts';
+import { tempFolder } from '../../../support/temp-folder.ts';
 
 const ALL = {
   holder: jobId('j/1.1'),
@@ -29,7 +29,7 @@ async function storedIn(path: string): Promise<Record<string, string>> {
 }
 
 test('stamps: the catalogue shows what it would if each record were written again', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const random = new SeededRandom(seedOf(t));
   const below = (count: number): number => Math.floor(random.next() * count);
   const names = ['r', 'r!', ...Array.from({ length: 48 }, (_, at) => `r/${at % 3}/${at}`)];
@@ -74,7 +74,7 @@ test('stamps: the catalogue shows what it would if each record were written agai
 });
 
 test('stamps: they change no entry, raise the format, and go with their last file', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const after = async (change: (catalog: FileCatalog) => Promise<void>) => {
     const catalog = await LevelFileCatalog.open(folder.path);
     await change(catalog).finally(() => catalog.close());
@@ -88,7 +88,7 @@ test('stamps: they change no entry, raise the format, and go with their last fil
 });
 
 test('stamps: none applies to what a repair of the database may have brought back', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const first = await LevelFileCatalog.open(folder.path);
   await first.putAll([{ ...recordOf('r/a'), loadNumber: 1 }]);
   await first.confirm(ALL);
@@ -104,7 +104,7 @@ test('stamps: none applies to what a repair of the database may have brought bac
 
 test('stamps: loads with the same filters write no entry again', async (t) => {
   for (const count of [200, 2000]) {
-    await using folder = await temporaryFolder();
+    await using folder = await tempFolder();
     const names = Array.from({ length: count }, (_, at) => `r/${at}`);
     const entriesAfter = async (change: (catalog: FileCatalog) => Promise<void>) => {
       const catalog = await LevelFileCatalog.open(folder.path);
@@ -125,7 +125,7 @@ test('stamps: loads with the same filters write no entry again', async (t) => {
 });
 
 test('stamps: a record keeps its number, however many later stamps spare it', async (t) => {
-  await using folder = await temporaryFolder();
+  await using folder = await tempFolder();
   const catalog = await LevelFileCatalog.open(folder.path);
   const except = Array.from({ length: 20 }, (_, at) => `r/${at}`);
   await catalog.putAll([...except, 'r/taken'].map((name) => recordOf(name)));

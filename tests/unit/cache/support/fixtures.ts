@@ -1,7 +1,4 @@
-/** What the cache's tests share: folders, a real clock, bytes with their checksums. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+/** What the cache's tests share: a real clock, bytes with their checksums. */
 
 import { wallClock } from './wall-clock.ts';
 import type { JobId } from '../../../../src/base/ids.ts';
@@ -25,15 +22,6 @@ import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
 export type TestCache = SegmentCache & ExtentWriter;
 
 export const REGION_BYTES = 256 * 1024;
-
-export interface TemporaryFolder extends AsyncDisposable {
-  readonly path: string;
-}
-
-export async function temporaryFolder(): Promise<TemporaryFolder> {
-  const path = await mkdtemp(join(tmpdir(), 'ringload-cache-'));
-  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
-}
 
 export function openSmallCache(
   path: string,

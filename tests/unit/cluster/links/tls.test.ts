@@ -14,7 +14,7 @@ import {
 } from '../../../../src/cluster/links/handshake/headers.ts';
 import type { RefusalReason } from '../../../../src/cluster/refusal.ts';
 import { CertificateFiles } from '../../../support/certificate-files.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { allLinked, idOf, mesh, SECRET, SocketWorld, type StartSpec } from './support/world.ts';
 
 type Given = Omit<StartSpec, 'name'>;
@@ -23,8 +23,8 @@ async function inWorld(
   t: ExecutionContext,
   act: (world: SocketWorld, own: TlsFiles, foreign: TlsFiles) => Promise<void>,
 ): Promise<void> {
-  await using own = await tempFolder('own');
-  await using foreign = await tempFolder('foreign');
+  const own = await testFolder(t, 'own');
+  const foreign = await testFolder(t, 'foreign');
   const world = new SocketWorld();
   t.teardown(() => world.close());
   await act(

@@ -15,7 +15,8 @@ import type {
   LogImage,
 } from '../../../../src/raft/log/log-storage.ts';
 import { WalLogStorage } from '../../../../src/raft/log/wal-log-storage.ts';
-import { entry, image, temporaryFolder } from '../support.ts';
+import { entry, image } from '../support.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 type Call = keyof Omit<LogFiles, 'describe'> | keyof LogFile;
 
@@ -131,7 +132,7 @@ async function imageIn(folder: string): Promise<LogImage | undefined> {
 
 test('raft log: a fault at every file operation stops it, and costs nothing durable', async (t) => {
   t.timeout(120_000);
-  const folder = `${await temporaryFolder(t)}/raft`;
+  const folder = `${(await testFolder(t)).path}/raft`;
   const images = (await imagesOf(folder)).map((each) => JSON.stringify(each ?? null));
   const tried = new Map<Call, number>();
   for (const code of ['EIO', 'ENOSPC']) {

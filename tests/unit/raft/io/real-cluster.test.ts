@@ -8,7 +8,8 @@ import type { Consensus } from '../../../../src/raft/consensus.ts';
 import { createConsensus } from '../../../../src/raft/create-consensus.ts';
 import { openFileLogStorage } from '../../../../src/raft/io/file-log-storage.ts';
 import type { ConsensusStart } from '../../../../src/raft/options.ts';
-import { ListMachine, eventually, realClock, temporaryFolder } from '../support.ts';
+import { ListMachine, eventually, realClock } from '../support.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 interface Member {
   readonly consensus: Consensus;
@@ -87,7 +88,7 @@ class RealCluster {
 
 test('raft on real files: elects, commits, replaces a dead leader, survives a restart of all', async (t) => {
   t.timeout(60_000);
-  const cluster = new RealCluster(await temporaryFolder(t));
+  const cluster = new RealCluster((await testFolder(t)).path);
   for (const id of VOTERS) await cluster.start(id, { kind: 'bootstrap', voters: VOTERS });
   const commands: string[] = [];
   const commitSome = async (count: number): Promise<void> => {

@@ -6,7 +6,7 @@ import test from 'ava';
 import { FileUnderStore } from '../../../../src/stores/file/file-under-store.ts';
 import { UFS_DEFAULT_LIMITS } from '../../../../src/stores/mounts.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
 
 const { listTimeoutMs } = UFS_DEFAULT_LIMITS;
@@ -15,7 +15,7 @@ const { opendir } = fs;
 
 for (const kind of ['list', 'browse'] as const) {
   test.serial(`slow file system: ${kind} fails only when nothing answers`, async (t) => {
-    await using folder = await tempFolder('slow');
+    const folder = await testFolder(t, 'slow');
     for (let count = 0; count < 10; count++) await fs.mkdir(join(folder.path, `empty-${count}`));
     await fs.writeFile(join(folder.path, 'last'), '');
     const clock = new ManualClock();

@@ -5,7 +5,7 @@ import test from 'ava';
 import type { InodeQuestion, OtherHosts } from '../../../../src/stores/dependencies.ts';
 import { FileUnderStore } from '../../../../src/stores/file/file-under-store.ts';
 import type { MountConfig } from '../../../../src/stores/mounts.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { tempFolder, testFolder } from '../../../support/temp-folder.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
 
 const { signal } = new AbortController();
@@ -69,7 +69,7 @@ async function twoHosts(top: string, settings?: Omit<MountConfig, 'path'>): Prom
 }
 
 test('file versions: inodes that agreed by chance are given up at the first that does not', async (t) => {
-  await using folder = await tempFolder('versions');
+  const folder = await testFolder(t, 'versions');
   const [a, b] = await twoHosts(folder.path, { writes: 'live' });
   t.teardown(() => Promise.all([a.store.close(), b.store.close()]));
   t.regex(await a.version('same'), /^3-\w+-\w+$/);

@@ -16,7 +16,7 @@ import { failureOf, PATIENT_LIMITS, S3Fixture } from '../../../support/s3-fixtur
 import { S3UnderStore } from '../../../../src/stores/s3/s3-under-store.ts';
 import { storeInstances } from '../../../support/store-instances.ts';
 import { ufsDependencies } from '../../../support/ufs-dependencies.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 
 const KEY = 'k';
@@ -155,7 +155,7 @@ for (const kind of ['container', 'machine'] as const) {
 }
 
 test.serial('s3 credentials: those of a rewritten credentials file are used', async (t) => {
-  await using folder = await tempFolder('aws');
+  const folder = await testFolder(t, 'aws');
   const path = join(folder.path, 'credentials');
   const write = (id: string): Promise<void> =>
     writeFile(path, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${id}\n`);

@@ -10,7 +10,7 @@ import test, { type ExecutionContext } from 'ava';
 import { CertificateAuthority } from '../../../support/certificates.ts';
 import { Child, cleanEnvironment } from '../../../support/child.ts';
 import { FaultyOrigin } from '../../../support/faulty-origin.ts';
-import { tempFolder } from '../../../support/temp-folder.ts';
+import { testFolder } from '../../../support/temp-folder.ts';
 
 const KEY = 'object';
 const DAY_MS = 86_400_000;
@@ -35,7 +35,7 @@ async function terminate(
 
 test('s3 tls: a valid certificate is accepted; expired, early, foreign and unknown ones are not', async (t) => {
   await using origin = await FaultyOrigin.start();
-  await using folder = await tempFolder('tls');
+  const folder = await testFolder(t, 'tls');
   origin.objects.put(KEY, 10_000);
   const authority = new CertificateAuthority();
   const authorityPath = join(folder.path, 'authority.pem');

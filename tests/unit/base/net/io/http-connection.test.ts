@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/base/net/io/connection-pool.ts';
 import { HttpConnection } from '../../../../../src/base/net/io/http-connection.ts';
 import { CertificateFiles } from '../../../../support/certificate-files.ts';
-import { tempFolder } from '../../../../support/temp-folder.ts';
+import { testFolder } from '../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 
 const ROOM_BYTES = 10_000;
@@ -43,7 +43,7 @@ for (const [scheme, kind, after] of [
   ['https', 'store', 'close'],
 ] as const) {
   test(`http connection: ${scheme} to a ${kind}, ${after}: nothing is received over what the reader has not used`, async (t) => {
-    await using folder = await tempFolder('http-connection');
+    const folder = await testFolder(t, 'http-connection');
     const files = await CertificateFiles.write(folder.path);
     const body = randomBytes(500_001);
     const respond: RequestListener = (_request, response) => response.end(body);

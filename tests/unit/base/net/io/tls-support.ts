@@ -6,14 +6,13 @@ import type { ExecutionContext } from 'ava';
 import type { Endpoint } from '../../../../../src/base/net/endpoint.ts';
 import { CertificateFiles } from '../../../../support/certificate-files.ts';
 import { PROXY_SECRET, startHttpProxy } from '../../../../support/http-proxy.ts';
-import { tempFolder } from '../../../../support/temp-folder.ts';
+import { testFolder } from '../../../../support/temp-folder.ts';
 
 export const NAME = 'store.test';
 export const NAMES = { names: [NAME, '127.0.0.1'] };
 
 export async function newFiles(t: ExecutionContext): Promise<CertificateFiles> {
-  const folder = await tempFolder('tls');
-  t.teardown(() => folder[Symbol.asyncDispose]());
+  const folder = await testFolder(t, 'tls');
   return CertificateFiles.write(folder.path);
 }
 

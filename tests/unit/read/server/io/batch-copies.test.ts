@@ -27,12 +27,12 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../../../cache/support/fixtures.ts';
 import { newMutes } from '../../../load/fill/support.ts';
 import { newControl } from '../../../../support/request-control.ts';
 import { loaderStandIns } from '../../../../support/stand-ins/load.ts';
 import { SEGMENT_SERVER_STAND_INS } from '../../../../support/stand-ins/ports.ts';
+import { tempFolder } from '../../../../support/temp-folder.ts';
 
 const KIB = 1024;
 const DEADLINE_MS = 60_000;
@@ -117,7 +117,7 @@ interface Stage {
 }
 
 async function start(t: ExecutionContext): Promise<Stage> {
-  const [from, to] = [await temporaryFolder(), await temporaryFolder()];
+  const [from, to] = [await tempFolder(), await tempFolder()];
   const source = await openSmallCache(from.path, FOLDER);
   const copier = await openSmallCache(to.path, FOLDER);
   await Promise.all(ALL.map((index) => storeBytes(source, keyAt(index), contentOf(index))));

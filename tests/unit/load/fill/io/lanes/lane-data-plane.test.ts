@@ -16,7 +16,7 @@ import type { LoadOutcome, LoadRequest } from '../../../../../../src/load/fill/l
 import { SegmentLoader } from '../../../../../../src/load/fill/segment-loader.ts';
 import type { UfsObject, UnderStore } from '../../../../../../src/stores/under-store.ts';
 import { listen, NAMES as NAMES_OF_STORE, newFiles } from '../../../../base/net/io/tls-support.ts';
-import { loadBytes, openSmallCache, temporaryFolder } from '../../../../cache/support/fixtures.ts';
+import { loadBytes, openSmallCache } from '../../../../cache/support/fixtures.ts';
 import { S3Fixture } from '../../../../../support/s3-fixture.ts';
 import { openMount } from '../../../../../support/stores/open-mount.ts';
 import { TestHub } from '../../../../../support/test-hub.ts';
@@ -24,6 +24,7 @@ import { waitFor } from '../../../../../support/wait-for.ts';
 import { Gate, newMutes, settle } from '../../support.ts';
 import { newControl } from '../../../../../support/request-control.ts';
 import { loaderStandIns } from '../../../../../support/stand-ins/load.ts';
+import { tempFolder } from '../../../../../support/temp-folder.ts';
 
 const KIB = 1024;
 const SIZES = [100, 64 * KIB, 200_001, 4096, 64 * KIB - 1, 1, 70_000, 3000];
@@ -68,7 +69,7 @@ async function startLoader(
   { underStore, objects, contents }: Source,
   regionSizeBytes: number,
 ) {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const cache = await openSmallCache(folder.path, { regionSizeBytes, regionCount: 32 });
   const threads = new LaneThreads({
     onReplaced: () => undefined,

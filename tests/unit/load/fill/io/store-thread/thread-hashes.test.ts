@@ -22,13 +22,13 @@ import {
   loadBytes,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../../../../cache/support/fixtures.ts';
+import { tempFolder } from '../../../../../support/temp-folder.ts';
 
 const SEGMENT_BYTES = 2 * MIB + 64 * KIB;
 
 async function stage(t: ExecutionContext, sizeBytes: number, isDirect: boolean) {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const { port1, port2 } = new MessageChannel();
   const [thread, main] = [new PortCalls(port1), new PortCalls(port2)];
   /** For each scan, whether the thread has found the segment sound. */

@@ -22,10 +22,10 @@ import {
   keyOf,
   openSmallCache,
   storeBytes,
-  temporaryFolder,
 } from '../../../../../cache/support/fixtures.ts';
 import { waitFor } from '../../../../../../support/wait-for.ts';
 import { SEGMENT_SERVER_STAND_INS } from '../../../../../../support/stand-ins/ports.ts';
+import { tempFolder } from '../../../../../../support/temp-folder.ts';
 
 const BLOCK = 64 * 1024;
 /** The last block is a part of one. */
@@ -49,7 +49,7 @@ interface Stage {
 }
 
 async function start(t: ExecutionContext): Promise<Stage> {
-  const folder = await temporaryFolder();
+  const folder = await tempFolder();
   const size = { regionSizeBytes: 1024 * 1024, regionCount: 16 };
   const cache = await openSmallCache(folder.path, size);
   const records = new SharedRecords();
