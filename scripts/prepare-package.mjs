@@ -22,9 +22,8 @@ if (process.env.npm_package_resolved !== undefined) {
 function bundledPackages() {
   const maps = readdirSync('dist', { recursive: true }).filter((name) => name.endsWith('.map'));
   const sources = maps.flatMap((name) => JSON.parse(readFileSync(join('dist', name))).sources);
-  const folders = sources.map((path) =>
-    /node_modules\/(?:@[^/]+\/)?[^/]+(?!.*node_modules)/.exec(path),
-  );
+  // A package may hold copies of others in its own folders, as in `koa/lib/node_modules`. They are its code.
+  const folders = sources.map((path) => /(?:node_modules\/(?:@[^/]+\/)?[^/]+\/)+/.exec(path));
   return [
     ...new Set([...folders.flatMap((found) => (found ? packagesAt(found[0]) : [])), FONT]),
   ].sort();

@@ -19,7 +19,7 @@ import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
 import type { WorkerServices } from './alluxio/worker/directory.ts';
 import { HEALTH_ROUTES } from './rest/api/health.ts';
 import { API_ROUTES } from './rest/api/openapi.ts';
-import type { HttpDeps, HttpExchange, HttpState, PortRole } from './rest/context.ts';
+import type { Http1, HttpDeps, HttpExchange, HttpState, PortRole } from './rest/context.ts';
 import {
   refuseForeignPages,
   respondToErrors,
@@ -52,7 +52,10 @@ export interface HttpAppOptions {
 }
 
 /** Mount with `http.createServer(SERVER_OPTIONS, createHttpApp(…).callback())`. */
-export function createHttpApp(services: HttpServices, options: HttpAppOptions): Koa<HttpState> {
+export function createHttpApp(
+  services: HttpServices,
+  options: HttpAppOptions,
+): Koa<HttpState, Http1> {
   const requestLimits = new RequestLimits(options.clock, services.limits.bodyMaxBytes);
   const deps: HttpDeps = {
     services,
@@ -66,7 +69,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   const port = options.port ?? 'rest';
   const { callers } = options;
   const admit = admission(services, deps);
-  const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
+  const router = new Router<HttpState, Http1>({ methods: [...METHODS], sensitive: true });
   for (const route of routeTable(deps, { files: requestLimits.limited(services.files) }, options)) {
     const [method, path] = methodAndPath(route);
     router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, async (ctx) => {
@@ -76,7 +79,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
       return serve(route, ctx, deps);
     });
   }
-  const app = new Koa<HttpState>();
+  const app = new Koa<HttpState, Http1>();
   app.on('error', (error: Error & { code?: string }) => {
     // A client that disconnects early is not an error of this peer.
     const isGone = ['ECONNRESET', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(error.code ?? '');
@@ -117,7 +120,7 @@ export function routeTable(
   ];
 }
 
-function allowedMethods(router: Router<HttpState>, path: string): readonly string[] {
+function allowedMethods(router: Router<HttpState, Http1>, path: string): readonly string[] {
   const methods = router.match(path, 'OPTIONS').path.flatMap((layer) => layer.methods);
   return [...new Set(methods)].sort();
 }

@@ -1,5 +1,6 @@
 /** What every route gets: the services, logger and clock, and the typed context of Koa. */
-import type { ParameterizedContext } from 'koa';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Next, ParameterizedContext } from 'koa';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -35,7 +36,15 @@ export interface HttpState {
   isLeftToThread?: true;
 }
 
-export type HttpContext = ParameterizedContext<HttpState>;
+/** Narrows the types of Koa: the ports speak only HTTP/1, and only `Set-Cookie` can be a list. */
+export interface Http1 {
+  req: IncomingMessage;
+  res: ServerResponse;
+  get(name: string): string;
+}
+
+export type HttpContext = Http1 & ParameterizedContext<HttpState>;
+export type HttpMiddleware = (ctx: HttpContext, next: Next) => unknown;
 
 /** The API of a port: `worker` on the port for Alluxio's Python clients, else `rest`. */
 export type PortRole = 'rest' | 'worker';

@@ -1,6 +1,5 @@
 /** Middleware for every request: request id, log line, error handler, and checks of URL and origin. */
 import { randomUUID } from 'node:crypto';
-import type { Middleware } from 'koa';
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth/foreign-page.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
@@ -10,12 +9,10 @@ import { ageWarning } from '../../cluster/state/release-age.ts';
 import { CLUSTER_HEADER } from '../../base/http/cluster-header.ts';
 import type { Logger } from '../../base/logger.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
-import type { HttpDeps, HttpState, PortRole } from './context.ts';
+import type { HttpDeps, HttpMiddleware, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
 import { replyProblem } from './reply.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
-
-type HttpMiddleware = Middleware<HttpState>;
 
 /** Shorter responses are not counted: the system takes them at once. */
 const LARGE_RESPONSE_LENGTH = 16 * 1024;
@@ -160,7 +157,7 @@ const PROBES = new Set(['/healthz', '/livez', '/readyz', '/health']);
 const LOOPBACK = /^(?:127\.|::1$|::ffff:127\.)/;
 
 /** @param hosts names that clients on this machine may use for this peer, in lower case. */
-export function refuseForeignPages(hosts: readonly string[]): Middleware<HttpState> {
+export function refuseForeignPages(hosts: readonly string[]): HttpMiddleware {
   return async (ctx, next) => {
     if (!PROBES.has(ctx.state.path))
       refuseForeignPage(ctx, ctx.req.socket.localAddress ?? '', hosts);

@@ -1,6 +1,5 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Middleware } from 'koa';
 import { includesRole, NOBODY, type Principal, type Role } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
@@ -8,7 +7,7 @@ import { type GrantSigner, tokenOf } from '../../../auth/access-list.ts';
 import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
 import { isOfOwnUser } from '../../../base/net/own-user.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
-import type { HttpContext, HttpState, HttpDeps } from '../context.ts';
+import type { HttpContext, HttpDeps, HttpMiddleware } from '../context.ts';
 import type { Route } from '../route.ts';
 import { CallerJobs } from './caller-jobs.ts';
 import { isUnsignedGrant } from './grants.ts';
@@ -55,7 +54,7 @@ export function admission(services: HttpServices, { requestLimits, clock }: Http
 }
 
 /** Admits the owner of the request's token, or a caller that needs none. It refuses nothing: some routes are open to everybody. */
-export function findCaller(callers: Callers, admit: Admit): Middleware<HttpState> {
+export function findCaller(callers: Callers, admit: Admit): HttpMiddleware {
   return async (ctx, next) => {
     const find = (): Principal | undefined => {
       const header = callers.wantsTokens ? ctx.get('Authorization') : '';
