@@ -1,6 +1,6 @@
 /**
- * A hub of models and data sets as Hugging Face's clients know it: branches and tags, trees in pages,
- * renamed and gated repositories, quotas, and files that are either sent at once or, if they are large,
+ * A hub of models and data sets as Hugging Face's clients know it: branches and tags, trees and
+ * histories in pages, renamed and gated repositories, quotas, and files that are either sent at once or, if they are large,
  * at a signed address of another origin.
  */
 import { createHash } from 'node:crypto';
@@ -200,8 +200,15 @@ export class TestHub implements AsyncDisposable {
       if (blob) this.#answerFile(request, response, blob);
       else refuse(404, 'EntryNotFound');
     } else if (verb === 'tree') sendJson(response, this.#page(url, commit, isBarred, response));
-    else if (verb === 'commits') sendJson(response, historyOf(repository, commit));
-    else if (question === 'refs') sendJson(response, refsOf(repository, kind !== 'kernels'));
+    else if (verb === 'commits') {
+      const history = historyOf(repository, commit);
+      const page = Number(url.searchParams.get('p') ?? 0);
+      const size = Number(url.searchParams.get('limit') ?? 50);
+      url.searchParams.set('p', String(page + 1));
+      if (history.length > (page + 1) * size)
+        response.setHeader('Link', `<${url.href}>; rel="next"`);
+      sendJson(response, history.slice(page * size, (page + 1) * size));
+    } else if (question === 'refs') sendJson(response, refsOf(repository, kind !== 'kernels'));
     else {
       const siblings = commit.paths.slice(0, 100_000).map((rfilename) => ({ rfilename }));
       const gated = this.gated.has(id) && 'manual';

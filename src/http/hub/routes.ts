@@ -3,6 +3,7 @@
  * `HF_ENDPOINT=http://peer:19999/hf` they read repositories of all types from the caches. The responses follow
  * the hub's API as `huggingface_hub` reads it.
  */
+import { RingloadError } from '../../base/errors.ts';
 import { DEFAULT_REVISION, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import {
   essentialsOf,
@@ -148,12 +149,18 @@ async function describePaths(asked: Asked): Promise<object> {
   });
 }
 
-/** Without the hub, the history is the commit itself. */
+const FIRST_PAGE_PARAMETERS = new Set(['limit', 'expand[]']);
+
+/** Without the hub, the history is the commit itself. @throws ufs_unavailable */
 async function listCommits({ ctx, repositories, repository }: Asked): Promise<object> {
   const { commit, hub } = repository;
-  const query = new URLSearchParams(ctx.querystring).toString();
-  const reported = await repositories.ask(repository, `/commits/${commit}?${query}`);
+  const query = new URLSearchParams(/\?.*/.exec(ctx.originalUrl)?.[0]);
+  const reported = await repositories.ask(repository, `/commits/${commit}?${query.toString()}`);
   if (!reported) {
+    if (query.keys().some((name) => !FIRST_PAGE_PARAMETERS.has(name))) {
+      const message = 'only the hub has a further page of commits, and it has not sent one';
+      throw new RingloadError('ufs_unavailable', message);
+    }
     const date = hub?.info?.['lastModified'] ?? new Date(0).toISOString();
     return [{ id: commit, title: '', message: '', authors: [], date }];
   }

@@ -243,6 +243,10 @@ step('hub: clients get the description, the refs and the history', async (t) => 
   t.deepEqual([targetOf('main'), targetOf('branch')], [commits['main'], branch]);
   const history = (await json('api/models/org/model/commits/main')) as { id: string }[];
   t.deepEqual([history.length, history[0]?.id], [3, commits['main']]);
+  const firstPage = await get('api/models/org/model/commits/main?limit=2');
+  t.deepEqual(await firstPage.json(), history.slice(0, 2));
+  const lastPage = await fetch(/^<(.+)>; rel="next"$/.exec(firstPage.headers.get('link')!)![1]!);
+  t.deepEqual([await lastPage.json(), lastPage.headers.get('link')], [history.slice(2), null]);
   t.is((await get('api/models/org/model/auth-check')).status, 200);
   t.is((await bytesAt(`org/model/resolve/${newer}/config.json`)).toString(), 'not loaded');
 });
@@ -353,7 +357,8 @@ step('hub: all of it is served without the hub, after a restart', async (t) => {
     branches: [{ name: 'main' }, { name: 'v1', targetCommit: commits['v1'] }],
     pullRequests: [{ name: '1', ref: 'refs/pr/1' }],
   });
-  t.like(await json('api/models/org/model/commits/v1'), [{ id: commits['v1'] }]);
+  t.like(await json('api/models/org/model/commits/v1?limit=2'), [{ id: commits['v1'] }]);
+  t.regex(await errorAt('api/models/org/model/commits/v1?limit=2&p=1'), /^502 .*further page/);
   for (const target of [
     'org/filtered/resolve/main/b.bin',
     'datasets/org/read/resolve/main/unread',
