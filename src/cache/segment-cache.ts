@@ -329,6 +329,11 @@ export interface SegmentCache {
   ): Reservation | undefined;
   open(key: SegmentKey): Promise<SegmentReader | undefined>;
   /**
+   * From now on {@link open} first awaits `step`, which may drop the segment or fail, and other threads open
+   * no segment by themselves. Undefined ends that.
+   */
+  beforeOpen(step: ((key: SegmentKey) => Promise<void>) | undefined): void;
+  /**
    * Reads the segment and its record from the disk and checks both, without the copies in memory.
    * Drops the segment when it is damaged or cannot be read.
    */

@@ -3,7 +3,7 @@ import type { HungMembers } from '../base/calls/source-choice.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
-import { peersNear } from '../base/model/placement.ts';
+import { peersNear, type Owners, type ReadPlacement } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../cache/segment-cache.ts';
 import type { CopyCalls } from './copy-calls.ts';
@@ -33,6 +33,7 @@ export interface RingCopy {
 
 export interface RingCopiesOptions extends RingSearch {
   readonly calls: Pick<CopyCalls, 'sums'> & RingSearch['calls'];
+  readonly placement: () => Owners & Pick<ReadPlacement, 'missedReloadOf'>;
   readonly hung: HungMembers;
   readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
@@ -64,8 +65,9 @@ export class RingCopies {
     const ask = async ([peer, asked]: readonly [PeerId, typeof all]): Promise<void> => {
       const keys = asked.map(({ key }) => key);
       const sums = await this.#options.calls.sums.ask(peer, keys).catch(() => undefined);
-      for (const [at, { copy, owners }] of asked.entries()) {
+      for (const [at, { key, copy, owners }] of asked.entries()) {
         copy.isUnsure ||= !sums && owners.includes(peer);
+        if (placement.missedReloadOf?.(key.path).includes(peer)) continue;
         const sum = sums?.[at] ?? undefined;
         if (sum !== undefined && sum === (copy.crc32c ??= sum)) copy.holders.push(peer);
       }

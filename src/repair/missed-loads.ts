@@ -6,18 +6,14 @@ import type { LoadMark } from '../cluster/state/records/load-marks.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import { type BehindRecordsOptions, behindRecords } from '../versions/checks/behind-records.ts';
 import type { RecordChecker } from '../versions/checks/record-checker.ts';
-import {
-  type ReloadedBytesOptions,
-  reloadsIn,
-  dropOutdatedBytes,
-} from '../versions/loads/reloaded-bytes.ts';
+import type { MissedReloads } from '../versions/loads/missed-reloads.ts';
 
 export interface MissedLoadsOptions {
   readonly self: PeerId;
   readonly state: { readonly current: ClusterState };
   readonly changes: Pick<ChangesInForce, 'loadMarks'>;
   readonly proposer: Pick<Proposer, 'commit'>;
-  readonly bytes: ReloadedBytesOptions;
+  readonly reloads: Pick<MissedReloads, 'compareAll'>;
   readonly checker: Pick<RecordChecker, 'run'>;
   readonly checking: BehindRecordsOptions;
 }
@@ -26,7 +22,7 @@ export function missedLoads(options: MissedLoadsOptions): {
   readonly all: () => readonly LoadMark[];
   readonly carryOut: (due: readonly LoadMark[]) => Promise<void>;
 } {
-  const { self, state, changes, proposer, bytes, checker, checking } = options;
+  const { self, state, changes, proposer, reloads, checker, checking } = options;
   const isOpen = ({ number }: LoadMark): boolean =>
     changes.loadMarks.of(self).some((mark) => mark.number === number);
   /** The log has the end of the marks up to this one, although this peer may not have applied that. */
@@ -34,10 +30,7 @@ export function missedLoads(options: MissedLoadsOptions): {
   return {
     all: () => state.current.loadMarks.filter(({ number }) => number > ended),
     carryOut: async (due) => {
-      const missed = due.flatMap(({ reload: job, paths }) => (job ? { job, paths } : [])).reverse();
-      // The state may still remember an older reload, whose bytes must not count as the newest.
-      const newer = reloadsIn(state.current, Math.max(...due.map(({ number }) => number)));
-      if (missed.length > 0) await dropOutdatedBytes(bytes, [...newer, ...missed], 'later');
+      await reloads.compareAll(due);
       await checker.run(behindRecords(checking, changes.loadMarks));
       for (const mark of due.toReversed()) {
         const { job, number } = mark;

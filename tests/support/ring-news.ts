@@ -23,6 +23,7 @@ export function ringNews(
     members: new Map(
       members.map((member) => [member.id, member]),
     ) as unknown as RingNews['members'],
+    reloadMarks: [],
     endpoints: new Map(Object.entries(endpoints).map(([name, url]) => [peerId(name), url])),
   };
 }

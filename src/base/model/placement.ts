@@ -1,4 +1,5 @@
 /** What all users of the ring know of it: readers, the scheduler of a job, repair and verification. */
+import { livePathOf } from './snapshots/snapshot-path.ts';
 import type { Epoch, PeerId } from '../ids.ts';
 
 /** How owners are chosen: clockwise on the ring, or spread over zones. */
@@ -78,6 +79,19 @@ export interface ReadPlacement extends Owners {
    * Absent: never.
    */
   readonly isDispensable?: (peer: PeerId, path: string, among: readonly PeerId[]) => boolean;
+  /** The members that may have bytes of the file which a reload has replaced. Absent: none, for any file. */
+  readonly missedReloadOf?: ((path: string) => readonly PeerId[]) | undefined;
+}
+
+/** Members that have missed a reload of the file count as slow, so its readers ask all other holders first. */
+export function forBytesOf(placement: ReadPlacement, path: string): ReadPlacement {
+  const { self, isSlow, missedReloadOf } = placement;
+  const missed = missedReloadOf?.(livePathOf(path));
+  if (!missed?.length) return placement;
+  return {
+    ...placement,
+    isSlow: (peer) => isSlow?.(peer) === true || (peer !== self && missed.includes(peer)),
+  };
 }
 
 /** For work that does without unreachable members, and so need not wait for slow ones. */

@@ -47,6 +47,8 @@ export interface SharedSegmentCache {
   readonly reader: Int32Array;
   /** 1 when every segment on the disks is in the index. */
   readonly isRead: Int32Array;
+  /** 1 while only the main thread may open segments. */
+  readonly isBarred: Int32Array;
   /** Cache directories in the order of their regions: each has the slots from `firstSlot` on. */
   readonly directories: readonly { readonly path: string; readonly firstSlot: number }[];
 }
@@ -140,7 +142,8 @@ export class SharedSegments {
     isRead = true,
   ): HeldSegment | undefined {
     const board = this.#board;
-    const { reader } = this.#options.cache;
+    const { reader, isBarred } = this.#options.cache;
+    if (Atomics.load(isBarred, 0) === 1) return undefined;
     let found = this.#find(hash);
     for (let attempt = 0; found && attempt < ATTEMPT_MAX_COUNT; attempt++) {
       const { slot, offset } = found;

@@ -83,6 +83,7 @@ export class FileSegmentCache implements SegmentCache {
   readonly #places: PlaceFinder<CacheDirectory>;
   readonly #stamp: () => number;
   readonly #protectors: (() => Promise<unknown>)[] = [];
+  #beforeOpen: Parameters<SegmentCache['beforeOpen']>[0];
   #isClosed = false;
 
   constructor(wiring: Wiring) {
@@ -165,7 +166,13 @@ export class FileSegmentCache implements SegmentCache {
     return new FileCacheRoom(this.#parts, this.#wiring.retention.rules, (key) => this.free(key));
   }
 
+  beforeOpen(step: Parameters<SegmentCache['beforeOpen']>[0]): void {
+    this.#beforeOpen = step;
+    this.readers.barThreads(step !== undefined);
+  }
+
   async open(key: SegmentKey): Promise<FileSegmentReader | undefined> {
+    if (this.#beforeOpen) await this.#beforeOpen(key);
     this.#checkOpen();
     const id = this.#find(key) || (await this.#findLater(key));
     if (id === NO_ENTRY) return undefined;

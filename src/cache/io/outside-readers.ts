@@ -8,6 +8,7 @@ export class OutsideReaders {
   readonly #parts: CacheParts;
   readonly #policy: ReadPolicy;
   readonly #isRead = new Int32Array(new SharedArrayBuffer(4));
+  readonly #isBarred = new Int32Array(new SharedArrayBuffer(4));
 
   constructor(parts: CacheParts, policy: ReadPolicy) {
     this.#parts = parts;
@@ -21,6 +22,7 @@ export class OutsideReaders {
     return {
       reader: board.addReader(),
       isRead: this.#isRead,
+      isBarred: this.#isBarred,
       segments: table.index.shared,
       reads: table.reads.shared,
       regions: board.memory,
@@ -29,6 +31,11 @@ export class OutsideReaders {
         firstSlot: set.regions[0]?.slot ?? 0,
       })),
     };
+  }
+
+  /** While they are barred, threads leave it to the main thread to open a segment. */
+  barThreads(isBarred: boolean): void {
+    Atomics.store(this.#isBarred, 0, Number(isBarred));
   }
 
   threadGone({ reader }: Pick<SharedSegmentCache, 'reader'>): void {

@@ -6,6 +6,7 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isOnRing, isPresent, isSlow, presentIds } from '../state/records/member.ts';
+import { whoMissedReload, type LoadMark } from '../state/records/load-marks.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import { hasSeveralOwners, holdersNameOf } from '../state/sole-records.ts';
 import type { PeerNetwork } from '../peer-network.ts';
@@ -36,6 +37,7 @@ export interface RingNews {
   readonly members: Members;
   /** The data endpoints of the other members that can be reached. */
   readonly endpoints: ReadonlyMap<PeerId, string>;
+  readonly reloadMarks: readonly LoadMark[];
 }
 
 type RingState = Pick<ClusterState, 'epoch' | 'members' | 'placement'>;
@@ -196,7 +198,12 @@ export class RingView {
       if (endpoint) endpoints.set(peer, endpoint);
     }
     const { members } = this.#state();
-    return { self: this.#self, ring: { epoch, members: owners, table }, members, endpoints };
+    const ring = { epoch, members: owners, table };
+    return { self: this.#self, ring, members, endpoints, reloadMarks: this.#reloadMarks() };
+  }
+
+  #reloadMarks(): LoadMark[] {
+    return this.#state().loadMarks.filter(({ reload }) => reload !== undefined);
   }
 
   /** Whether the peer is in another zone than this one. */
@@ -228,6 +235,7 @@ export class RingView {
       this.ring(),
       () => this.#state().members,
       isReachable,
+      this.#reloadMarks(),
     );
     const state = this.#state();
     const isAway = (peer: PeerId): boolean =>
@@ -251,6 +259,7 @@ export function readPlacementOf(
   ring: Ring,
   members: () => Members,
   isReachable: (peer: PeerId) => boolean,
+  reloadMarks: readonly LoadMark[],
 ): ReadPlacement {
   return {
     self,
@@ -261,6 +270,8 @@ export function readPlacementOf(
     ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
     isReachable: (peer) => peer === self || isReachable(peer),
     isSlow: (peer) => peer !== self && isSlow(members().get(peer)),
+    missedReloadOf:
+      reloadMarks.length > 0 ? (path) => whoMissedReload(reloadMarks, path) : undefined,
   };
 }
 

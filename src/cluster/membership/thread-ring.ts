@@ -1,6 +1,11 @@
 /** The ring and its members in a serving thread, which gets them from the main thread as plain values. */
 import type { PeerId } from '../../base/ids.ts';
-import { crossesZones, type FileSegment, type ReadPlacement } from '../../base/model/placement.ts';
+import {
+  crossesZones,
+  forBytesOf,
+  type FileSegment,
+  type ReadPlacement,
+} from '../../base/model/placement.ts';
 import { Ring } from '../../ring/ring.ts';
 import { readPlacementOf, type RingNews } from './ring-view.ts';
 
@@ -13,11 +18,17 @@ export class ThreadRing {
   /** The ids and the data endpoints of those in other zones. */
   readonly far: ReadonlySet<string>;
 
-  constructor({ self, ring, members, endpoints }: RingNews) {
+  constructor({ self, ring, members, endpoints, reloadMarks }: RingNews) {
     const zone = members.get(self)?.zone;
     const far = [...endpoints].filter(([peer]) => crossesZones(zone, members.get(peer)?.zone));
     const isReachable = (peer: PeerId): boolean => endpoints.has(peer);
-    this.placement = readPlacementOf(self, Ring.fromPlain(ring), () => members, isReachable);
+    this.placement = readPlacementOf(
+      self,
+      Ring.fromPlain(ring),
+      () => members,
+      isReachable,
+      reloadMarks,
+    );
     this.endpoints = endpoints;
     this.zoneCount = ring.table.zones?.count;
     this.far = new Set(far.flat());
@@ -25,9 +36,10 @@ export class ThreadRing {
 
   /** The data endpoints of those of the first `count` owners that can be asked, and are not slow. */
   otherOwnersOf(segment: FileSegment, count: number): string[] {
-    return this.placement
+    const placement = forBytesOf(this.placement, segment.path);
+    return placement
       .ownersOf(segment, count)
-      .filter((peer) => !this.placement.isSlow?.(peer))
+      .filter((peer) => !placement.isSlow?.(peer))
       .flatMap((peer) => this.endpoints.get(peer) ?? []);
   }
 }

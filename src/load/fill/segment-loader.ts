@@ -245,11 +245,12 @@ export class SegmentLoader {
       ? [...new Set([...request.peerEndpoints, ...draining])]
       : request.peerEndpoints;
     const isSuspect = (endpoint: string): boolean =>
-      this.#sources?.hasMissedReload(endpoint, request.key.path) === true ||
-      (request.job !== undefined && this.#sources?.isSuspect(endpoint) === true);
+      request.job !== undefined && this.#sources?.isSuspect(endpoint) === true;
+    const hasMissedReload = (endpoint: string): boolean =>
+      this.#sources?.hasMissedReload(endpoint, request.key.path) === true;
     const route =
       endpoints.length > 0
-        ? new CopyRoute(request, endpoints, { hungPeers, isSuspect, logger })
+        ? new CopyRoute(request, endpoints, { hungPeers, isSuspect, hasMissedReload, logger })
         : undefined;
     const fill = new SharedFill(waiter, route);
     this.#fills.set(fill.name, fill);

@@ -72,6 +72,15 @@ export async function dropOutdatedBytes(
   await compare(options, batch);
 }
 
+/** For one copy. @throws when a member does not respond */
+export async function dropIfOutdated(
+  options: ReloadedBytesOptions,
+  key: SegmentKey,
+): Promise<void> {
+  const segment = await options.cache.lookup(key);
+  if (segment) await compare(options, [segment]);
+}
+
 async function compare(
   options: ReloadedBytesOptions,
   segments: readonly ResidentSegment[],

@@ -51,6 +51,7 @@ export interface MemorySegmentCacheOptions {
 }
 
 export class MemorySegmentCache implements SegmentCache {
+  #beforeOpen: Parameters<SegmentCache['beforeOpen']>[0];
   readonly #crc32c: Crc32c;
   readonly #settled = new Set<JobId>();
   readonly #contents: MemoryContents;
@@ -157,8 +158,12 @@ export class MemorySegmentCache implements SegmentCache {
     reserved.bytes.set(bytes, position);
   }
 
+  beforeOpen(step: Parameters<SegmentCache['beforeOpen']>[0]): void {
+    this.#beforeOpen = step;
+  }
+
   async open(key: SegmentKey): Promise<SegmentReader | undefined> {
-    await Promise.resolve();
+    await this.#beforeOpen?.(key);
     this.#checkOpen();
     const held = this.#contents.find(key);
     if (!held) return undefined;

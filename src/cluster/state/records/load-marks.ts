@@ -4,6 +4,7 @@
  * checked its records or has left.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
+import { RootSet } from '../root-set.ts';
 import type { RecordedSpec } from './job-record.ts';
 import type { LoadFilters } from '../../../base/model/load-filters.ts';
 
@@ -21,6 +22,13 @@ export interface LoadMark {
   /** The newest reload among the passes that the mark stands for. */
   readonly reload?: JobId;
   readonly waitsFor: readonly PeerId[];
+}
+
+/** The members that may still have bytes of the file which a reload has replaced. */
+export function whoMissedReload(marks: readonly LoadMark[], path: string): PeerId[] {
+  return marks.flatMap(({ reload, paths, waitsFor }) =>
+    reload && (paths.includes('') || RootSet.of(paths).covers(path)) ? waitsFor : [],
+  );
 }
 
 /** What a mark says of the load that has left it. */

@@ -19,6 +19,7 @@ import type { LoadRequest } from '../load-request.ts';
 interface RouteOptions {
   readonly hungPeers: SourceChoice<string>;
   readonly isSuspect: (endpoint: string) => boolean;
+  readonly hasMissedReload: (endpoint: string) => boolean;
   readonly logger: Logger;
 }
 
@@ -28,6 +29,7 @@ export class CopyRoute {
   readonly #request: LoadRequest;
   readonly #hungPeers: SourceChoice<string>;
   readonly #isSuspect: (endpoint: string) => boolean;
+  readonly #hasMissedReload: (endpoint: string) => boolean;
   readonly #logger: Logger;
   /** Of a copy for which a reader waits. */
   readonly #left: Set<string> | undefined;
@@ -42,11 +44,12 @@ export class CopyRoute {
   constructor(
     request: LoadRequest,
     endpoints: readonly string[],
-    { hungPeers, isSuspect, logger }: RouteOptions,
+    { hungPeers, isSuspect, hasMissedReload, logger }: RouteOptions,
   ) {
     this.#request = request;
     this.#hungPeers = hungPeers;
     this.#isSuspect = isSuspect;
+    this.#hasMissedReload = hasMissedReload;
     this.#logger = logger;
     this.#endpoints = endpoints;
     this.#follows = request.follows === true;
@@ -85,13 +88,16 @@ export class CopyRoute {
   next(onLeft: () => void): FillSource | undefined {
     const { key, lengthBytes, allowUfs, waitForPeers } = this.#request;
     for (let endpoint = this.#take(); endpoint !== undefined; endpoint = this.#take()) {
-      if (!this.#isSuspect(endpoint) && this.#hungPeers.mayAsk(endpoint)) {
+      const isBehind = this.#hasMissedReload(endpoint);
+      if (!isBehind && !this.#isSuspect(endpoint) && this.#hungPeers.mayAsk(endpoint)) {
         this.#current = endpoint;
         this.#watchSource(endpoint, onLeft);
         const source = { kind: 'peer', endpoint, key, lengthBytes } as const;
         return this.#follows ? { ...source, follows: true } : source;
       }
-      const message = `${endpoint} did not answer a moment ago`;
+      const message = isBehind
+        ? `${endpoint} must first check the files of a reload that it has missed`
+        : `${endpoint} did not answer a moment ago`;
       this.#failure = this.#unreached = new RingloadError('deadline_exceeded', message);
     }
     if (!allowUfs) throw this.#failure ?? new RingloadError('not_found', 'no peer was asked');

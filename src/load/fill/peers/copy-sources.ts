@@ -4,7 +4,7 @@ import type { ReplicatedState } from '../../../cluster/membership/consensus/repl
 import type { RingView } from '../../../cluster/membership/ring-view.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isPresent, isSuspected } from '../../../cluster/state/records/member.ts';
-import { RootSet } from '../../../cluster/state/root-set.ts';
+import { whoMissedReload } from '../../../cluster/state/records/load-marks.ts';
 
 export interface CopySourcesOptions {
   readonly state: Pick<ReplicatedState, 'onChange' | 'current'>;
@@ -38,12 +38,7 @@ export class CopySources {
   /** Whether that peer may still have bytes of the file which a reload has replaced. No copy asks it. */
   hasMissedReload(endpoint: string, path: string): boolean {
     const { state, endpointOf } = this.#options;
-    return state.current.loadMarks.some(
-      ({ reload, paths, waitsFor }) =>
-        reload !== undefined &&
-        waitsFor.some((peer) => endpointOf(peer) === endpoint) &&
-        (paths.includes('') || RootSet.of(paths).covers(path)),
-    );
+    return whoMissedReload(state.current.loadMarks, path).some((it) => endpointOf(it) === endpoint);
   }
 
   /** A copy has received these bytes, also if it has failed. */

@@ -7,6 +7,7 @@ import {
   reloadsIn,
   type ReloadedBytesOptions,
 } from '../../../versions/loads/reloaded-bytes.ts';
+import { MissedReloads } from '../../../versions/loads/missed-reloads.ts';
 import { OwedChanges, type Debtor } from '../../../repair/owed-changes.ts';
 import {
   behindRecords,
@@ -63,13 +64,13 @@ export function openRemovals(
     stores,
   };
   const debtor = { self, generation: identity.generation, state: () => state.current, clock };
-  const bytes = openReloadedBytes(context, debtor);
+  const reloads = new MissedReloads(openReloadedBytes(context, debtor), local.cache, state);
   const missed = missedLoads({
     self,
     state,
     changes,
     proposer,
-    bytes,
+    reloads,
     checker: order.checker,
     checking,
   });

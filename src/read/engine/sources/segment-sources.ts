@@ -12,7 +12,7 @@ import { isInPart } from '../../../base/model/part.ts';
 import { isDeclined } from '../../../load/fill/load-request.ts';
 import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
-import type { ReadPlacement } from '../../../base/model/placement.ts';
+import { forBytesOf, type ReadPlacement } from '../../../base/model/placement.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import {
   SourceWays,
@@ -48,7 +48,9 @@ export class SegmentSources {
 
   /** The bytes of the slice, piece by piece. @throws ufs_changed, ufs_*, peer_unreachable, … */
   async *pieces(slice: SegmentSlice, signal: AbortSignal, hints: ReadHints = {}): Pieces {
-    const placement = this.#options.placement();
+    const all = this.#options.placement();
+    // A replaced version is read from no slow member, and may have no other source.
+    const placement = slice.record.ifMissing ? all : forBytesOf(all, slice.record.path);
     const progress: ReadProgress = {
       slice,
       hints,

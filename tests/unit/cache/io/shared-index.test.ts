@@ -5,11 +5,13 @@ import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import { nativeCrc32c } from '../../../../src/cache/io/checksums/native-crc32c.ts';
+import { hashSegmentKey } from '../../../../src/cache/index/key-hash.ts';
 import { SharedRecords } from '../../../../src/cache/index/shared-records.ts';
 import { SharedSegments } from '../../../../src/cache/index/shared-segments.ts';
 import {
   bytesOf,
   eventually,
+  loadBytes,
   openSmallCache,
   pathOf,
   sizeOf,
@@ -105,4 +107,34 @@ test('shared index: the bytes of an evicted segment stay until its thread closes
     });
   }
   await segmentCache.close();
+});
+
+test('shared index: while a step comes before each open, threads open nothing', async (t) => {
+  await using folder = await tempFolder();
+  const main = await openSmallCache(folder.path);
+  const thread = new SharedSegments({
+    readLater: () => undefined,
+    cache: main.readers.shareWithThread(),
+    crc32c: nativeCrc32c,
+    read: () => 0,
+  });
+  const [kept, outdated] = [versionedKey(0, 1), versionedKey(1, 1)];
+  for (const key of [kept, outdated]) await storeBytes(main, key, bytesOf(0, 100));
+  const foundByThread = (): boolean[] =>
+    [thread.open(kept), thread.locate(kept), thread.openWhole(hashSegmentKey(kept))].map((held) => {
+      held?.close();
+      return held !== undefined;
+    });
+
+  main.beforeOpen(async (key) => {
+    if (key.path === outdated.path) await main.drop(key);
+  });
+  t.deepEqual(foundByThread(), [false, false, false]);
+  t.false(thread.lacks(kept), 'so the thread asks the main thread');
+  t.is(await loadBytes(main, outdated), undefined);
+  t.deepEqual(await loadBytes(main, kept), bytesOf(0, 100));
+
+  main.beforeOpen(undefined);
+  t.deepEqual(foundByThread(), [true, true, true]);
+  await main.close();
 });
