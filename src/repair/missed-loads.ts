@@ -30,8 +30,12 @@ export function missedLoads(options: MissedLoadsOptions): {
   return {
     all: () => state.current.loadMarks.filter(({ number }) => number > ended),
     carryOut: async (due) => {
-      await reloads.compareAll(due);
-      await checker.run(behindRecords(checking, changes.loadMarks));
+      try {
+        await reloads.compareAll();
+      } finally {
+        // Other members may decide the records while the bytes wait for the store.
+        await checker.run(behindRecords(checking, changes.loadMarks));
+      }
       for (const mark of due.toReversed()) {
         const { job, number } = mark;
         if (isOpen(mark))

@@ -8,6 +8,7 @@ import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { peersNear } from '../../base/model/placement.ts';
 import type { ResidentSegment, SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -18,6 +19,7 @@ import type { RingView } from '../../cluster/membership/ring-view.ts';
 const BATCH_MAX_COUNT = 1000;
 /** How many peers are asked for a checksum. That covers the owners and their stand-ins. */
 const NEAR_COUNT = 8;
+const STORE_READ_COUNT = 16;
 
 export interface Reload {
   readonly job: JobId;
@@ -30,6 +32,8 @@ export interface ReloadedBytesOptions {
   readonly cache: Pick<SegmentCache, 'segments' | 'lookup' | 'drop'>;
   readonly sums: Call<readonly SegmentKey[], readonly (number | null)[]>;
   readonly ring: RingView;
+  /** Decides a copy that no member has confirmed. Undefined, or absent: the copy stays. */
+  readonly sumAtStore?: (segment: ResidentSegment) => Promise<number | undefined>;
   /** Called when copies were dropped, because repair may have counted on them. */
   readonly onDropped: () => void;
 }
@@ -48,7 +52,7 @@ export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>, after = -1): Rel
  * @param reloads the newest first. The segments that the newest reload of a path has stored are kept.
  * @param when `now` if the reload is just ending. A disk that is out of service then loses these paths when
  *   it returns.
- * @throws when a member does not respond
+ * @throws when a member or the store does not respond
  */
 export async function dropOutdatedBytes(
   options: ReloadedBytesOptions,
@@ -72,7 +76,7 @@ export async function dropOutdatedBytes(
   await compare(options, batch);
 }
 
-/** For one copy. @throws when a member does not respond */
+/** For one copy. @throws as {@link dropOutdatedBytes} */
 export async function dropIfOutdated(
   options: ReloadedBytesOptions,
   key: SegmentKey,
@@ -85,7 +89,7 @@ async function compare(
   options: ReloadedBytesOptions,
   segments: readonly ResidentSegment[],
 ): Promise<void> {
-  const { self, cache, sums, onDropped } = options;
+  const { self, sums, sumAtStore } = options;
   const placement = options.ring.readPlacement();
   const byPeer = groupBy(segments, ({ key: { path, index } }) => {
     const near = [true, false].flatMap((segmented) =>
@@ -93,13 +97,32 @@ async function compare(
     );
     return [...new Set(near)].filter((peer) => peer !== self && placement.isReachable(peer));
   });
+  const unconfirmed = new Set(segments);
   const { responses, failed } = await gather([...byPeer.keys()], async (peer) => {
     const asked = byPeer.get(peer) ?? [];
     const keys = asked.map(({ key }) => key);
     const theirs = await sums.ask(peer, keys);
+    for (const [at, segment] of asked.entries()) {
+      const hasMissed = placement.missedReloadOf?.(segment.key.path).includes(peer);
+      if (theirs[at] === segment.crc32c && !hasMissed) unconfirmed.delete(segment);
+    }
     return asked.filter(({ crc32c }, at) => crc32c !== (theirs[at] ?? crc32c));
   });
-  const outdated = [...new Set([...responses.values()].flat())];
+  const outdated = new Set([...responses.values()].flat());
+  await drop(options, [...outdated]);
+  if (failed.length > 0)
+    throw new RingloadError('peer_unreachable', `no checksums came from ${failed.join(', ')}`);
+  if (!sumAtStore) return;
+  await forEachAtOnce([...unconfirmed.difference(outdated)], STORE_READ_COUNT, async (segment) => {
+    const { crc32c } = segment;
+    if (crc32c !== ((await sumAtStore(segment)) ?? crc32c)) await drop(options, [segment]);
+  });
+}
+
+async function drop(
+  { cache, onDropped }: ReloadedBytesOptions,
+  outdated: readonly ResidentSegment[],
+): Promise<void> {
   await Promise.all(
     outdated.map(async ({ key, crc32c }) => {
       // A load may have replaced the copy meanwhile.
@@ -107,6 +130,4 @@ async function compare(
     }),
   );
   if (outdated.length > 0) onDropped();
-  if (failed.length > 0)
-    throw new RingloadError('peer_unreachable', `no checksums came from ${failed.join(', ')}`);
 }

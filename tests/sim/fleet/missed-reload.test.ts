@@ -71,3 +71,28 @@ for (const replicaCount of [1, 2]) {
     },
   );
 }
+
+test.serial('missed reload: the store decides if the new bytes are in no cache', async (t) => {
+  const { scene, away, other } = await afterReload(t, 2);
+  for (const { cache } of [other, scene.leader!])
+    for (const { key } of await Array.fromAsync(cache.segments())) await cache.drop(key);
+  // The reload has not changed this file.
+  scene.world.ufs.current(`${ROOT}/0`)!.bytes.fill(1);
+  const before = await Array.fromAsync(away.cache.segments());
+  const markCount = () => scene.ring.cluster.state.current.loadMarks.length;
+  scene.world.ufs.isDead = true;
+  await scene.restart(away);
+  await scene.pass(30_000);
+  t.is(markCount(), 1, 'it waits for the store');
+  const reader = await scene.settle('an open', away.cache.open(before[0]!.key));
+  t.truthy(reader, 'and serves its copies meanwhile');
+  reader?.close();
+
+  scene.world.ufs.isDead = false;
+  await scene.until('the check', () => markCount() === 0);
+  for (const { key, crc32c } of before) {
+    const isKept = (await away.cache.lookup(key))?.crc32c === crc32c;
+    t.is(isKept, key.path === `${ROOT}/0`, key.path);
+  }
+  t.true(new Set(before.map(({ key }) => key.path === `${ROOT}/0`)).size === 2, 'both cases');
+});

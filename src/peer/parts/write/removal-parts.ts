@@ -1,6 +1,7 @@
 /** Opens what takes outdated files and versions out of the caches: for a load, and after loads that this peer has missed. */
 import { errorFields } from '../../../base/errors.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
+import { nativeCrc32c } from '../../../cache/io/checksums/native-crc32c.ts';
 import { COPY_CALLS } from '../../../guests/copy-calls.ts';
 import {
   dropOutdatedBytes,
@@ -64,7 +65,15 @@ export function openRemovals(
     stores,
   };
   const debtor = { self, generation: identity.generation, state: () => state.current, clock };
-  const reloads = new MissedReloads(openReloadedBytes(context, debtor), local.cache, state);
+  const closing = new AbortController();
+  closer.own('reads for missed reloads', { close: () => closing.abort() });
+  const reloads = new MissedReloads({
+    bytes: openReloadedBytes(context, debtor),
+    store: { stores, reach: local.reach, crc32c: nativeCrc32c, clock, signal: closing.signal },
+    cache: local.cache,
+    changes,
+    state,
+  });
   const missed = missedLoads({
     self,
     state,
