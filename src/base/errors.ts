@@ -47,7 +47,7 @@ export const ERROR_TABLE = {
     503,
     4,
     true,
-    'no leader is elected at the moment, or the leader has no majority that stores its commands',
+    'the peer is still starting, no leader is elected at the moment, or the leader has no majority that stores its commands',
   ),
   peer_paused: t(503, 75, true, 'the peer has stood still while the change waited for it'),
   stale_term: t(409, 75, false, 'the command came from a leader that has been replaced'),
