@@ -16,7 +16,7 @@ export interface PageHeaders {
 
 const OWN_SITES = new Set(['', 'same-origin', 'none']);
 /** IPv4 or IPv6. No name consists of digits alone. */
-const ADDRESS = /^[\d.]+$|:/;
+const ADDRESS = /^[\d.]+$|^[\da-f]*:[\da-f:.]*(?:%|$)/;
 
 /** Whether a page that does not come from this port caused the request. */
 export function isFromForeignPage({ host = '', origin = '', site = '' }: PageHeaders): boolean {

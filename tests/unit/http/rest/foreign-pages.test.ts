@@ -33,6 +33,8 @@ test('pages: what a page of another site causes is refused before any route', as
   const rebound = await ask(server, { host: 'other.test:19999' });
   t.is(rebound.status, 403);
   t.regex(rebound.text, /'other\.test': use its address, or add the name to http\.hosts/);
+  for (const host of ['other.test:abc', 'other.test:1:2', 'u:p@other.test', ':other.test'])
+    t.is((await ask(server, { host })).status, 403, host);
   for (const headers of [
     {},
     { 'sec-fetch-site': 'none' },
@@ -40,6 +42,8 @@ test('pages: what a page of another site causes is refused before any route', as
     { host: 'LOCALHOST:5' },
     { host: 'proxy.test' },
     { host: '[::1]:5' },
+    { host: '[::ffff:127.0.0.1]' },
+    { host: '[fe80::1%25lo]:5' },
     { host: '10.0.0.7' },
   ]) {
     t.not((await ask(server, headers)).status, 403, JSON.stringify(headers));
