@@ -45,7 +45,7 @@ export const EVENT_ROUTES = [
         (kind === undefined || event.kind === kind) &&
         (id === undefined || event.id === id) &&
         (event.paths ?? []).every((path) => mayUse(caller, path));
-      if (ctx.method === 'HEAD') ctx.type = EVENT_STREAM;
+      if (ctx.method === 'HEAD') ctx.set('Content-Type', EVENT_STREAM);
       else
         await deps.requestLimits.watches.run(
           () => follow(ctx, deps, number, accepts),

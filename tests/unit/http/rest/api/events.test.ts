@@ -61,6 +61,8 @@ test('events: a client hears of changes, and goes on where it was', async (t) =>
   const headers = { 'last-event-id': '7' };
   const later = follow(t, `${server.url}/v1/events`, { headers });
   t.like((await later.next()).value, { id: '9', event: 'rule' });
+  const head = await fetch(`${server.url}/v1/events`, { method: 'HEAD' });
+  t.is(head.headers.get('content-type'), 'text/event-stream');
   for (const query of ['after=x', 'kind=jobs', 'more=1']) {
     t.is((await fetch(`${server.url}/v1/events?${query}`)).status, 400, query);
   }
