@@ -3,7 +3,6 @@
  * These are former owners, owners that had a stand-in, and the owners of an earlier load with more copies.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
@@ -27,7 +26,7 @@ export interface OtherHoldersOptions {
 export interface UpdatedHolders {
   /** The members that may still have an older version. */
   readonly missed: readonly PeerId[];
-  /** The files of earlier loads of which no peer has a record from this pass. */
+  /** The files of earlier loads or reads of which no peer has a record from this pass. */
   readonly unlisted: ReadonlySet<string>;
 }
 
@@ -41,21 +40,20 @@ export async function updateOtherHolders(
   number: PassNumber | undefined,
 ): Promise<UpdatedHolders> {
   const { calls, placement } = options;
-  const byPath = groupBy(others, ({ record }) =>
-    record.loadedBy === undefined ? [] : [record.path],
-  );
+  const byPath = Map.groupBy(others, ({ record }) => record.path);
   const near = await recordsNear(calls.records, placement, [...byPath.keys()]);
   const nearByPath = Map.groupBy(near.found, ({ record }) => record.path);
   const unlisted = new Set<string>();
   const offers: RecordAt[] = [];
-  for (const [path, unheld] of byPath) {
+  for (const [path, known] of byPath) {
+    const unheld = known.filter(({ record }) => record.loadedBy !== undefined);
     const found = nearByPath.get(path) ?? [];
     const all = [...found, ...unheld.filter(({ peer }) => !found.some((it) => it.peer === peer))];
     const isEarlier = all.every(
       ({ record }) => (record.loadNumber ?? 0) < (number?.own ?? Infinity),
     );
     if (isEarlier && all.length === unheld.length) unlisted.add(path);
-    offers.push(...(await offersAmong(options, all, number)));
+    if (unheld.length > 0) offers.push(...(await offersAmong(options, all, number)));
   }
   const failed = await offer(calls, offers);
   if (near.failed.length === 0) return { missed: failed, unlisted };

@@ -105,7 +105,7 @@ export class DeletedFiles {
   readonly #unreached = new Set<PeerId>();
   /** Candidates that no page has cleared. */
   #batch: CachedFile[] = [];
-  /** Candidates of earlier loads that the pass has not listed, or has filtered out. */
+  /** Candidates that the pass has not listed, or has filtered out. */
   readonly #unlisted = new WeakSet<CachedFile>();
   /** What the lookups of the current batch have found. */
   readonly #found = new Map<string, UfsObject>();
@@ -189,7 +189,7 @@ export class DeletedFiles {
 
   #isReplaced(file: CachedFile, object: UfsObject | undefined): boolean {
     if (!object || !this.#unlisted.has(file) || !this.#accepts(object)) return false;
-    return [...file.records.values()].every(({ version }) => version !== object.version);
+    return [...file.records.values()].some(({ version }) => version !== object.version);
   }
 
   async #settleWhile(
@@ -219,10 +219,11 @@ export class DeletedFiles {
           file.path,
           rootOf(roots, file.path) ?? file.path,
         );
-        if (evidence === 'present' && !this.#isReplaced(file, this.#found.get(file.path))) continue;
+        const object = evidence === 'present' ? this.#found.get(file.path) : undefined;
+        if (evidence === 'present' && !this.#isReplaced(file, object)) continue;
         if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
         if (evidence === 'unproved') this.#keep(file, 'unsure');
-        else if (this.#isWanted(file)) deleted.push(file);
+        else if (this.#isWanted(file)) deleted.push(withoutVersion(file, object?.version));
         else this.#keep(file, 'filtered');
       }
     };
@@ -269,6 +270,10 @@ export class DeletedFiles {
     const { code, message } = (this.#storeFailure = toRingloadError(thrown));
     logger.warn('deleted files are not removed: the store failed', { code, reason: message });
   }
+}
+
+function withoutVersion({ path, records }: CachedFile, version: string | undefined): CachedFile {
+  return { path, records: new Map([...records].filter(([, it]) => it.version !== version)) };
 }
 
 /** One record for each version and segment size that a peer has of the file. */
