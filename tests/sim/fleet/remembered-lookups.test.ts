@@ -28,3 +28,28 @@ for (const isSeenAgain of [false, true])
       for (const peer of scene.peers) t.is(await scene.read(peer), 2, peer.address);
     },
   );
+
+test.serial(
+  'lookups: an immutable file has its loaded version again when its holder is back',
+  async (t) => {
+    const scene = await open(t);
+    await scene.turnChecksOff();
+    const { home } = scene;
+    const others = scene.peers.filter((peer) => peer !== home);
+    await scene.kill(home);
+    await scene.until('a leader', () => others.includes(scene.leader!));
+    await scene.load({ replicaCount: 1, hasOneCopy: true });
+    const records = await Promise.all(others.map(({ catalog }) => catalog.get(FILE)));
+    const holder = others[records.findIndex(Boolean)]!;
+    await scene.kill(holder);
+    scene.put(2);
+    await scene.restart(home);
+    await scene.pass(10_000);
+    for (const peer of scene.running)
+      t.is(await scene.read(peer), 2, 'nobody knows the loaded one');
+
+    await scene.restart(holder);
+    await scene.pass(500);
+    for (const peer of scene.peers) t.is(await scene.read(peer), 1, peer.address);
+  },
+);

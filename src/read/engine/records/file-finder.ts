@@ -206,9 +206,12 @@ export abstract class FileFinder {
     return loaded ?? this.#lookUp(lookup, decision === 'remember');
   }
 
-  async #lookUp({ path, mark, by }: Lookup, isRemembered: boolean): Promise<MarkedFile> {
+  async #lookUp(
+    { path, mark, by, isIncomplete }: Lookup,
+    isRemembered: boolean,
+  ): Promise<MarkedFile> {
     const { onLookup, partOf } = this.#options;
-    const kept = isRemembered && (await this.#keptVersion({ path }, mark, by));
+    const kept = isRemembered && (await this.#keptVersion({ path, isIncomplete }, mark, by));
     if (kept) return kept;
     const object = await this.#objectAt(path, by, isRemembered ? undefined : onLookup);
     return this.store.fileOf(object, partOf(path));
@@ -240,7 +243,7 @@ export abstract class FileFinder {
     if (!isRemembered || this.#firstHomeOf(path) !== placement().self) return undefined;
     const mark = shared.marks.now(hashOfText(path));
     const record = await this.#keptHere(request);
-    if (record) this.onKept(this.#asReadThrough(record, mark));
+    if (record && !request.isIncomplete) this.onKept(this.#asReadThrough(record, mark));
     return record;
   }
 
@@ -358,7 +361,7 @@ export abstract class FileFinder {
     const home = this.#firstHomeOf(request.path);
     if (home === placement.self) {
       const record = await this.#keptHere(request, by);
-      return record && this.#asReadThrough(record, mark);
+      return record && this.#asReadThrough(record, request.isIncomplete ? undefined : mark);
     }
     if (home === undefined || !placement.isReachable(home)) return undefined;
     // Also "not found" may be older than a write that this peer knows.

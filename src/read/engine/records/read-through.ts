@@ -29,6 +29,8 @@ export interface VersionRequest {
   readonly path: string;
   /** A version that the store has refused to send. */
   readonly lost?: string | undefined;
+  /** A member that has not responded may have a record of the file, which counts again when it returns. */
+  readonly isIncomplete?: boolean | undefined;
 }
 
 export interface ReadThroughOptions {
