@@ -14,10 +14,12 @@ import { selectionsOf, touches } from '../cluster/state/records/loaded-paths.ts'
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { CopyCalls, Offer, OfferRequest } from './copy-calls.ts';
 import type { KeptNames } from './kept-names.ts';
+import type { RingCopies } from './ring-copies.ts';
+import type { OwnCopy } from '../versions/copies/own-copy.ts';
 import { isInForce } from '../versions/decide.ts';
 
 /** The most guests that one member asks, and the most offers that a guest uses. */
-const GUEST_MAX_COUNT = 4;
+export const GUEST_MAX_COUNT = 4;
 const PAGE_MAX_COUNT = 500;
 
 type Name = Pick<FileRecord, 'path' | 'space'>;
@@ -54,6 +56,19 @@ export function relayOffers(
   });
 }
 
+/** The guests that keep the most bytes come first. Never rejects. */
+export async function findOffers(
+  { calls, placement }: Pick<OtherGuestsOptions, 'calls' | 'placement'>,
+  request: OfferRequest,
+  isOfUse: (offer: Offer) => boolean,
+): Promise<(Offer & { id: PeerId; keptBytes: number; host: PeerId })[]> {
+  const { members, isReachable } = placement();
+  const { responses } = await calls.offers.askAll(members.filter(isReachable), request);
+  return [...responses]
+    .flatMap(([host, offers]) => offers.filter(isOfUse).map((offer) => ({ ...offer, host })))
+    .sort((a, b) => b.keptBytes - a.keptBytes);
+}
+
 export interface OtherGuestsOptions {
   readonly self: PeerId;
   readonly calls: CopyCalls;
@@ -61,7 +76,9 @@ export interface OtherGuestsOptions {
   readonly placement: () => Owners;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   readonly cache: Pick<SegmentCache, 'lacks'>;
-  readonly names: Pick<KeptNames, 'isChecked'>;
+  readonly names: Pick<KeptNames, 'isChecked' | 'choiceAt'>;
+  readonly ownCopy: Pick<OwnCopy, 'ranges'>;
+  readonly ring: Pick<RingCopies, 'recordsOf'>;
   readonly changes: Pick<ChangesInForce, 'standingOf'>;
   /** The data endpoint of this guest. */
   readonly endpoint: string;
@@ -107,31 +124,37 @@ export class OtherGuests {
   }
 
   async #find(request: OfferRequest, isOfUse: (offer: Offer) => boolean) {
-    const { members, isReachable } = this.#options.placement();
-    const { responses } = await this.#options.calls.offers.askAll(
-      members.filter(isReachable),
-      request,
-    );
-    return [...responses]
-      .flatMap(([host, offers]) => offers.filter(isOfUse).map((offer) => ({ ...offer, host })))
-      .sort((a, b) => b.keptBytes - a.keptBytes)
-      .slice(0, GUEST_MAX_COUNT);
+    return (await findOffers(this.#options, request, isOfUse)).slice(0, GUEST_MAX_COUNT);
   }
 
-  async #offer({ after, limit, index, ...name }: OfferRequest): Promise<Offer | null> {
-    const { state, catalog, cache, names, changes, endpoint } = this.#options;
+  async #offer({ after, limit, index, isLost, ...name }: OfferRequest): Promise<Offer | null> {
+    const { state, catalog, names, changes, endpoint } = this.#options;
     // This guest lags, so it may still have records that the asking guest has already found outdated.
     if (state.lastEntry < index) return null;
+    if (isLost && after === undefined && (await this.#agreesWithRing(name.path)))
+      return { endpoint, records: [] };
     const page = await catalog.scan({ root: nameOf(name), after, limit });
-    const records = page.filter(
-      (record) =>
-        names.isChecked(record) &&
-        isInForce(record, changes) &&
-        [...segmentKeysOf(record)].every(
-          (key) => !isInPart(record, key.index) || !cache.lacks(key),
-        ),
-    );
+    const valid = page.filter((record) => names.isChecked(record) && isInForce(record, changes));
+    const records = isLost ? await this.#lostAmong(valid) : valid.filter((it) => this.#isWhole(it));
     const last = page[limit - 1];
     return { endpoint, records, ...(last && { next: nameOf(last) }) };
+  }
+
+  #isWhole(record: FileRecord): boolean {
+    return [...segmentKeysOf(record)].every(
+      (key) => !isInPart(record, key.index) || !this.#options.cache.lacks(key),
+    );
+  }
+
+  async #agreesWithRing(root: string): Promise<boolean> {
+    const { ownCopy, names } = this.#options;
+    for await (const { sum } of ownCopy.ranges({ root, choice: names.choiceAt(root) }))
+      if (!sum) return false;
+    return true;
+  }
+
+  async #lostAmong(records: readonly FileRecord[]): Promise<FileRecord[]> {
+    const atRing = await this.#options.ring.recordsOf(records.map(({ path }) => path));
+    return records.filter(({ path }) => !atRing.get(path));
   }
 }

@@ -4,6 +4,8 @@ import type { PeerId } from '../../base/ids.ts';
 import type { ChangeDraft } from '../../cluster/state/records/changes.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { reachesMajority } from '../../coordination/quorum.ts';
+import { COPY_CALLS } from '../../guests/copy-calls.ts';
+import { listLostRecords } from '../../guests/lost-records.ts';
 import { CheckRounds } from '../../read/engine/checks/check-rounds.ts';
 import { Differences } from '../../read/engine/checks/differences.ts';
 import { MetFiles } from '../../read/engine/checks/met-files.ts';
@@ -75,6 +77,12 @@ export function openCheckParts(context: Context, list: ListRecords): CheckParts 
     const { self, members, isReachable } = ring.readPlacement();
     return member === self || (members.includes(member) && isReachable(member));
   };
+  const guests = {
+    self: cluster.self,
+    calls: cluster.bindCalls(COPY_CALLS),
+    state: cluster.state,
+    placement: () => ring.readPlacement(),
+  };
   const rounds = new CheckRounds({
     ranges: context.repair.ranges,
     digests: calls.digests,
@@ -86,6 +94,7 @@ export function openCheckParts(context: Context, list: ListRecords): CheckParts 
     state,
     stores,
     list,
+    listAtGuests: (request) => listLostRecords(guests, request),
     differences,
     browse: async (mount, request) =>
       parsedLevel(

@@ -91,6 +91,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     catalog,
     cache,
     names,
+    ownCopy,
+    ring,
     changes,
     self: cluster.self,
     endpoint,

@@ -6,6 +6,7 @@
  * - No path begins two rounds within `intervalMs`. But if somebody has met a replaced file, each path that has it
  *   is checked at once, and before the others.
  * - A round that has missed a member is repeated when that is back.
+ * - If the path is selected for guests, a second round follows for the records that only they still have.
  * - Only the leader's memory has the times. So a new leader checks all paths, and begins a long one at a random
  *   name: otherwise its end would never be reached while leaders change.
  */
@@ -17,6 +18,7 @@ import type { PathCheck } from '../../../base/model/reports/path-check.ts';
 import type { Random } from '../../../base/random.ts';
 import { CHECKS_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import { selectionsOf, touches } from '../../../cluster/state/records/loaded-paths.ts';
 import { sparedWithin } from '../../../cluster/state/spared-pins.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { hasLinks } from '../../../stores/table.ts';
@@ -30,6 +32,8 @@ const DIRECTORY_PAUSE_FACTOR = 20;
 
 export interface CheckRoundsOptions extends RoundOptions {
   readonly state: () => ClusterState;
+  /** The records that guests have and the ring lacks. */
+  readonly listAtGuests: RoundOptions['list'];
   /** Whether `list` gets the records of the member. */
   readonly isHeard: (member: PeerId) => boolean;
   /** Of each store. 0: no rounds. */
@@ -49,6 +53,8 @@ interface Turn extends CheckedPath {
   /** The next round begins at one of so many places. */
   partCount: number;
   round?: Round | undefined;
+  /** The round is the second one, at the guests. */
+  isAtGuests?: boolean;
   missed: Set<PeerId>;
   checkedAtMs?: number | undefined;
   failure?: PathCheck['failure'];
@@ -97,6 +103,7 @@ export class CheckRounds {
     for (const turn of term.turns.values()) {
       if (!files.some((file) => isAtOrBelow(turn.root, file))) continue;
       turn.isUrgent = true;
+      if (turn.isAtGuests) [turn.round, turn.isAtGuests] = [undefined, false];
       turn.round?.extend();
     }
     this.#wake(term);
@@ -187,13 +194,15 @@ export class CheckRounds {
     const { requestsPerSecond, onStep, clock } = this.#options;
     try {
       const round = (turn.round ??= await this.#begin(turn));
-      const { refusal, answerCount } = round;
+      const [{ refusal, answerCount }, { isAtGuests }] = [round, turn];
       const cost = await round.step();
       if (round.refusal === undefined && round.answerCount > answerCount) turn.failure = undefined;
-      if (round.isOver) this.#end(turn, round);
+      if (round.isOver && !isAtGuests) this.#end(turn, round);
+      else if (round.isOver) [turn.round, turn.isAtGuests] = [undefined, false];
       if (round.refusal === refusal) onStep('ok');
       else this.#fail(turn, round.refusal);
-      return cost;
+      // A page without lost records asks no store, but is work for the guest and the members.
+      return isAtGuests && !round.isOver && round.answerCount === answerCount ? 1 : cost;
     } catch (thrown) {
       this.#fail(turn, thrown);
       turn.restsUntilMs = clock.nowMs() + (1000 * NAME_COST) / requestsPerSecond;
@@ -211,7 +220,7 @@ export class CheckRounds {
   }
 
   #end(turn: Turn, { beganAtMs, refusal, missed, answerCount }: Round): void {
-    const { state, isHeard } = this.#options;
+    const { state, isHeard, listAtGuests: list } = this.#options;
     if (refusal === undefined && answerCount > 0) turn.checkedAtMs = beganAtMs;
     // A path without loaded files has nothing to check.
     else if (refusal === undefined && missed.size === 0)
@@ -219,8 +228,11 @@ export class CheckRounds {
     // One that counts as heard would have the round repeated without a pause.
     const away = [...missed, ...state().members.keys()].filter((member) => !isHeard(member));
     turn.missed = new Set(away);
-    turn.round = undefined;
     turn.isUrgent = false;
+    turn.isAtGuests = selectionsOf(state()).some(({ paths }) => touches(paths, turn.root));
+    turn.round = turn.isAtGuests
+      ? new Round({ ...this.#options, list, heard: () => undefined }, turn)
+      : undefined;
   }
 
   #fail(turn: Turn, thrown: unknown): void {
