@@ -1,17 +1,13 @@
 /** Reads a segment from the store once more, for a copy that no peer can confirm. */
-import { type Clock, withTimeout } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Crc32c, ResidentSegment } from '../../cache/segment-cache.ts';
 import { isUnreachable, type StoreReach } from '../../stores/reach.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
 
-const STAT_TIMEOUT_MS = 20_000;
-
 export interface StoreSumOptions {
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly reach: Pick<StoreReach, 'ifReachable'>;
   readonly crc32c: Crc32c;
-  readonly clock: Clock;
   /** Aborted when this peer shuts down. */
   readonly signal: AbortSignal;
 }
@@ -21,13 +17,13 @@ export interface StoreSumOptions {
  * @throws ufs_unavailable while the store is away
  */
 export async function sumAtStore(
-  { stores, reach, crc32c, clock, signal }: StoreSumOptions,
+  { stores, reach, crc32c, signal }: StoreSumOptions,
   { key: { path, version, segmentSizeBytes, index }, lengthBytes: length }: ResidentSegment,
   isWanted: (file: UfsObject) => boolean,
 ): Promise<number | undefined> {
   const read = async (): Promise<{ readonly sum?: number }> => {
     const store = stores.storeOf(path);
-    const file = await withTimeout(clock, STAT_TIMEOUT_MS, (stop) => store.stat(path, stop));
+    const file = await store.stat(path, signal);
     const [{ sizeBytes }, offset] = [file, index * segmentSizeBytes];
     if (file.version !== version || offset + length > sizeBytes || !isWanted(file)) return {};
     let sum = 0;

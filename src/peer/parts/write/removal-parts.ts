@@ -69,7 +69,7 @@ export function openRemovals(
   closer.own('reads for missed reloads', { close: () => closing.abort() });
   const reloads = new MissedReloads({
     bytes: openReloadedBytes(context, debtor),
-    store: { stores, reach: local.reach, crc32c: nativeCrc32c, clock, signal: closing.signal },
+    store: { stores, reach: local.reach, crc32c: nativeCrc32c, signal: closing.signal },
     cache: local.cache,
     changes,
     state,
