@@ -36,4 +36,4 @@ __all__ = [
     "tag",
     "untag",
 ]
-__version__ = "0.9.0"
+__version__ = "0.10.0"

@@ -22,7 +22,6 @@ import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './records/member.ts';
-import { LISTED_FORMAT } from './records/renames.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
 export const FIRST_FORMAT = 1;
@@ -31,7 +30,7 @@ export const FIRST_FORMAT = 1;
 export const CLUSTER_FORMAT = 12;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
-export const PREVIOUS_RELEASE = { version: '0.8.0', format: 11 } as const;
+export const PREVIOUS_RELEASE = { version: '0.9.0', format: 12 } as const;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
@@ -76,15 +75,7 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 }
 
 /** The kinds of commands that the previous release does not know. */
-const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
-  'rename.copied': LISTED_FORMAT,
-  'namedJob.start': TEAMS_FORMAT,
-  'namedJob.report': TEAMS_FORMAT,
-  'namedJob.expire': TEAMS_FORMAT,
-  'namedJob.forget': TEAMS_FORMAT,
-  'snapshot.handOver': TEAMS_FORMAT,
-  'snapshot.measure': TEAMS_FORMAT,
-};
+const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {};
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
@@ -95,17 +86,8 @@ export function formatNeededBy(command: Command): number {
  * The formats that serve the command, best first. The cluster switches to the best one that every
  * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
-export function formatsWantedBy(command: Command): readonly number[] {
-  if (command.kind === 'rename.begin' && command.listed) return [LISTED_FORMAT];
-  return keepsSnapshot(command) ? [TEAMS_FORMAT] : [];
-}
-
-function keepsSnapshot(command: Command): boolean {
-  if (command.kind === 'job.submit') return command.spec.snapshot === true;
-  if (command.kind === 'schedule.set') return command.settings.spec.snapshot === true;
-  if (command.kind === 'schedule.run')
-    return 'start' in command.outcome && command.outcome.start.spec.snapshot === true;
-  return command.kind === 'snapshot.tag';
+export function formatsWantedBy(_command: Command): readonly number[] {
+  return [];
 }
 
 /** The error of a peer that meets a format which it does not read. */

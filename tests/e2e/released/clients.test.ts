@@ -154,7 +154,7 @@ requires(NO_FUSE ?? missingFor(PREVIOUS))(
     const { path } = await addDirectory(`mv-${name}`);
     await using old = await Cluster.start({
       peers: 1,
-      mounts: [`${path},writes=through`],
+      mounts: [`${path},writes=live`],
       program: releasedProgram(PREVIOUS),
     });
     await using folder = await Folder.mount(old.peers[0]!.restUrl, path, ['--write']);

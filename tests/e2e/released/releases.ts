@@ -69,6 +69,11 @@ export const RELEASES: readonly Release[] = [
     commit: 'b2670db9a7cf787c01628b52c248426773c7c84c',
     version: '0.8.0',
   },
+  // Cluster state 12, roles by path in the access file.
+  {
+    commit: '25c9706e89f56da1d11adcabdaa3d3bfab595610',
+    version: '0.9.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */
@@ -82,7 +87,7 @@ export const OLD_MOUNT_ENV = {
 /** The modules below the `src` of {@link PREVIOUS} that export the {@link PeerParts}. */
 const PARTS = [
   'cluster/membership/announcer',
-  'node/parts/cluster/form-cluster',
+  'peer/parts/cluster/form-cluster',
   'cluster/membership/consensus/replicated-state',
   'compat/old-log',
 ];

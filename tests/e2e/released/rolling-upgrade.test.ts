@@ -1,20 +1,17 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
-import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { expectBytesFromCache, expectLoaded } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { requires } from '../../support/requires.ts';
-import { tempFolder } from '../../support/temp-folder.ts';
-import { mountOf, wantNewFormat } from './new-format.ts';
 import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
 import { cacheEverywhere, reload, replace } from './upgrade-steps.ts';
 import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back until the cluster uses a newer format', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back', async (t) => {
   t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
@@ -22,12 +19,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
     RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
     RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
   };
-  await using store = await tempFolder('renames');
-  const mountsAt = (endpoint: string): string[] => [
-    ...writableMounts(endpoint),
-    mountOf(store.path),
-  ];
-  await using stage = await Stage.open({ program: released, env, mountsAt });
+  await using stage = await Stage.open({ program: released, env, mountsAt: writableMounts });
   const { peers } = stage.cluster;
   const cached = stage.addFiles({ count: 12 });
   await (await stage.load(cached, { replicas: 2 })).succeeds();
@@ -60,10 +52,7 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
-  const useNewFormat = (): Promise<void> => wantNewFormat(first, store.path);
-
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
-  await useNewFormat();
   await writeEverywhere();
 
   const guest = await stage.cluster.addGuest('--label', 'pool=a');
@@ -81,8 +70,6 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   ] as const) {
     if (peer === guest) await replace(t, guest, program);
     else await upgradeUnderLoad(peer, program);
-    // Only the guest still runs the release, and that has to keep the way back open too.
-    if (peer === third) await useNewFormat();
     await stage.cluster.waitFor(
       () => guest.api.json('GET', `/readyz?path=${model.path}`),
       'the files of the guest',
@@ -102,11 +89,6 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
-  await useNewFormat();
-  await second.stop(60_000);
-  second.program = released;
-  await second.start();
-  const { code } = await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data');
-  t.not(code, 0);
-  await second.waitForLog(new RegExp(`the cluster uses format ${CLUSTER_FORMAT}|newer version`));
+  await replace(t, second, released);
+  await expectBytesFromCache(t, stage, cached.keys, [second]);
 });

@@ -1,5 +1,5 @@
 /** Raft snapshots and the cluster format between peers of this version and of the previous release. */
-import { FIRST_FORMAT, PREVIOUS_RELEASE } from '../../../src/cluster/state/cluster-format.ts';
+import { PREVIOUS_RELEASE } from '../../../src/cluster/state/cluster-format.ts';
 import { requires } from '../../support/requires.ts';
 import { CURRENT, MixedCluster } from './mixed-cluster.ts';
 import { missingFor, PREVIOUS, previousParts } from './releases.ts';
@@ -34,7 +34,7 @@ for (const leads of ['this version', 'the release']) {
       if (leads === 'the release') builds.reverse();
       const world = new MixedCluster();
       const founder = await world.add('a', builds[0]!);
-      t.is(founder.state.format, leads === 'the release' ? FIRST_FORMAT : PREVIOUS_RELEASE.format);
+      t.is(founder.state.format, PREVIOUS_RELEASE.format - Number(leads === 'the release'));
       await world.add('b', builds[1]!);
       for (const { state } of world.peers) t.is(state.format, PREVIOUS_RELEASE.format);
       for (const peer of world.peers) await peer.stop();

@@ -8,11 +8,13 @@
 import { execFileSync } from 'node:child_process';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { format } from 'oxfmt';
 import { openNoteFile } from '../../../src/base/io/note-file.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { releasedProgram, RELEASES } from './releases.ts';
 import { onStoredData, storedFilesOf } from './stored-data.ts';
+import { EXPECTED_WRITES } from './stored-writes.ts';
 
 const release = RELEASES.at(-1)!;
 const files = storedFilesOf(release);
@@ -30,6 +32,8 @@ execFileSync('tar', ['-czf', files.archive, '-C', folder.path, '.']);
 const responses = await onStoredData('read', program, folder.path);
 const { guest, guestAlone = {}, readThrough = {} } = responses;
 if (guest?.copiedBytes !== 0) throw new Error('the guest has not kept its cache');
+if (!isDeepStrictEqual(responses.writes, EXPECTED_WRITES))
+  throw new Error(`the writes are not as stored: ${JSON.stringify(responses.writes)}`);
 const served = [responses.files, readThrough, guest.files, guestAlone];
 for (const [path, digests] of served.flatMap((each) => Object.entries(each))) {
   if (digests.some((digest) => digest !== written[path]))

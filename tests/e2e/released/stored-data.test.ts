@@ -6,16 +6,11 @@ import { sampled } from '../../support/depth.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { nameOf, PREVIOUS, RELEASES } from './releases.ts';
-import { missingNetwork, onStoredData, storedFilesOf, unlistedCountOf } from './stored-data.ts';
+import { missingNetwork, onStoredData, storedFilesOf } from './stored-data.ts';
 import type { Answers } from './stored-peers.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 const SNAPSHOT_COPY_COUNT = 2;
-/**
- * The last peer was away while a file of one segment was deleted. These releases keep that segment until the store
- * confirms the delete, and this build drops it at once.
- */
-const KEEPING_DELETED = ['d181bcc', '7d370f4', '8dfca0f', 'c4d087d'];
 
 for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) {
   requires(missingNetwork())(
@@ -25,13 +20,9 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
       const { archive, answers } = storedFilesOf(release);
       execFileSync('tar', ['-xzf', archive, '-C', folder.path]);
       const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
-      const droppedCount = Number(KEEPING_DELETED.includes(nameOf(release)));
-      const unlistedCount = unlistedCountOf(released) - droppedCount;
-      const current = await onStoredData('read', PROGRAM, folder.path, unlistedCount);
+      const current = await onStoredData('read', PROGRAM, folder.path);
       t.true(Object.keys(released.files).length > 5);
-      const kept = withoutStandIns(released, current);
-      const lastCount = kept.segmentCounts[2]! - droppedCount;
-      const expected = { ...kept, segmentCounts: kept.segmentCounts.with(2, lastCount) };
+      const expected = withoutStandIns(released, current);
       t.deepEqual(knownPart(withoutStandIns(current, released), expected), expected);
       for (const { path, peerBytes } of expected.cached.filter(isOfSnapshot(released)))
         t.true(Object.keys(peerBytes).length >= SNAPSHOT_COPY_COUNT, `the copies of ${path}`);
@@ -45,23 +36,18 @@ function isOfSnapshot({ snapshots }: Answers): (file: { readonly path: string })
 
 /**
  * While a peer has not started yet, the others may give its files of snapshots to a further peer, which drops
- * them when the owners are back. So only the copies count that both answers have. Each file is one segment.
+ * them when the owners are back. So only the copies count that both answers have.
  */
 function withoutStandIns(own: Answers, other: Answers): Answers {
-  const standIns: string[] = [];
   const cached = own.cached.map((file) => {
     const there = other.cached.find(({ path }) => path === file.path);
     if (!there || !isOfSnapshot(own)(file)) return file;
     const further = Object.keys(file.peerBytes).filter((id) => !(id in there.peerBytes));
-    standIns.push(...further);
     const kept = Object.entries(file.peerBytes).filter(([id]) => !further.includes(id));
     const replicaBytes = file.replicaBytes.slice(0, file.replicaBytes.length - further.length);
     return { ...file, peerBytes: Object.fromEntries(kept), replicaBytes };
   });
-  const segmentCounts = own.segmentCounts.map(
-    (count, at) => count - standIns.filter((id) => id === own.members[at]?.id).length,
-  );
-  return { ...own, cached, segmentCounts };
+  return { ...own, cached };
 }
 
 /** `current` without the members that the release did not have. */

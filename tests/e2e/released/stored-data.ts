@@ -24,19 +24,6 @@ export function missingNetwork(): string | undefined {
   return probe.status === 0 ? undefined : 'unshare and ip with network namespaces';
 }
 
-export const SEGMENT_BYTES = 64 * 1024;
-
-/** The segments of the last peer that belong to no listed file. It retires those of deleted files by and by. */
-export function unlistedCountOf({
-  members,
-  cached,
-  segmentCounts,
-}: Pick<Answers, 'members' | 'cached' | 'segmentCounts'>): number {
-  const { id } = members.at(-1)!;
-  const listed = cached.map(({ peerBytes }) => Math.ceil((peerBytes[id] ?? 0) / SEGMENT_BYTES));
-  return listed.reduce((left, count) => left - count, segmentCounts.at(-1)!);
-}
-
 interface Results {
   readonly write: Written;
   readonly read: Answers;
@@ -45,26 +32,15 @@ interface Results {
 /**
  * @param program the `cli/main.js` of the build whose peers run.
  * @param folder where the data of the peers is, or shall be.
- * @param unlistedMaxCount a read waits until the last peer has no more than these {@link unlistedCountOf}
  */
 export async function onStoredData<Task extends keyof Results>(
   task: Task,
   program: string,
   folder: string,
-  unlistedMaxCount = Infinity,
 ): Promise<Results[Task]> {
   const child = await Child.start({
     command: 'unshare',
-    args: [
-      ...UNSHARE,
-      ...SHELL,
-      process.execPath,
-      PEERS,
-      task,
-      program,
-      folder,
-      `${unlistedMaxCount}`,
-    ],
+    args: [...UNSHARE, ...SHELL, process.execPath, PEERS, task, program, folder],
     env: cleanEnvironment(),
   });
   const { code } = await child.exited;

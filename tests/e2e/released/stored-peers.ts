@@ -1,6 +1,6 @@
 /**
  * Three members and a guest on stored data, in a network namespace that this process was started in:
- * there the addresses in the data are free, and nothing listens that the peers could load from.
+ * there the addresses in the data are free, and only the store of `stored-writes.ts` listens.
  *
  *   stored-peers.js write PROGRAM FOLDER    loads files and leaves the peers' data in FOLDER
  *   stored-peers.js read PROGRAM FOLDER     opens that data and tells what the peers answer
@@ -19,6 +19,7 @@ import {
   DeleteObjectsCommand,
   GetObjectCommand,
   ListObjectsV2Command,
+  PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
 import type { Usage } from '../../../src/contract/schemas/usage.ts';
@@ -28,8 +29,9 @@ import { sha256Of } from '../../support/sample-objects.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { Peer } from '../../support/peer-process.ts';
 import { waitFor } from '../../support/wait-for.ts';
-import { SEGMENT_BYTES, unlistedCountOf } from './stored-data.ts';
 import { type LockOutcome, StoredLocks } from './stored-locks.ts';
+import { StoredTeam, TEAM, type TeamOutcome } from './stored-teams.ts';
+import { StoredWrites, WRITTEN, WRITTEN_SNAPSHOTS, type WriteOutcome } from './stored-writes.ts';
 
 /** Hex digests of the objects that were loaded, by path. */
 export type Written = Readonly<Record<string, string>>;
@@ -43,8 +45,6 @@ export interface Answers {
   readonly rules: readonly object[];
   /** Of each file in the catalogues: where how many of its bytes are. */
   readonly cached: readonly CachedFile[];
-  /** Of each peer, by its place in the cluster's start: what was let go of is in none. */
-  readonly segmentCounts: readonly number[];
   /** Digests of the files that are cached whole, as each peer serves them. */
   readonly files: Readonly<Record<string, readonly string[]>>;
   readonly mounts: readonly object[];
@@ -78,6 +78,10 @@ export interface Answers {
   readonly lastReadAtMs?: number | undefined;
   /** From 0.8.0 on. */
   readonly locks?: LockOutcome;
+  /** From 0.9.0 on. */
+  readonly team?: TeamOutcome;
+  /** From 0.9.0 on. */
+  readonly writes?: WriteOutcome;
 }
 
 /** What a guest does on the cache that it has kept. */
@@ -105,6 +109,8 @@ interface Notes {
   readonly readerToken: string;
   readonly readerKeys: Keys;
   readonly adminKeys?: Keys;
+  /** Of a principal with a role for each path. Such data also has the writes of `stored-writes.ts`. */
+  readonly teamToken?: string;
   /** Further settings of each peer. */
   readonly settings?: readonly Readonly<Record<string, string>>[];
 }
@@ -121,6 +127,7 @@ interface CachedFile {
   readonly peerBytes: Readonly<Record<string, number>>;
 }
 
+const SEGMENT_BYTES = 64 * 1024;
 const ROOT = `s3://${FaultyOrigin.BUCKET}`;
 /** A mount of the cluster, with a store of its own. */
 const MOUNTED = `${ROOT}/mounted`;
@@ -146,7 +153,7 @@ const SETTINGS = {
   RINGLOAD_LOG_FORMAT: 'plain',
 };
 
-const [task, program = '', folder = '', unlistedMaxCount = 'Infinity'] = process.argv.slice(2);
+const [task, program = '', folder = ''] = process.argv.slice(2);
 const ACCESS_FILE = join(folder, 'access.yaml');
 const NOTES_FILE = join(folder, 'notes.json');
 const SETUP_FILE = join(folder, 'cluster.yaml');
@@ -160,6 +167,10 @@ const notes = existsSync(NOTES_FILE)
 const CLOCK_OFFSET_MS = notes && task === 'read' ? notes.writtenAtMs + 86_400_000 - Date.now() : 0;
 const HEADERS = bearer(notes?.adminToken);
 const locks = new StoredLocks(folder, SNAPSHOTS, notes?.adminToken);
+const team =
+  notes?.teamToken === undefined
+    ? undefined
+    : new StoredTeam(notes.teamToken, `${ROOT}/loaded`, WRITTEN_SNAPSHOTS);
 const result = task === 'write' ? await write() : await read();
 console.log(JSON.stringify(result));
 
@@ -172,6 +183,7 @@ async function writeAccessFile(): Promise<void> {
     (make('token', ...words) as { token: string }).token;
   const adminToken = token('admin', '--role', 'admin');
   const readerToken = token('reader', '--role', 'read', '--path', `${ROOT}/loaded`);
+  const teamToken = token(TEAM, '--read', `${ROOT}/loaded`, '--load', WRITTEN_SNAPSHOTS);
   const keysOf = (name: string): Keys => {
     const { accessKeyId, secretAccessKey } = make('key', name) as Keys;
     return { accessKeyId, secretAccessKey };
@@ -183,7 +195,8 @@ async function writeAccessFile(): Promise<void> {
   }));
   const adminKeys = keysOf('admin');
   const writtenAtMs = Date.now();
-  const made: Notes = { writtenAtMs, adminToken, adminKeys, readerToken, readerKeys, settings };
+  const tokens = { adminToken, readerToken, teamToken };
+  const made: Notes = { writtenAtMs, ...tokens, adminKeys, readerKeys, settings };
   await writeFile(NOTES_FILE, JSON.stringify(made));
 }
 
@@ -193,6 +206,7 @@ function bearer(token: string | undefined): Record<string, string> {
 
 async function write(): Promise<Written> {
   await using origin = await FaultyOrigin.start();
+  await using writes = await StoredWrites.start('write');
   const peers = peersOf(origin.endpoint);
   const [first, second, last] = peers as [Peer, Peer, Peer];
   const guest = peerOf(PEER_COUNT, origin.endpoint);
@@ -265,11 +279,24 @@ async function write(): Promise<Written> {
     const kept = await first.api.submit({ path: `${MOUNTED}/kept`, replicas: 2, keep: '30d' });
     await ends(first, kept.jobId, 'SUCCEEDED');
 
-    put('scheduled/file', 3_000);
-    const scheduled = { path: `${ROOT}/scheduled`, on: 'team=b', exclude: ['*.tmp'] };
-    await first.api.json('POST', '/v1/schedules', { ...scheduled, every: '300d' });
-    const run = await waitFor(() => first.api.newestJobOf(scheduled.path), { what: 'a run' });
-    await ends(first, run.id, 'SUCCEEDED');
+    for (const [name, settings] of Object.entries({
+      scheduled: { on: 'team=b', exclude: ['*.tmp'] },
+      'scheduled-even-pinned': { evenPinned: true },
+      'scheduled-keep-deleted': { keepDeleted: true },
+    })) {
+      put(`${name}/file`, 3_000);
+      const path = `${ROOT}/${name}`;
+      await first.api.json('POST', '/v1/schedules', { path, ...settings, every: '300d' });
+      const run = await waitFor(() => first.api.newestJobOf(path), { what: 'a run' });
+      await ends(first, run.id, 'SUCCEEDED');
+    }
+
+    // A listing finds that the store has deleted a loaded file.
+    put('followed/stays', 1_000);
+    put('followed/goes', 0);
+    await load(first, 'followed', 'SUCCEEDED');
+    origin.objects.delete('followed/goes');
+    await first.api.json('GET', `/v1/files/children?path=${ROOT}/followed`);
 
     // The last snapshot repeats the one before it, and shares its records.
     for (const name of ['first', 'second', 'third', undefined]) {
@@ -283,6 +310,20 @@ async function write(): Promise<Written> {
 
     const live = { ...mount, path: `${ROOT}/live`, writes: 'live', oldVersions: 'load' };
     await first.api.json('POST', '/v1/mounts', live);
+
+    const doors: Parameters<StoredWrites['begin']>[1] = {
+      load: async (request) => ends(first, (await first.api.submit(request)).jobId, 'SUCCEEDED'),
+      write: (peer, Key, Body) => {
+        const file = { Bucket: FaultyOrigin.BUCKET, Key };
+        return withS3<unknown>(peer, notes?.adminKeys, (s3) =>
+          Body
+            ? s3.send(new PutObjectCommand({ ...file, Body }))
+            : s3.send(new DeleteObjectCommand(file)),
+        );
+      },
+    };
+    await writes.begin(first, doors);
+    await team?.writeAt(first);
 
     // The second load inherits its copies, and stamps the unchanged records.
     for (let number = 0; number < 6; number++) put(`unchanged/${number}`, 1_000);
@@ -300,8 +341,10 @@ async function write(): Promise<Written> {
       when: ({ method }) => method === 'DELETE',
       action: { kind: 'status', status: 204 },
     });
-    const remove = (Key: string, Bucket = MOUNTED_BUCKET): Promise<unknown> =>
-      withS3(first, notes?.adminKeys, (s3) => s3.send(new DeleteObjectCommand({ Bucket, Key })));
+    const remove = (Key: string): Promise<unknown> =>
+      withS3(first, notes?.adminKeys, (s3) =>
+        s3.send(new DeleteObjectCommand({ Bucket: MOUNTED_BUCKET, Key })),
+      );
     // A peer stores how far it has swept after so many changes.
     const Objects = Array.from({ length: 1000 }, (_, at) => ({ Key: `mounted/many/${at}` }));
     await withS3(first, notes?.adminKeys, (s3) =>
@@ -326,10 +369,10 @@ async function write(): Promise<Written> {
     await remove('mounted/unsent/goes');
     // Only a read-only store serves its loaded files while it is away.
     await first.api.json('PATCH', '/v1/mounts', { path: MOUNTED, writes: 'refused' });
+    await writes.leaveIntent(second, first, doors);
     await writeFile(SETUP_FILE, command(first, 'cluster', 'export'));
-    // Without a quorum only the journal of the writing peer has this one.
-    await second.stop();
-    await remove('live/goes', FaultyOrigin.BUCKET);
+    await second.kill();
+    await writes.writeUnordered(first, doors);
     await runJob();
     return written;
   } finally {
@@ -426,8 +469,8 @@ async function ends(peer: Peer, jobId: string, state: string): Promise<void> {
   await waitFor(isThere, { what: `job ${jobId} to be ${state}`, deadlineMs: DEADLINE_MS, context });
 }
 
-async function free(peer: Peer, path: string): Promise<void> {
-  const body = JSON.stringify({ path });
+async function free(peer: Peer, path: string, evenPinned = false): Promise<void> {
+  const body = JSON.stringify({ path, evenPinned });
   const headers = { ...HEADERS, 'content-type': 'application/json' };
   const response = await fetch(`${peer.restUrl}/v1/cache/free`, { method: 'POST', headers, body });
   const text = await response.text();
@@ -435,6 +478,7 @@ async function free(peer: Peer, path: string): Promise<void> {
 }
 
 async function read(): Promise<Answers> {
+  await using writes = team && (await StoredWrites.start('read'));
   const peers = peersOf(NO_STORE);
   const found = await summaryTimes();
   const guestAlone = existsSync(join(GUEST_DATA, 'guest-state.json')) && (await readAtLoneGuest());
@@ -450,7 +494,7 @@ async function read(): Promise<Answers> {
     };
     const left = await summaryTimes();
     const summaries = [...found.keys()].filter((name) => left.get(name) === found.get(name));
-    return {
+    const answers: Answers = {
       ...responses,
       ...withGuest,
       ...lastRead,
@@ -463,14 +507,52 @@ async function read(): Promise<Answers> {
       }),
       ...(guestAlone && {
         guestAlone,
-        loads: await peers[0]!.api.json('GET', `/v1/loads?path=${ROOT}/single`),
+        loads: await loadsAt(peers[0]!),
         repeated: await submitWithKey(peers[1]!),
       }),
       ...(locks.exist && { locks: await locks.readAt(peers[1]!) }),
+      ...(team && { team: await team.readAt(peers[2]!) }),
+      ...(writes && { writes: await writes.readAt(peers) }),
     };
+    await expectNoOtherSegments(peers);
+    return answers;
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
+}
+
+/** Without what the running peers have found out about the store. */
+async function loadsAt({ api }: Peer): Promise<unknown> {
+  const all = await api.json<{ loads: Record<string, unknown>[] }>(
+    'GET',
+    `/v1/loads?path=${ROOT}/single`,
+  );
+  return { ...all, loads: all.loads.map(({ checksFailSinceMs: _, ...load }) => load) };
+}
+
+/**
+ * Each peer has exactly the segments of the listed files, so what was freed or replaced while it was away is gone.
+ *
+ * The files without a record are freed first. Among them are the deleted ones, whose bytes a peer may keep until it
+ * needs the room: it drops them at once only if it hears of the delete, and not if its start finds that in its state.
+ */
+async function expectNoOtherSegments(peers: readonly Peer[]): Promise<void> {
+  const untilExact = (those: readonly Peer[]): Promise<unknown> => {
+    let counts: number[] = [];
+    const isExact = async (): Promise<boolean> => {
+      const cached = await cachedAt(peers[0]!);
+      counts = await Promise.all(those.map((peer) => unlistedCountAt(peer, cached)));
+      return counts.every((count) => count === 0);
+    };
+    const context = (): string => `further segments: ${counts.join()}`;
+    return waitFor(isExact, { what: 'only listed segments', deadlineMs: DEADLINE_MS, context });
+  };
+  const withoutRecords = ['immutable', 'written', 'mounted/noted/goes', 'mounted/unordered/goes'];
+  for (const key of withoutRecords) await free(peers[0]!, `${ROOT}/${key}`, true);
+  // The last peer has missed this delete. From 0.4.0 on, whose data has a guest, it hears of it from the log.
+  if (existsSync(GUEST_DATA)) await untilExact(peers.slice(-1));
+  await free(peers[0]!, `${MOUNTED}/unsent/goes`);
+  await untilExact(peers);
 }
 
 async function lastReadAt({ api }: Peer): Promise<number | undefined> {
@@ -611,7 +693,7 @@ async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
       const latest = await answersOf(peers);
       const isSame = isDeepStrictEqual(latest, former);
       former = latest;
-      return isSame && unlistedCountOf(latest) <= Number(unlistedMaxCount) ? latest : undefined;
+      return isSame ? latest : undefined;
     },
     {
       what: 'answers that stay the same',
@@ -623,16 +705,13 @@ async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
 }
 
 async function answersOf(peers: readonly Peer[]): Promise<Settled> {
-  const { api, restUrl } = peers[0]!;
+  const { api } = peers[0]!;
   const { members, placement } = await api.cluster();
   const { jobs } = await api.json<{ jobs: readonly JobStatus[] }>('GET', '/v1/jobs');
   const { rules } = await api.json<{ rules: readonly object[] }>('GET', '/v1/cache/rules');
   const { mounts } = await api.json<MountList>('GET', '/v1/mounts');
-  const check = `${restUrl}/v1/cache/check?path=${ROOT}&store=false`;
-  const cached = (await (await fetch(check, { headers: HEADERS })).text())
-    .split('\n')
-    .filter((line) => line !== '')
-    .flatMap((line) => (JSON.parse(line) as { file?: CachedFile }).file ?? []);
+  // What counts of the written files is what readers get.
+  const cached = (await cachedAt(peers[0]!)).filter(({ path }) => !path.startsWith(`${WRITTEN}/`));
   const whole = cached.filter(
     ({ sizeBytes, replicaBytes }) => (replicaBytes[0] ?? 0) === sizeBytes,
   );
@@ -666,14 +745,23 @@ async function answersOf(peers: readonly Peer[]): Promise<Settled> {
     rules,
     mounts: mounts.map(({ peers: _peers, ...mount }) => mount),
     cached,
-    segmentCounts: await Promise.all(peers.map(segmentCount)),
     files,
   };
 }
 
-async function segmentCount({ api }: Peer): Promise<number> {
-  const { usage } = await api.json<SelfView>('GET', '/v1/self');
-  return usage.segmentCount;
+async function cachedAt({ restUrl }: Peer): Promise<CachedFile[]> {
+  const check = `${restUrl}/v1/cache/check?path=${ROOT}&store=false`;
+  return (await (await fetch(check, { headers: HEADERS })).text())
+    .split('\n')
+    .filter((line) => line !== '')
+    .flatMap((line) => (JSON.parse(line) as { file?: CachedFile }).file ?? []);
+}
+
+/** The segments of the peer that belong to none of these files. Negative if it lacks some of theirs. */
+async function unlistedCountAt({ api }: Peer, cached: readonly CachedFile[]): Promise<number> {
+  const { id, usage } = await api.json<SelfView>('GET', '/v1/self');
+  const listed = cached.map(({ peerBytes }) => Math.ceil((peerBytes[id] ?? 0) / SEGMENT_BYTES));
+  return listed.reduce((left, count) => left - count, usage.segmentCount);
 }
 
 function sha256(bytes: Buffer): string {

@@ -12,36 +12,36 @@ import { USE_CALLS } from '../../../src/retention/usage/guest-use.ts';
 import { idOf } from '../cluster/links/support/world.ts';
 import { FakeNetwork } from '../peer/support/fakes.ts';
 
-/** What peers of 0.8.0 need. */
+/** What peers of 0.9.0 need. */
 const RELEASED_CALLS = `
   audit.entries bandwidth.lease bench.copy bench.disks bench.end bench.fetch bench.firstByte
   bench.hold bench.keep bench.list bench.offer bench.watch cache.freeStatus cache.freeSteps
-  cache.freed catalog.get catalog.getAll catalog.life catalog.lostUpTo catalog.narrowed
-  catalog.readThrough catalog.scan catalog.sums catalog.witness catalog.witnessed
-  changes.add changes.appended changes.applied changes.flush changes.lease changes.tell
+  cache.freed catalog.digests catalog.get catalog.getAll catalog.life
+  catalog.lostUpTo catalog.narrowed catalog.readThrough catalog.scan catalog.sums
+  catalog.sumsOfMany catalog.witness catalog.witnessed changes.add changes.appended
+  changes.applied changes.flush changes.lease changes.tell checks.met checks.report
   cluster.alive cluster.belong cluster.date cluster.forceOut cluster.hello cluster.join
   cluster.logReport cluster.meet cluster.places cluster.propose cluster.proposeInFormat
   cluster.readIndex cluster.recover cluster.stopping cluster.transfer copy.items copy.sums
   deleted.candidates deleted.remove deleted.retire deleted.search doctor.checks
-  doctor.guestReach guest.fill guest.follow guest.join guest.lease
-  guest.leave guest.offer guest.state guest.sums guest.turn guest.use guests.list
-  guests.load guests.offers guests.read history.view job.list job.status lock.get lock.put
-  mount.typeAt
-  mounts.inForce mounts.inodes mounts.page mounts.version object.told path.doubt path.mend
+  doctor.guestReach guest.fill guest.follow guest.join guest.lease guest.leave guest.offer
+  guest.state guest.sums guest.turn guest.use guests.list guests.load guests.offers
+  guests.read history.view job.list job.status lock.get lock.put mount.typeAt mounts.inForce
+  mounts.inodes mounts.page mounts.trial mounts.version object.told path.doubt path.mend
   path.restored path.states peer.facts plan.end plan.order plan.tasks raft.snapshotPiece
   readers.guest readers.guestInRun readers.member readers.memberInRun reload.ended
-  rename.advances rename.ready rename.run repair.copyAll
-  repair.disks repair.handOver repair.keepSegments repair.kept repair.look repair.moves
-  repair.status repair.takeMoved room.extra room.limit room.parts room.trim run.unfinished
-  segments.evicted segments.held segments.loading snapshot.proved snapshot.recount
-  support.report task.batch task.compare task.discard task.freeze task.hash task.inventory
-  task.lacking task.move task.offer task.record task.results usage.spaceByRule usage.view
+  rename.advances rename.ready rename.run repair.copyAll repair.disks
+  repair.handOver repair.keepSegments repair.kept repair.look repair.moves repair.status
+  repair.takeMoved room.extra room.limit room.parts room.trim run.unfinished segments.evicted
+  segments.held segments.loading snapshot.proved snapshot.recount support.report task.batch
+  task.compare task.discard task.freeze task.hash task.inventory task.lacking task.move
+  task.offer task.record task.results usage.snapshotParts usage.spaceByRule usage.view
   verify.check verify.records verify.restoreAll versions.read versions.replaced
   versions.settled write.kept write.notes`.trim();
 const RELEASED_MESSAGES = `
-  cluster.cpuReport cluster.cpuWanted guest.progress job.expected member.logHangs
+  catalog.expect cluster.cpuReport cluster.cpuWanted guest.progress job.expected member.logHangs
   mounts.endpoints
-  mounts.otherEndpoints plan.drop raft read.waits task.cancel task.recall`.trim();
+  mounts.otherEndpoints plan.drop raft read.waits rename.left task.cancel task.recall`.trim();
 const TABLES: Record<string, { readonly name: string }>[] = [
   PEER_CALLS,
   BENCH_CALLS,

@@ -255,7 +255,7 @@ test('commit: a peer that is too old is neither admitted nor announced, and hear
   for (const kind of ['member.admit', 'member.announce'] as const) {
     const error = await errorOf(world.settle(a.proposer.commit({ kind, member, atMs: 0 }, 5000)));
     t.is(error.code, 'peer_refused');
-    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.8\.0 first/);
+    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.9\.0 first/);
   }
   t.deepEqual(b.consensus.proposed, []);
   await world.close();
