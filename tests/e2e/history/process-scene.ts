@@ -244,8 +244,11 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   async declareImmutable(): Promise<void> {
-    const rule = { path: this.#store.root, freshness: 'immutable' };
-    await this.cluster.waitFor(() => this.#post(0, '/v1/cache/rules', rule), 'a rule');
+    await this.cluster.waitFor(() => this.setFreshness(0, 'immutable'), 'a rule');
+  }
+
+  setFreshness(peer: number, freshness: string | null): Promise<unknown> {
+    return this.#post(peer, '/v1/cache/rules', { path: this.#store.root, freshness });
   }
 
   async publish(directory: string, replicas: number): Promise<string> {

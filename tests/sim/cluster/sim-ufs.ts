@@ -75,6 +75,10 @@ const STALE_MS = 3000;
 export class SimUfs {
   weather: UfsWeather;
   isDead = false;
+  /** Whether this process alone cannot reach it. */
+  isDeadFor: ((life: Life) => boolean) | undefined;
+  /** Hears of each request as it leaves a peer, such as `stat PATH`, `read PATH` or `list ROOT`. */
+  onRequest: ((action: string) => void) | undefined;
   /** The errors for files whose bytes it refuses, by their paths. */
   readonly refusals = new Map<string, ErrorCode>();
   readonly versions = new Map<string, Version[]>();
@@ -357,10 +361,11 @@ export class SimUfs {
     setMaxListeners(0, signal);
     const { weather } = this;
     this.#world.note('ufs', action.length);
+    this.onRequest?.(action);
     await sleep(life.clock, this.#chance.between(0.5, weather.latencyMaxMs), signal);
     throwIfCancelled(signal);
     for (const [share, code] of [
-      [this.isDead ? 1 : weather.unavailable, 'ufs_unavailable'],
+      [this.isDead || this.isDeadFor?.(life) ? 1 : weather.unavailable, 'ufs_unavailable'],
       [weather.throttled, 'ufs_throttled'],
     ] as const satisfies readonly (readonly [number, ErrorCode])[]) {
       if (!this.#chance.hit(share)) continue;

@@ -1,8 +1,10 @@
 /** `npm run sim history -- --seeds A..B [--only PATTERN] [--verbose]`: histories in the simulator. */
 import { parseArgs } from 'node:util';
+import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
 import { DRAWN_WRITES, matching } from '../../support/history/stories.ts';
 import { parseSeeds } from '../raft/seed-range.ts';
-import { runHistory, runStory } from './run-history.ts';
+import { FOLLOW_STORY_NAMES, isFollowStory } from './follow-stories.ts';
+import { runFollowStory, runHistory, runStory } from './run-history.ts';
 
 const { values } = parseArgs({
   options: {
@@ -12,7 +14,7 @@ const { values } = parseArgs({
   },
 });
 const { first, last } = parseSeeds(values.seeds);
-const names = matching(values.only);
+const names = matching(values.only, JUDGES_EVIDENCE ? FOLLOW_STORY_NAMES : []);
 const log = values.verbose ? console.log : undefined;
 const counts: Record<string, number> = {};
 let failedCount = 0;
@@ -20,7 +22,9 @@ for (let seed = first; seed <= last; seed++) {
   for (const name of names) {
     const tally = await (name === DRAWN_WRITES
       ? runHistory(seed, { log })
-      : runStory(seed, name, { log }));
+      : isFollowStory(name)
+        ? runFollowStory(seed, name, { log })
+        : runStory(seed, name, { log }));
     for (const [what, count] of Object.entries({ ...tally.counts, checks: tally.heldCount })) {
       counts[what] = (counts[what] ?? 0) + count;
     }

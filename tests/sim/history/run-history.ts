@@ -7,6 +7,7 @@ import {
   type DirectedRound,
 } from '../../support/history/rounds.ts';
 import { DISK_STORIES, type DiskStory } from './disk-stories.ts';
+import { FOLLOW_STORIES, type FollowStory } from './follow-stories.ts';
 import { Reloads } from '../../support/history/reloads.ts';
 import { DRAWN_RELOADS, needsWrites, play, type Story } from '../../support/history/stories.ts';
 import { Tally } from '../../support/history/tally.ts';
@@ -16,6 +17,7 @@ import { renameDirectory, slowLastCopy } from './rename-story.ts';
 type Log = ((line: string) => void) | undefined;
 
 const ROUND_COUNT = 2;
+const MAIN_THREAD_SHARE = 0.3;
 
 export const DIRECTED_ROUNDS = {
   'a follower is cut off, and the leader writes': (scene) => ({
@@ -82,6 +84,26 @@ export function runStory(
   return simulate(scene, async (tally) => {
     await scene.addGuests(story === DRAWN_RELOADS && seed % 3 === 0 ? 1 : 0);
     await play(story, scene, tally, isImmutable);
+  });
+}
+
+/** @param options.asksAlways the freshness is `always`, and the judge is not told of it */
+export function runFollowStory(
+  seed: number,
+  story: FollowStory,
+  { log, asksAlways }: { readonly log?: Log; readonly asksAlways?: boolean } = {},
+): Promise<Tally> {
+  const scene = new SimScene(seed, { log, isReadOnly: true });
+  return simulate(scene, async (tally) => {
+    scene.isReadInMainThread = () => tally.random.next() < MAIN_THREAD_SHARE;
+    const reloads = new Reloads(scene, tally, true);
+    // The load fills a guest that is there. One that comes later borrows its records from the members.
+    await scene.addGuests(reloads.pick([0, 1]));
+    await reloads.load({ copies: reloads.pick([1, 1, 2]) });
+    await scene.addGuests(1);
+    if (asksAlways) await scene.setFreshness(0, 'always');
+    await reloads.readEverywhere();
+    await FOLLOW_STORIES[story](reloads, scene);
   });
 }
 

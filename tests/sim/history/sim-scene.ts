@@ -20,6 +20,8 @@ import type {
 } from '../../support/history/scene.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { Attempt } from '../../../src/write/once/attempt.ts';
+import { parseFreshness } from '../../../src/base/model/path-rule.ts';
+import { readRange } from '../../support/read-range.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import type { JobState } from '../../../src/load/job/report/job-status.ts';
 import type { UfsObject } from '../../../src/stores/under-store.ts';
@@ -64,6 +66,8 @@ export class SimScene extends SimCluster implements Scene {
   readonly peerCount: number;
   guestCount = 0;
   readonly segmentBytes = SEGMENT_BYTES;
+  /** Whether the next read leaves out the records that the serving threads share. */
+  isReadInMainThread = (): boolean => false;
   /** By the number of their peer. */
   readonly #hosts: SimPeer[];
   readonly #chance: Chance;
@@ -139,7 +143,10 @@ export class SimScene extends SimCluster implements Scene {
   read(peer: number, key: string, range?: ByteRange): Promise<Served> {
     return this.#ask(peer, async (services) => {
       const wasCutOff = watchThreadCutOff(services);
-      const opened = await readAsThread(services, pathOf(key), range).catch((thrown: unknown) => {
+      const opening = this.isReadInMainThread()
+        ? readRange(services.reader, pathOf(key), range)
+        : readAsThread(services, pathOf(key), range);
+      const opened = await opening.catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
         return undefined;
       });
@@ -214,6 +221,11 @@ export class SimScene extends SimCluster implements Scene {
     this.#listener(key, bytes);
   }
 
+  versionInStore(key: string): { stamp: string; mtimeMs: number } | undefined {
+    const version = this.world.ufs.current(pathOf(key));
+    return version && { stamp: stampOf(version), mtimeMs: version.mtimeMs };
+  }
+
   areQuorum(peers: readonly number[]): boolean {
     const cluster = this.leader()?.services?.cluster;
     if (!cluster) return true;
@@ -248,8 +260,12 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   async declareImmutable(): Promise<void> {
-    const set = () => this.#ask(0, ({ cache }) => cache.setRule(MOUNT, { freshness: 'immutable' }));
-    await this.#waitFor(set, 'a rule');
+    await this.#waitFor(() => this.setFreshness(0, 'immutable'), 'a rule');
+  }
+
+  setFreshness(peer: number, text: string | null): Promise<unknown> {
+    const freshness = text === null ? null : parseFreshness(text);
+    return this.#ask(peer, ({ cache }) => cache.setRule(MOUNT, { freshness }));
   }
 
   async publish(directory: string, copies: number): Promise<string> {
@@ -349,6 +365,12 @@ export class SimScene extends SimCluster implements Scene {
   takeStoreAway(): () => void {
     this.world.ufs.isDead = true;
     return () => (this.world.ufs.isDead = false);
+  }
+
+  cutFromStore(peer: number): () => void {
+    const { ufs } = this.world;
+    ufs.isDeadFor = (life) => life === this.#hosts[peer]!.running?.life;
+    return () => (ufs.isDeadFor = undefined);
   }
 
   async calm(): Promise<void> {

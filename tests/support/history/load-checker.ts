@@ -8,6 +8,9 @@
  *   A load replaces a file at one metadata owner after the other, so reads during a load bind nobody,
  *   and reads after an unfinished load bind only their own peer. While a member is away, a read may get the
  *   store's state in place of the loaded one, which binds nobody either.
+ *
+ * The last two rules come from the log of changes, which hears of a difference only from a peer that has found the
+ * file's record. `follow-judge.ts` has the promises that hold at each peer without the log.
  */
 import { nameOf, Timeline, type Verdict } from './checker.ts';
 import { ABSENT, type Value } from './contents.ts';
@@ -25,6 +28,8 @@ interface File {
   checked: number;
   /** The positions of the store when the last load began and ended. */
   loaded: readonly [from: number, to: number];
+  /** Since the last load, a peer may have seen a change without telling the log. */
+  isUnordered: boolean;
 }
 
 export class LoadChecker {
@@ -35,6 +40,7 @@ export class LoadChecker {
   readonly #verdict: Verdict;
   #begunCount = 0;
   #endedCount = 0;
+  #disorderCount = 0;
 
   constructor(memberCount: number, verdict: Verdict) {
     this.#memberCount = memberCount;
@@ -55,22 +61,36 @@ export class LoadChecker {
     return states.position === loaded[0];
   }
 
+  isUnordered(key: string): boolean {
+    return this.#file(key).isUnordered;
+  }
+
+  /** Until the next load, what one peer shows binds no other. */
+  giveUpOrder(): void {
+    this.#disorderCount++;
+    for (const file of this.#files.values()) file.isUnordered = true;
+  }
+
   /** A check has seen what the store has now. */
   check(keys: readonly string[]): void {
-    for (const key of keys) this.#file(key).checked = this.of(key).position;
+    for (const key of keys)
+      if (!this.isUnordered(key)) this.#file(key).checked = this.of(key).position;
   }
 
   /** Call it before the load is submitted, resumed or retried, and its result when the job has ended. */
   load(keys: readonly string[]): (end: LoadEnd) => void {
     const begun = keys.map((key) => [this.#file(key), this.of(key).position] as const);
     this.#begunCount++;
+    const [disorderCount, wasMemberAway] = [this.#disorderCount, this.isMemberAway];
     return (end) => {
       this.#endedCount++;
       for (const [file, position] of begun) {
         const wasAbsent = file.states.find(position, (state) => state === ABSENT) >= 0;
         file.isLoaded = end !== 'unfinished' && !wasAbsent;
         file.loaded = [position, file.states.position];
-        if (end === 'succeeded') file.states.promise(position);
+        if (end !== 'succeeded') continue;
+        file.states.promise(position);
+        if (!wasMemberAway && disorderCount === this.#disorderCount) file.isUnordered = false;
       }
     };
   }
@@ -96,7 +116,7 @@ export class LoadChecker {
       const position = find(Math.max(proved, checked, seen));
       // An unfinished load may not have reached the file.
       const isSurelyLoaded = position <= proved;
-      if (!isSurelyLoaded && (wasMemberAway || this.isMemberAway)) return;
+      if (!isSurelyLoaded && (wasMemberAway || this.isMemberAway || this.isUnordered(key))) return;
       const bind = (who: number | 'members', from: number): unknown =>
         served.set(who, Math.max(served.get(who) ?? 0, from));
       bind(peer, position);
@@ -112,6 +132,7 @@ export class LoadChecker {
       isLoaded: false,
       checked: 0,
       loaded: [0, 0],
+      isUnordered: false,
     };
     this.#files.set(key, file);
     return file;

@@ -1,6 +1,8 @@
 /** Clients that read loaded files whole and in ranges, and hold listings against reads. */
 import { nameOf } from './checker.ts';
 import { ABSENT, type Contents, type Value } from './contents.ts';
+import { JUDGES_EVIDENCE } from './evidence-switch.ts';
+import type { JudgedScene } from './judged-scene.ts';
 import type { LoadChecker } from './load-checker.ts';
 import type { Scene, Served } from './scene.ts';
 import type { Tally } from './tally.ts';
@@ -9,6 +11,7 @@ interface LoadReadersOptions {
   readonly scene: Scene;
   readonly tally: Tally;
   readonly checker: LoadChecker;
+  readonly judged: JudgedScene;
   readonly contents: Contents;
 }
 
@@ -28,12 +31,12 @@ export class LoadReaders {
 
   /** Resolves to the error if the read fails. */
   async read(peer: number, key: string): Promise<Got | Error> {
-    const { scene, tally, checker, contents } = this.#options;
-    const check = checker.read(peer, key);
+    const { scene, tally, contents } = this.#options;
+    const check = this.#begin(peer, key);
     try {
       const served = await scene.read(peer, key);
       const value = contents.valueIn(served.bytes);
-      check(value, served.isCutOff);
+      check(value, served);
       tally.count(served.isCutOff ? 'reads.cutOff' : 'reads');
       return { ...served, value };
     } catch (error) {
@@ -72,10 +75,11 @@ export class LoadReaders {
     keys: readonly string[],
     hasCopy: boolean,
   ): Promise<void> {
-    const { scene, tally, checker } = this.#options;
+    const { scene, tally, checker, judged } = this.#options;
     const readAll = () => Promise.all(keys.map((key) => this.read(peer, key)));
     const before = await readAll();
-    const listing = await scene.list(peer, directory).catch(() => undefined);
+    const isStoreAway = judged.judge.isStoreAway(peer, scene.nowMs());
+    const listing = await judged.list(peer, directory, keys).catch(() => undefined);
     tally.count(listing ? 'listings' : 'listings.failed');
     if (!listing) return;
     for (const [at, got] of (await readAll()).entries()) {
@@ -92,6 +96,10 @@ export class LoadReaders {
       );
       const isLoaded = hasCopy && checker.isLoaded(key);
       if (!listed || !got.bytes || (this.isImmutable && !isLoaded)) continue;
+      // A listing may be older than a read. Without the store, it has only what the log knows of a changed file.
+      const mayBeOlder = isStoreAway || listed.stamp === earlier.stamp;
+      const isChanged = !this.isImmutable && !checker.isUnchanged(key);
+      if (JUDGES_EVIDENCE && isChanged && mayBeOlder && listed.stamp !== got.stamp) continue;
       const [shown, read] = [
         `${listed.sizeBytes} ${listed.stamp}`,
         `${got.bytes.length} ${got.stamp}`,
@@ -103,14 +111,16 @@ export class LoadReaders {
 
   /** A listing has the store's files, and reads then get those. Nobody may load or change them meanwhile. */
   async check(peer: number, directory: string, keys: readonly string[]): Promise<void> {
-    const { scene, tally, checker } = this.#options;
-    const { files, isCutOff } = await scene.list(peer, directory);
+    const { tally, checker, judged } = this.#options;
+    const { files, isCutOff } = await judged.list(peer, directory, keys);
     if (isCutOff) return;
     tally.count('listings.checking');
     checker.check(keys);
     await Promise.all(
       keys.map(async (key) => {
         const [got, listed] = [await this.read(peer, key), files.get(key)?.stamp ?? ''];
+        // The absence of a name binds only if the listing has found its record.
+        if (listed === '' && checker.isUnordered(key) && !(got instanceof Error)) return;
         const read = got instanceof Error ? got.message : got.bytes ? got.stamp : '';
         const message = () => `peer ${peer} lists ${key} as "${listed}", and serves "${read}"`;
         tally.verdict('listed as read', listed === read, message);
@@ -118,16 +128,26 @@ export class LoadReaders {
     );
   }
 
+  /** Call it before the request is sent, and its result with the response. */
+  #begin(peer: number, key: string): (value: Value, served: Served) => void {
+    const { checker, judged } = this.#options;
+    const [check, judge] = [checker.read(peer, key), judged.read(peer, key)];
+    return (value, served) => {
+      check(value, served.isCutOff);
+      judge(value, served);
+    };
+  }
+
   /** Undefined: the program gets an error. */
   async #range(peer: number, key: string, offset: number): Promise<Got | undefined> {
-    const { scene, tally, checker } = this.#options;
+    const { scene, tally } = this.#options;
     for (let attempt = 0; attempt < ATTEMPT_COUNT; attempt++) {
-      const check = checker.read(peer, key);
+      const check = this.#begin(peer, key);
       try {
         const served = await scene.read(peer, key, { offset, length: 4 });
         if (!served.bytes) break;
         const value = Buffer.from(served.bytes).readUInt32BE();
-        check(value, served.isCutOff);
+        check(value, served);
         tally.count('ranges');
         return { ...served, value };
       } catch (error) {

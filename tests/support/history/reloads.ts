@@ -2,6 +2,8 @@
 import { randomInt } from '../../../src/base/random.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { ABSENT, Contents } from './contents.ts';
+import { JUDGES_EVIDENCE } from './evidence-switch.ts';
+import { JudgedScene } from './judged-scene.ts';
 import { LoadChecker } from './load-checker.ts';
 import { LoadReaders } from './load-readers.ts';
 import {
@@ -17,7 +19,7 @@ import {
 import type { Tally } from './tally.ts';
 
 export const [OUTER, INNER] = ['reloaded', 'reloaded/inner'];
-/** It is never deleted, because an empty listing proves nothing to a load. */
+/** It is there at every load, because an empty listing proves nothing to a load. */
 const LASTING = `${INNER}/lasting`;
 const KEYS = [
   ...Array.from({ length: 24 }, (_, at) => `${at < 8 ? OUTER : INNER}/f${at}`),
@@ -52,9 +54,18 @@ export interface Load {
   readonly meanwhile?: (() => Promise<void>) | undefined;
 }
 
+/** An outage of the store for one peer alone. */
+interface OwnOutage {
+  readonly peer: number;
+  readonly takeAway: () => Undo;
+}
+
 export class Reloads {
   readonly scene: Scene;
   readonly tally: Tally;
+  readonly keyCount = KEYS.length;
+  readonly #judged: JudgedScene;
+  readonly #isJudged: boolean;
   readonly #checker: LoadChecker;
   readonly #contents: Contents;
   readonly #readers: LoadReaders;
@@ -64,15 +75,17 @@ export class Reloads {
   >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
-  /** During an outage: the files that had changed before it, so that the cluster may know them to be replaced. */
-  #outdated: ReadonlySet<string> | undefined;
+  /** During an outage: whether the cluster may know the file to be replaced. */
+  #isOutdated: ((key: string) => boolean) | undefined;
   #faultCount = 0;
   #changedAtMs = 0;
   #storeBackAtMs = 0;
   /** When the last whole load began. */
   #loadedAtMs = 0;
 
-  constructor(scene: Scene, tally: Tally) {
+  constructor(scene: Scene, tally: Tally, isJudged = JUDGES_EVIDENCE) {
+    this.#isJudged = isJudged;
+    this.#judged = new JudgedScene(scene, isJudged ? tally.verdict : () => undefined);
     this.scene = scene;
     this.tally = tally;
     const checker = (this.#checker = new LoadChecker(scene.peerCount, tally.verdict));
@@ -81,6 +94,7 @@ export class Reloads {
       scene,
       tally,
       checker,
+      judged: this.#judged,
       contents,
     });
     this.change({ written: 1 });
@@ -119,8 +133,23 @@ export class Reloads {
   /** Loaded files then keep their versions until the next load. */
   async turnChecksOff(): Promise<void> {
     this.#note('immutable');
+    this.#setExempt(true);
     await this.scene.declareImmutable();
     this.#readers.isImmutable = true;
+  }
+
+  /** The step may not load. */
+  async withFreshness(freshness: string, step: () => Promise<void>): Promise<void> {
+    const set = (value: string | null) =>
+      this.#ask('a rule', (peer) => this.scene.setFreshness(peer, value).then(() => true));
+    this.#note('rules', freshness);
+    this.#setExempt(true);
+    this.#giveUpOrder();
+    await set(freshness);
+    await step();
+    await set(null);
+    this.#setExempt(false);
+    this.tally.say('the rule is removed');
   }
 
   /** Writes and deletes these shares of the files directly in the store. */
@@ -146,6 +175,25 @@ export class Reloads {
           key,
           action === 'drop' ? undefined : this.#contents.bytesOf(this.#contents.next()),
         );
+    }
+  }
+
+  /** Deletes all files of the directory. {@link OUTER} has all files of the store. */
+  empty(directory: string): void {
+    this.#note('emptyings', directory);
+    // A store that lists nothing may be the wrong one, so the log hears nothing of it.
+    this.#giveUpOrder();
+    for (const key of keysBelow(directory)) this.#store(key, undefined);
+  }
+
+  /** Writes this share of the files again, with the same bytes and a later time. */
+  touch(share: number): void {
+    this.#note('touches');
+    for (const key of KEYS) {
+      const { current } = this.#checker.of(key);
+      if (current === ABSENT || this.tally.random.next() >= share) continue;
+      this.scene.store(key, this.#contents.bytesOf(current), 'newer');
+      this.#judged.stored(key, current);
     }
   }
 
@@ -198,7 +246,11 @@ export class Reloads {
   async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
     this.#note(`faults.${fault}`, `of peer ${peer}`);
     this.#faultCount++;
-    if (peer < this.scene.peerCount) this.#checker.isMemberAway = true;
+    if (peer < this.scene.peerCount) {
+      this.#checker.isMemberAway = true;
+      // After its return, a member may doubt or drop records that other peers still have.
+      this.#giveUpOrder();
+    }
     const tookQuorum = this.isNeeded(peer);
     this.#away.set(peer, { fault, tookQuorum, undo: await this.scene.strike(fault, peer) });
     return peer;
@@ -259,31 +311,47 @@ export class Reloads {
     });
   }
 
-  async withoutStore(step: () => Promise<void>): Promise<void> {
-    this.#note('faults.store');
-    const undo = await this.scene.takeStoreAway();
+  async withoutStore(step: () => Promise<void>, own?: OwnOutage): Promise<void> {
+    this.#note('faults.store', own && `for peer ${own.peer}`);
+    const end = this.#judged.judge.beginOutage(own?.peer);
+    if (own) this.#giveUpOrder();
+    const undo = await (own?.takeAway() ?? this.scene.takeStoreAway());
     const isOutdated = (key: string) =>
       !this.#readers.isImmutable && !this.#checker.isUnchanged(key);
-    this.#outdated = new Set(KEYS.filter(isOutdated));
+    const before = new Set(KEYS.filter(isOutdated));
+    // While other peers reach the store, they also find the changes during the outage.
+    this.#isOutdated = own ? isOutdated : (key) => before.has(key);
     await step();
     await undo();
-    this.#outdated = undefined;
+    end();
+    this.#isOutdated = undefined;
     this.#storeBackAtMs = this.scene.nowMs();
     this.tally.say('the store is back');
   }
 
   /** Reads every file at every peer that runs. */
-  async readEverywhere(): Promise<void> {
+  readEverywhere(): Promise<void> {
+    return this.#readWhere(() => true);
+  }
+
+  /** Makes this share of those reads. */
+  readSome(share: number): Promise<void> {
+    return this.#readWhere(() => this.tally.random.next() < share);
+  }
+
+  async #readWhere(isRead: () => boolean): Promise<void> {
     const { tally, present } = this;
     const hasCopy = this.#hasCopy();
     const read = async (peer: number, key: string): Promise<void> => {
       const got = await this.#readers.read(peer, key);
       if (!hasCopy || !present.includes(peer) || !this.#checker.isLoaded(key)) return;
-      if (this.#outdated?.has(key)) return;
+      if (this.#isOutdated?.(key)) return;
       const message = () => `peer ${peer} fails for ${key}: ${(got as Error).message}`;
       tally.verdict('loaded stays readable', !(got instanceof Error), message);
     };
-    await Promise.all(this.running.flatMap((peer) => KEYS.map((key) => read(peer, key))));
+    await Promise.all(
+      this.running.flatMap((peer) => KEYS.filter(isRead).map((key) => read(peer, key))),
+    );
   }
 
   /**
@@ -336,7 +404,7 @@ export class Reloads {
   async outwaitRound(): Promise<void> {
     this.#note('rounds');
     await this.scene.sleep(LATE_MAX_MS);
-    this.#checker.check(KEYS);
+    if (!this.#isJudged) this.#checker.check(KEYS);
   }
 
   /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */
@@ -411,7 +479,17 @@ export class Reloads {
     const [age, value] = [this.pick(['older', 'newer'] as const), this.#contents.valueIn(bytes)];
     this.scene.store(key, bytes, age);
     this.#checker.of(key).add(value);
+    this.#judged.stored(key, value);
     this.#changedAtMs = this.scene.nowMs();
+  }
+
+  #setExempt(isExempt: boolean): void {
+    for (const key of KEYS) this.#judged.judge.setExempt(key, isExempt);
+  }
+
+  /** Under `immutable`, only loads change what peers show, so the order holds. */
+  #giveUpOrder(): void {
+    if (this.#isJudged && !this.isImmutable) this.#checker.giveUpOrder();
   }
 
   #outwaitLookups(sinceMs = this.#changedAtMs): Promise<void> {

@@ -72,6 +72,8 @@ export interface Scene {
   schedule(directory: string, options: { readonly snapshot?: true }): Promise<void>;
   /** Turns the checks off. The versions of files that are only read through are kept from now on. */
   declareImmutable(): Promise<void>;
+  /** Sets a rule for the whole store. Null removes it. */
+  setFreshness(peer: number, freshness: string | null): Promise<unknown>;
   /** Loads the directory with a snapshot, and resolves to the id of that. @throws if the load fails */
   publish(directory: string, copies: number): Promise<string>;
   rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void>;
@@ -81,6 +83,8 @@ export interface Scene {
    * @param age `older`: the version has an earlier time than all before it
    */
   store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void;
+  /** What a peer shows for the file that the store has now. Only the simulator knows that. */
+  versionInStore?(key: string): { readonly stamp: string; readonly mtimeMs: number } | undefined;
   /** The listener hears of each change at the moment when the store makes it. */
   onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void;
   /** Whether these members have most of the votes. Absent: all members vote. */

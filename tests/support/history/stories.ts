@@ -38,8 +38,11 @@ export async function play(
 }
 
 /** The histories that `--only` names. Ends the process if there is none. */
-export function matching(pattern: string): (Story | typeof DRAWN_WRITES)[] {
-  const all = [...STORIES, DRAWN_WRITES] as const;
+export function matching<Further extends string = never>(
+  pattern: string,
+  further: readonly Further[] = [],
+): (Story | typeof DRAWN_WRITES | Further)[] {
+  const all = [...STORIES, DRAWN_WRITES, ...further] as const;
   const found = all.filter((name) => new RegExp(pattern).test(name));
   if (found.length > 0) return found;
   console.error(`--only '${pattern}' matches none of the histories:\n  ${all.join('\n  ')}`);
