@@ -54,15 +54,16 @@ test('follow judge: bytes that the store has twice stand for the oldest state th
   t.deepEqual([1, 2, 1, 2].map(read), [undefined, undefined, undefined, BACK]);
 });
 
-test('follow judge: a later time of the same bytes is a new state, and an earlier one is not', (t) => {
+test('follow judge: a later second of the same bytes is a new state, and an earlier one is not', (t) => {
   const { store, pass, begin } = open();
-  const read = (peer: number, mtimeMs: number) => begin(peer)(1, { mtimeMs });
-  store(1, 20);
+  const read = (peer: number, seconds: number) => begin(peer)(1, { mtimeMs: 1000 * seconds });
+  store(1, 20_000);
   t.deepEqual([read(0, 0), read(0, 20), read(0, 0)], [undefined, undefined, BACK]);
-  store(1, 10);
+  store(1, 10_000);
+  store(1, 10_999);
   pass(AGE_MAX_MS + 1);
   t.deepEqual(
-    [0, 30, 20, 10].map((ms) => read(1, ms)),
+    [0, 30, 20, 10].map((seconds) => read(1, seconds)),
     [OLD, OLD, undefined, undefined],
   );
 });

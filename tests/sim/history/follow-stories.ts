@@ -112,6 +112,7 @@ export const FOLLOW_STORIES = {
     await readLate(it);
   },
   'the same bytes are written again': async (it) => {
+    await it.scene.sleep(1_000);
     it.touch(1);
     await readLate(it);
     await it.scene.sleep(WINDING_DOWN_MS);

@@ -108,7 +108,9 @@ function requestOf(request: Request): string {
     case 'verify':
       return `ringload job ${request.kind} ${path}${flag('repair', request.kind === 'verify')}`;
     case 'read':
-      return `ringload get -r ${path} .`;
+      return request.isUnlisted
+        ? `# each file of ${path} is read by its name at every peer`
+        : `ringload get -r ${path} .`;
     case 'rollback':
       return `ringload snapshot rollback ${path}${request.which ? ` "$${request.which}"` : ''}`;
     case 'remove':

@@ -7,8 +7,10 @@
  * - An operation mostly follows the steps without which it would only be refused.
  * - After an operation, people often look at its path in each way.
  */
+import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
 import { Chance } from '../raft/chance.ts';
 import { StepDrawer, type DrawnKind } from './draw-steps.ts';
+import { drawStretch } from './draw-stretch.ts';
 import { withHandOvers } from './hand-over.ts';
 import { withImports } from './draw-imports.ts';
 import { withNamedJobs } from './named-jobs.ts';
@@ -75,6 +77,7 @@ export function drawRun(seed: number): Run {
   const steps = [
     ...withLiveWrites(switched, new Chance(seed, 41)),
     ...drawLapse(new Chance(seed, 42)),
+    ...(JUDGES_EVIDENCE ? drawStretch(new Chance(seed, 43)) : []),
   ];
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }

@@ -1,4 +1,5 @@
 /** What people read and write through peers. */
+import type { Following } from './following.ts';
 import type { Happenings } from './happenings.ts';
 import { isForbidden, isOutside } from './manual/effects.ts';
 import type { Model } from './manual/model.ts';
@@ -12,6 +13,7 @@ import type { Caller, Refusal, Stage } from './stage.ts';
 export class FileRequests {
   readonly #stage: Stage;
   readonly #model: Model;
+  readonly #following: Following;
   readonly #originals: Originals;
   #renameCount = 0;
   /** Of the request under way. */
@@ -20,6 +22,7 @@ export class FileRequests {
   constructor(stage: Stage, model: Model, happenings: Happenings) {
     this.#stage = stage;
     this.#model = model;
+    this.#following = happenings.following;
     this.#originals = new Originals(model);
     stage.bucket.onPeerWrite = (path, content) => {
       this.#originals.check(path, content);
@@ -35,7 +38,12 @@ export class FileRequests {
     const next = { ...request, at: request.at + 1 };
     switch (request.kind) {
       case 'read':
-        return !isOutside(request) && this.readAll(request, path);
+        return (
+          !isOutside(request) &&
+          (request.isUnlisted
+            ? this.#readEverywhere(request.at, path)
+            : this.readAll(request, path))
+        );
       case 'put':
         return this.#write(request, () => this.#put(request));
       case 'delete':
@@ -65,12 +73,13 @@ export class FileRequests {
     for (const { path } of model.filesIn(root).filter((it) => it.outdatedMs > -Infinity))
       await this.#read(caller.at, path);
     const check = beginListing(model, root);
+    const judge = await this.#following.beginListing(caller.at, root);
     await stage.ask(caller, 'GET /v1/files/children', { path: root, recursive: 'true' }).then(
-      ({ files, ...marks }) =>
-        check({
-          ...marks,
-          value: new Map(files.map((it) => [it.path, contentOfEtag(it.version)])),
-        }),
+      ({ files, isCutOff }) => {
+        const listed = files.map((it) => ({ ...it, value: contentOfEtag(it.version) }));
+        check({ isCutOff, value: new Map(listed.map((it) => [it.path, it.value])) });
+        judge(new Map(listed.map((it) => [it.path, it])), isCutOff);
+      },
       (thrown: unknown) => {
         const { code, message } = thrown as Refusal;
         check(code === 'ufs_not_found' ? { value: new Map() } : message);
@@ -80,6 +89,13 @@ export class FileRequests {
       await this.#read(caller.at + at, path);
       await this.#readVersioned(caller.at + at, path);
     }
+  }
+
+  /** Every other read leaves out the records that the serving threads share. */
+  async #readEverywhere(first: number, root: string): Promise<void> {
+    for (const [index, path] of filesIn(root).entries())
+      for (const at of this.#stage.hosts.keys())
+        await this.#read(first + at, path, (first + at + index) % 2 === 0);
   }
 
   /** In the oldest snapshot, under an id that has outlasted its snapshot, and under a removed one. */
@@ -105,13 +121,11 @@ export class FileRequests {
     model.require(isGone, '1 a removed id stays removed', path, removed);
   }
 
-  async #read(at: number, path: string): Promise<Content> {
+  async #read(at: number, path: string, isInMainThread = false): Promise<Content> {
     const check = beginRead(this.#model, path);
-    const { asked } = this.#stage.bucket;
-    asked.delete(path);
-    const got = await this.#stage.read(at, path);
+    const [got, isAsked] = await this.#following.read(at, path, isInMainThread);
     this.#stage.world.say(`read ${path}: ${JSON.stringify(got)}`);
-    check(got, asked.has(path));
+    check(got, isAsked);
     if (typeof got === 'string') return ABSENT;
     return got.value;
   }

@@ -4,6 +4,7 @@ import { checkCluster } from '../../../src/findings/cluster-checks.ts';
 import { REGION_BYTES } from '../cluster/sim-config.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
 import { BETWEEN_FILES_MS } from './declared.ts';
+import { Following } from './following.ts';
 import type { Model } from './manual/model.ts';
 import {
   ABSENT,
@@ -27,12 +28,14 @@ const YEAR_MS = 365 * 86_400_000;
 const HOST_MAX_COUNT = 6;
 
 export class Happenings {
+  readonly following: Following;
   readonly #stage: Stage;
   readonly #model: Model;
 
   constructor(stage: Stage, model: Model) {
     this.#stage = stage;
     this.#model = model;
+    this.following = new Following(stage, model);
     for (const [at, { id }] of stage.peers.entries()) model.hosts.add(id, hasLabel(at));
     model.hosts.rest();
     const first = FILES.filter((path) => NAMES.slice(0, 4).some((name) => path.endsWith(name)));
@@ -49,12 +52,12 @@ export class Happenings {
     if (content === ABSENT) stage.bucket.delete(path);
     else stage.bucket.put(path, bytesOf(content), mtimeMs, etagOf(content));
     model.bucket.put(path, { content, mtimeMs, sinceMs: stage.nowMs() });
+    this.following.stored(path, content, mtimeMs);
     model.touches.push({ path, atMs: stage.nowMs(), isByPeer: false });
     model.weigh();
   }
 
   async play(step: Exclude<Happening, { kind: 'rest' }>): Promise<void> {
-    const stage = this.#stage;
     switch (step.kind) {
       case 'change':
         for (const [path, content] of Object.entries(step.contents)) this.put(path, content);
@@ -63,7 +66,7 @@ export class Happenings {
         this.#takeStoreAway(1000 * step.seconds);
         return;
       case 'wait':
-        return stage.sleep(1000 * step.seconds);
+        return this.following.wait(1000 * step.seconds);
       case 'fill':
         return this.#fill(step.isDetached);
       case 'join':
@@ -122,7 +125,9 @@ export class Happenings {
     const [stage, { bucket }] = [this.#stage, this.#model];
     bucket.awayUntilMs = Math.max(bucket.awayUntilMs, stage.nowMs() + ms);
     stage.bucket.isDead = true;
+    const end = this.following.judge.beginOutage();
     void stage.sleep(ms).then(() => {
+      end();
       stage.bucket.isDead = stage.nowMs() + 1 < bucket.awayUntilMs;
       this.#model.weigh();
     });

@@ -21,7 +21,7 @@ for (const [before, after, value] of [
       await scene.switchTo(after);
       await started;
       await scene.waitFor(() => scene.responding.includes(away), 10_000);
-      t.deepEqual(await scene.read(2, `${ROOT}/a`), { value, isCutOff: false });
+      t.like(await scene.read(2, `${ROOT}/a`), { value, isCutOff: false });
     }, 3),
   );
 }

@@ -117,6 +117,7 @@ async function playSteps(stage: Stage, model: Model, run: Run, commands: string[
       await inspect({ stage, model, happenings, requests }, step.followsRemedies);
     else if (!('by' in step)) await happenings.play(step);
     else await requests.send(step);
+    happenings.following.played(step);
     await stage.sleep(20);
   }
 }

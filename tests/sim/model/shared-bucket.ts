@@ -26,8 +26,6 @@ export function contentOf(bytes: Uint8Array): Content {
 export class SharedBucket extends SimUfs {
   isVersioned = false;
   clockMs = (): number => 0;
-  /** The files for whose metadata or bytes a peer has asked. */
-  readonly asked = new Set<string>();
   /** How long a page is on its way back. */
   pageDelayMs = (): number => 0;
   /** Has to make the change. */
@@ -44,7 +42,6 @@ export class SharedBucket extends SimUfs {
       });
     });
     const versionOf = this.versionOf.bind(this);
-    const { asked } = this;
     return {
       ...plain,
       browse: async (request, signal) => {
@@ -52,14 +49,9 @@ export class SharedBucket extends SimUfs {
         await sleep(life.clock, this.pageDelayMs(), signal);
         return page;
       },
-      stat: (path, ...rest) => {
-        asked.add(path);
-        return plain.stat(path, ...rest);
-      },
       timeMs: () => Promise.resolve(Math.floor(this.clockMs() / 1000) * 1000),
       ...(isLive && { writer: this.#writerFor(life) }),
       async *readRange(range: RangeRequest, signal: AbortSignal) {
-        asked.add(range.path);
         try {
           yield* plain.readRange(range, signal);
         } catch (thrown) {

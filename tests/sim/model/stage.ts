@@ -2,6 +2,7 @@
 import { AccessList, hashOf } from '../../../src/auth/access-list.ts';
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { call, type Routes } from '../../../src/client/route-calls.ts';
+import { readRange } from '../../support/read-range.ts';
 import { WALL_ORIGIN_MS } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import type { SimPeer } from '../cluster/sim-peer.ts';
@@ -232,16 +233,23 @@ export class Stage extends SimCluster {
     }
   }
 
-  /** As a serving thread reads. A response that is cut is asked for again. */
-  async read(at: number, path: string, attemptCount = 2): Promise<Got<Content>> {
+  /** As a serving thread reads, or the main thread. A response that is cut is asked for again. */
+  async read(
+    at: number,
+    path: string,
+    { isInMainThread = false, attemptCount = 2 } = {},
+  ): Promise<Got<Content>> {
     const { services, life } = (await this.hostAt(at)).running!;
     const wasCutOff = watchThreadCutOff(services!);
     const read = async (): Promise<Got<Content>> => {
-      const { body } = await readAsThread(services!, path);
+      const { body, record } = await (isInMainThread
+        ? readRange(services!.reader, path)
+        : readAsThread(services!, path));
       const chunks: Uint8Array[] = [];
       for await (const chunk of body) chunks.push(Uint8Array.from(chunk));
       return {
         value: contentOf(Buffer.concat(chunks)),
+        mtimeMs: record.mtimeMs,
         isCutOff: wasCutOff(),
       };
     };
@@ -249,7 +257,7 @@ export class Stage extends SimCluster {
       const { code, message } = toRingloadError(thrown);
       if (code === 'ufs_not_found') return { value: ABSENT, isCutOff: wasCutOff() };
       return code === 'ufs_changed' && attemptCount > 1
-        ? this.read(at, path, attemptCount - 1)
+        ? this.read(at, path, { isInMainThread, attemptCount: attemptCount - 1 })
         : `${code}: ${message}`;
     });
   }

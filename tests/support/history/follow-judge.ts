@@ -40,6 +40,9 @@ interface Outage {
 /** @param isCutOff the response says so */
 export type Answer = (state: State, isCutOff: boolean) => void;
 
+/** Listings and lookups of a store differ in their precision, so peers compare whole seconds. */
+const secondOf = ({ mtimeMs }: State): number => Math.floor(mtimeMs / 1000);
+
 const textOf = ({ value, mtimeMs }: State): string =>
   mtimeMs === 0 ? nameOf(value) : `${nameOf(value)}@${mtimeMs}`;
 
@@ -108,7 +111,7 @@ export class FollowJudge {
       if (!isCutOff) this.#currentAtMs.set(peer, beganMs);
       if (file.exemptUntilMs > knownMs || this.isStoreAway(peer, beganMs)) return first;
       // A peer keeps its time for bytes that the store shows with an earlier one.
-      const fits = (it: State): boolean => it.value === got.value && it.mtimeMs <= got.mtimeMs;
+      const fits = (it: State): boolean => it.value === got.value && secondOf(it) <= secondOf(got);
       const find = (from: number): number =>
         first < 0 ? -1 : states.findIndex((it, at) => at >= Math.max(from, first) && fits(it));
       const holds = (promise: string, from: number): boolean => {

@@ -5,6 +5,7 @@
 import type { File, Model } from './model.ts';
 import { ABSENT, overlaps, type Content } from './steps.ts';
 
+const JUDGES_EVIDENCE = process.env['JUDGES_EVIDENCE'] === '1';
 /** A minute, and a second for each loaded path of a run. */
 export const LATE_MAX_MS = 75_000;
 /** `ufs.metadataMaxAgeMs`, and the way of a response. */
@@ -26,18 +27,23 @@ export function mayBeChecked({ rules, bucket, nowMs }: Model, path: string): boo
   return rules.of(path, 'freshness') !== 'immutable' && bucket.awayUntilMs <= nowMs() + 1;
 }
 
-function isChecked(model: Model, path: string): boolean {
-  return !model.rules.of(path, 'freshness') && model.snapshotsOf(path).length === 0;
+/** Whether the store has had a loaded version at two times. The later one makes the cluster fetch the file again. */
+export function isRetimed({ bucket, files }: Model, path: string): boolean {
+  const stored = bucket.since(path, -Infinity).filter(({ content }) => content !== ABSENT);
+  return [...files.get(path)!.versions].some(
+    (version) => stored.filter(({ content }) => content === version).length > 1,
+  );
 }
 
 /** Takes note of what checks may have done by now, and of what they must have done. */
 export function weighChecks(model: Model, file: File): void {
   const [{ bucket, hosts }, nowMs] = [model, model.nowMs()];
-  if (!isChecked(model, file.path)) file.checkedFromMs = Infinity;
+  if (!model.isOrdinary(file.path)) file.checkedFromMs = Infinity;
   else file.checkedFromMs = Math.min(file.checkedFromMs, nowMs);
   if (outdatedOf(model, file).length === 0) return;
   file.outdatedMs = nowMs;
   if (mayBeChecked(model, file.path)) file.versions.add(ABSENT);
+  if (JUDGES_EVIDENCE) return;
   const ableMs = Math.max(file.checkedFromMs, bucket.awayUntilMs, hosts.unsettledUntilMs);
   if (ableMs + LATE_MAX_MS < nowMs) dropReplaced(model, file, nowMs - LATE_MAX_MS);
 }
@@ -48,7 +54,7 @@ export function noteShown(model: Model, file: File, sinceMs: number): boolean {
   return (
     isCalm &&
     file.checkedFromMs <= sinceMs &&
-    isChecked(model, file.path) &&
+    model.isOrdinary(file.path) &&
     dropReplaced(model, file, sinceMs - REMEMBERED_MS)
   );
 }
@@ -61,6 +67,7 @@ export function checkEntered(model: Model, path: string): void {
   const hasCause =
     outdatedOf(model, file).length > 0 ||
     file.outdatedMs > sinceMs ||
+    (JUDGES_EVIDENCE && isRetimed(model, path)) ||
     file.touchedMs > nowMs - WRITE_ENTERED_MS ||
     model.hosts.unsettledUntilMs > sinceMs ||
     model.passesOver(path).length > 0 ||

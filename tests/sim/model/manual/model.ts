@@ -217,6 +217,11 @@ export class Model {
     return [...this.snapshots.values()].filter(({ root }) => isWithin(root, path));
   }
 
+  /** A live store has a freshness. */
+  isOrdinary(path: string): boolean {
+    return !this.rules.of(path, 'freshness') && this.snapshotsOf(path).length === 0;
+  }
+
   /** The load that has last made or renewed each snapshot of the root, oldest first. */
   publishersOf(root: string): { readonly spec: Spec; readonly current: boolean }[] {
     return this.#listed

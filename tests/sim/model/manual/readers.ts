@@ -6,6 +6,8 @@ import { ABSENT, filesIn, isWithin, type Content } from './steps.ts';
 
 export interface Marks {
   readonly isCutOff?: boolean | undefined;
+  /** Of a file that was read. */
+  readonly mtimeMs?: number;
 }
 
 /** An error code, or what the reader has got. */

@@ -117,7 +117,9 @@ type ByKind<Some> = Some extends { readonly kind: infer Kinds }
 /** `at` counts among the hosts that respond. */
 export type Request = { readonly by: Person; readonly at: number; readonly path: string } & ByKind<
   | { readonly kind: 'load'; readonly load: Load; readonly isDetached: boolean }
-  | { readonly kind: 'stop' | 'retry' | 'verify' | 'unschedule' | 'read' | 'import' | 'rebuild' }
+  | { readonly kind: 'stop' | 'retry' | 'verify' | 'unschedule' | 'import' | 'rebuild' }
+  /** `isUnlisted`: it reads each name at every host, and lists nothing. */
+  | { readonly kind: 'read'; readonly isUnlisted?: true }
   | { readonly kind: 'rollback'; readonly which: Which | undefined }
   | { readonly kind: 'remove'; readonly which: Which; readonly force: boolean }
   | { readonly kind: 'hold' | 'release'; readonly which: Which }
