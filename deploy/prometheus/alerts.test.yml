@@ -63,7 +63,6 @@ tests:
       - { series: 'ringload_directory_failed{instance="a",directory="/d"}', values: '1x60' }
       - { series: 'ringload_directory_full{instance="a",directory="/d"}', values: '1x60' }
       - { series: 'ringload_mount_reachable{instance="a",mount="s3://b"}', values: '0x60' }
-      - { series: 'ringload_store_checks_failing{instance="a"}', values: '1x60' }
       - { series: 'ringload_ailment{instance="a",kind="disk_full",subject="/d"}', values: '1x60' }
       - { series: 'ringload_load_files_total{instance="a",state="failed"}', values: '0x45 3x15' }
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '1000000x60' }
@@ -86,7 +85,6 @@ tests:
           - { labels: '{alertname="RingloadDirectoryFailed"}', value: 1 }
           - { labels: '{alertname="RingloadDirectoryFull"}', value: 1 }
           - { labels: '{alertname="RingloadStoreUnreachable"}', value: 1 }
-          - { labels: '{alertname="RingloadChecksFail"}', value: 1 }
           - { labels: '{alertname="RingloadFilesFail"}', value: 1 }
           - { labels: '{alertname="RingloadPathBehind"}', value: 1 }
           - { labels: '{alertname="RingloadKeptPathShort"}', value: 1 }

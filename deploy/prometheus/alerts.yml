@@ -74,14 +74,6 @@ groups:
           summary: '{{ $labels.instance }} cannot use {{ or $labels.mount "a store" }}.'
           description: Cached files are served. Loads wait and then fail.
 
-      - alert: RingloadChecksFail
-        expr: ringload_store_checks_failing > 0
-        for: 15m
-        labels: { severity: warning }
-        annotations:
-          summary: '{{ $value }} loaded paths cannot be compared with their store.'
-          description: Readers may get old versions. ringload doctor names the paths.
-
       - alert: RingloadFilesFail
         # The second part covers files that fail between the start of a peer and its first scrape.
         expr: >-

@@ -54,7 +54,6 @@ import type { ExpectedJob } from '../load/job/leader/early-pages.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { PlannedResponses, PlannedOutcome } from '../load/job/plan/planned-owners.ts';
 import type { Span } from '../cache/file-catalog.ts';
-import type { DigestsRequest, SpanDigest } from '../versions/ranges/span-digests.ts';
 import type { Comparison, RangeReply } from '../load/job/comparison.ts';
 import type * as task from '../load/job/protocol.ts';
 import type { JobState, JobStatus } from '../load/job/report/job-status.ts';
@@ -74,7 +73,7 @@ import type { LoadCondition } from '../base/model/reports/path-state.ts';
 import type { MendRequest, MendReply } from '../retention/path-mender.ts';
 import type { SnapshotReport } from '../retention/snapshots/snapshot-watch.ts';
 import type { LockPiece } from '../load/job/snapshots/sent-locks.ts';
-import type { PathCheck } from '../base/model/reports/path-check.ts';
+import type { AgedPage, PageRequest } from '../read/engine/checks/page-keeper.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -145,10 +144,8 @@ export const PEER_CALLS = {
   /** The record of a file that was read through, which its first home makes if there is none. */
   keptVersion: call<VersionRequest, FileRecord | undefined>('catalog.readThrough', 5000),
   versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),
-  /** To the leader: the store has replaced or deleted these loaded files. */
-  checksMet: call<readonly string[]>('checks.met', 2000),
-  /** Only the leader has any. */
-  checks: call<null, readonly PathCheck[]>('checks.report', 2000),
+  /** A renewal waits for the store. */
+  storePage: call<PageRequest, AgedPage | undefined>('store.page', 30_000),
   /** This process stops, and owes the receiver no such report. */
   versionsSettled: call<Start>('versions.settled', 1000),
   /** For each version, whether a response of the peer has yet to open segments of it. */
@@ -157,7 +154,6 @@ export const PEER_CALLS = {
   copyItems: call<CopyItemsRequest, CopyItems | null>('copy.items', 5000),
   scan: call<LevelScan, Records>('catalog.scan', 5000),
   sums: call<SumsRequest, readonly MemberSum[]>('catalog.sums', 5000),
-  digests: call<DigestsRequest, readonly SpanDigest[]>('catalog.digests', 5000),
   expectRanges: message<readonly Span[]>('catalog.expect'),
   sumsOfMany: call<SumsBatch, readonly (readonly MemberSum[])[]>('catalog.sumsOfMany', 5000),
   /** Names the start of the peer, and the damage to its catalogue since. */

@@ -21,7 +21,6 @@ import type { PathLoad } from '../load/job/report/path-load.ts';
 import { CLUSTER, hint, note } from './check.ts';
 import { checkCluster, checkReports } from './cluster-checks.ts';
 import { checkSchedules, SCHEDULE } from './schedule-checks.ts';
-import { checkFailingLoads, CHECKS } from './store-checks.ts';
 
 export interface Finding extends CheckResult {
   /** Addresses of the peers that have this result; `cluster`, or `here` for the machine of the command. */
@@ -65,8 +64,6 @@ export function findingsOf({
     // The probes of `doctor` have these too.
     ...(view ? checkSchedules(schedules) : []),
   ];
-  if (!all.some(({ subject, level }) => subject === CHECKS && level === 'wrong'))
-    all.push(...checkFailingLoads(loads));
   const named = new Set(all.map(({ subject, path }) => subject === 'loads' && path));
   for (const { paths, lack } of loads)
     if (lack && !paths.some((it) => named.has(it)))

@@ -56,8 +56,6 @@ export interface OfferRequest
   readonly of?: PeerId;
   /** A guest responds only if it has applied the log up to this index. */
   readonly index: number;
-  /** Asks for the plain records that the ring lacks, with or without their segments. */
-  readonly isLost?: true;
 }
 
 export interface Offer {

@@ -14,12 +14,10 @@ import { selectionsOf, touches } from '../cluster/state/records/loaded-paths.ts'
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { CopyCalls, Offer, OfferRequest } from './copy-calls.ts';
 import type { KeptNames } from './kept-names.ts';
-import type { RingCopies } from './ring-copies.ts';
-import type { OwnCopy } from '../versions/copies/own-copy.ts';
 import { isInForce } from '../versions/decide.ts';
 
 /** The most guests that one member asks, and the most offers that a guest uses. */
-export const GUEST_MAX_COUNT = 4;
+const GUEST_MAX_COUNT = 4;
 const PAGE_MAX_COUNT = 500;
 
 type Name = Pick<FileRecord, 'path' | 'space'>;
@@ -57,7 +55,7 @@ export function relayOffers(
 }
 
 /** The guests that keep the most bytes come first. Never rejects. */
-export async function findOffers(
+async function findOffers(
   { calls, placement }: Pick<OtherGuestsOptions, 'calls' | 'placement'>,
   request: OfferRequest,
   isOfUse: (offer: Offer) => boolean,
@@ -76,9 +74,7 @@ export interface OtherGuestsOptions {
   readonly placement: () => Owners;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   readonly cache: Pick<SegmentCache, 'lacks'>;
-  readonly names: Pick<KeptNames, 'isChecked' | 'choiceAt'>;
-  readonly ownCopy: Pick<OwnCopy, 'ranges'>;
-  readonly ring: Pick<RingCopies, 'recordsOf'>;
+  readonly names: Pick<KeptNames, 'isChecked'>;
   readonly changes: Pick<ChangesInForce, 'standingOf'>;
   /** The data endpoint of this guest. */
   readonly endpoint: string;
@@ -127,15 +123,13 @@ export class OtherGuests {
     return (await findOffers(this.#options, request, isOfUse)).slice(0, GUEST_MAX_COUNT);
   }
 
-  async #offer({ after, limit, index, isLost, ...name }: OfferRequest): Promise<Offer | null> {
+  async #offer({ after, limit, index, ...name }: OfferRequest): Promise<Offer | null> {
     const { state, catalog, names, changes, endpoint } = this.#options;
     // This guest lags, so it may still have records that the asking guest has already found outdated.
     if (state.lastEntry < index) return null;
-    if (isLost && after === undefined && (await this.#agreesWithRing(name.path)))
-      return { endpoint, records: [] };
     const page = await catalog.scan({ root: nameOf(name), after, limit });
     const valid = page.filter((record) => names.isChecked(record) && isInForce(record, changes));
-    const records = isLost ? await this.#lostAmong(valid) : valid.filter((it) => this.#isWhole(it));
+    const records = valid.filter((it) => this.#isWhole(it));
     const last = page[limit - 1];
     return { endpoint, records, ...(last && { next: nameOf(last) }) };
   }
@@ -144,17 +138,5 @@ export class OtherGuests {
     return [...segmentKeysOf(record)].every(
       (key) => !isInPart(record, key.index) || !this.#options.cache.lacks(key),
     );
-  }
-
-  async #agreesWithRing(root: string): Promise<boolean> {
-    const { ownCopy, names } = this.#options;
-    for await (const { sum } of ownCopy.ranges({ root, choice: names.choiceAt(root) }))
-      if (!sum) return false;
-    return true;
-  }
-
-  async #lostAmong(records: readonly FileRecord[]): Promise<FileRecord[]> {
-    const atRing = await this.#options.ring.recordsOf(records.map(({ path }) => path));
-    return records.filter(({ path }) => !atRing.get(path));
   }
 }

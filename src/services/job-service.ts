@@ -25,7 +25,6 @@ import { IfMissing, type IfMissingOptions } from './if-missing.ts';
 import type { VerifyService } from './verify-service.ts';
 import type { RecordedSpec } from '../cluster/state/records/job-record.ts';
 import {
-  lastCheckOf,
   pathLoadOf,
   unfinishedLoadAt,
   type UnfinishedLoad,
@@ -316,13 +315,11 @@ export class JobService {
         : all.filter(({ paths }) => RootSet.of(paths).covers(path))
     ).reverse();
     const asked = loads.length > 0 ? [leader() ?? []].flat() : [];
-    const checking = calls.checks.askAll(asked, null);
     const { responses } = await calls.pathStates.askAll(
       asked,
       loads.map(({ jobId }) => jobId),
     );
     const [told] = responses.values();
-    const [checks = []] = (await checking).responses.values();
     const facts = {
       state: state(),
       rules: new RuleBook(state().rules.values()),
@@ -341,7 +338,6 @@ export class JobService {
       if (text) lackCount++;
       shown.push({
         ...pathLoadOf(load, condition),
-        ...lastCheckOf(load.paths, checks),
         ...(text && { lack: { text, ...(remedy && { remedy }) } }),
       });
     }

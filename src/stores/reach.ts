@@ -4,6 +4,8 @@
  * A request that fails or takes long proves nothing about the others, so it only causes a probe. The store
  * is *away* if that probe fails or times out, and the store has answered nothing else meanwhile. It is then
  * probed until it answers anything. A store that is merely slow is waited for.
+ *
+ * A reader that has a loaded version is less patient. For that reader the store is *out* already while it is silent.
  */
 import { backoff, repeat, sleep, within, withTimeout, type Clock } from '../base/clock.ts';
 import { HUNG, RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
@@ -32,6 +34,10 @@ interface Watched {
   readonly store: UnderStore;
   /** Called when the store is found to be away. */
   readonly waiters: Set<() => void>;
+  /** Called when it is found to be away or silent. */
+  readonly impatient: Set<() => void>;
+  /** It has answered nothing for `silentRequestMs` while a request waited. */
+  isSilent?: boolean;
   away?: 'failing' | 'silent' | undefined;
   answerCount: number;
   lastAnswerTookMs: number;
@@ -72,6 +78,22 @@ export class StoreReach {
     const watched = this.#watchedAt(path);
     if (!watched.away) await watched.probe;
     return watched.away !== undefined;
+  }
+
+  isOut(path: string): boolean {
+    const { away, isSilent } = this.#watchedAt(path);
+    return away !== undefined || isSilent === true;
+  }
+
+  /** Settles as `work` does, or with undefined when the store is out. @param work goes on, and uses {@link ask} */
+  untilOut<T>(path: string, work: Promise<T>): Promise<T | undefined> {
+    const { impatient } = this.#watchedAt(path);
+    return new Promise((resolve, reject) => {
+      const end = (): void => resolve(undefined);
+      impatient.add(end);
+      work.finally(() => impatient.delete(end)).then(resolve, reject);
+      if (this.isOut(path)) end();
+    });
   }
 
   /** Any request to the store of the mount has got an answer. */
@@ -121,7 +143,8 @@ export class StoreReach {
     let watched = this.#watched.get(store);
     if (!watched) {
       const mount = mountOf(path, this.#stores.mounts) ?? path;
-      watched = { mount, store, waiters: new Set(), answerCount: 0, lastAnswerTookMs: 0 };
+      const [waiters, impatient] = [new Set<() => void>(), new Set<() => void>()];
+      watched = { mount, store, waiters, impatient, answerCount: 0, lastAnswerTookMs: 0 };
       this.#watched.set(store, watched);
     }
     return watched;
@@ -131,7 +154,11 @@ export class StoreReach {
     const startedMs = this.#clock.nowMs();
     let { answerCount } = watched;
     const timer = repeat(this.#clock, this.#timers.silentRequestMs, () => {
-      if (answerCount === watched.answerCount) void this.#probe(watched);
+      if (answerCount === watched.answerCount) {
+        watched.isSilent = true;
+        for (const waiter of watched.impatient) waiter();
+        void this.#probe(watched);
+      }
       ({ answerCount } = watched);
     });
     return new Promise((resolve) => {
@@ -180,7 +207,7 @@ export class StoreReach {
     const outcome = await within(clock, limitMs, probe);
     if (watched.answerCount !== answerCount) return;
     watched.away = outcome === undefined ? 'silent' : 'failing';
-    for (const waiter of watched.waiters) waiter();
+    for (const waiter of [...watched.impatient, ...watched.waiters]) waiter();
     const awaitReturn = (): void => {
       if (watched.isAwaited !== true) void this.#awaitReturn(watched);
     };
@@ -208,6 +235,7 @@ export class StoreReach {
 function answered(watched: Watched): void {
   watched.answerCount++;
   watched.away = undefined;
+  watched.isSilent = false;
 }
 
 /** Resolves when the request ends: with false if the store has given no answer. */

@@ -7,7 +7,7 @@ import { PeerApi } from './peer-api.ts';
 import type { PeerFailpoints } from './peer-failpoints.ts';
 import { sendTokenTo } from './suite-token.ts';
 import { waitFor } from './wait-for.ts';
-import { NO_ROUNDS, PATIENCE_SETTINGS } from './timers.ts';
+import { NO_RENEWALS, PATIENCE_SETTINGS } from './timers.ts';
 import { threadPoolVariables } from '../../src/base/io/thread-pool.ts';
 
 /** Where a peer runs, when not on this host's loopback. On a network and without an access file, it makes every caller an admin. */
@@ -61,7 +61,7 @@ const BEFORE_0_4 = /\/\.cache\/released\/(?:07978d1|2cd6583|7894ce9|b5c644e)\//;
 const unset = (settings: object) =>
   Object.fromEntries(Object.keys(settings).map((name) => [name, undefined]));
 const UNKNOWN_BEFORE_0_4 = unset(PATIENCE_SETTINGS);
-const UNKNOWN_TO_RELEASES = unset(NO_ROUNDS);
+const UNKNOWN_TO_RELEASES = unset(NO_RENEWALS);
 
 export class Peer {
   readonly index: number;

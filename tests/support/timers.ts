@@ -22,7 +22,7 @@ export const DEFAULT_PATIENCE = {
 } as const;
 
 /** For tests that count the requests of a store. Releases before 0.9.0 do not have this setting. */
-export const NO_ROUNDS = { RINGLOAD_UFS_CHECKS_PER_SECOND: 0 } as const;
+export const NO_RENEWALS = { RINGLOAD_UFS_CHECK_INTERVAL_MS: '24h' } as const;
 
 export const TIMERS = {
   /**
@@ -32,7 +32,7 @@ export const TIMERS = {
   steady: {
     ...BRISK_LOADS,
     ...PATIENCE_SETTINGS,
-    ...NO_ROUNDS,
+    ...NO_RENEWALS,
     RINGLOAD_RAFT_TICK_MS: 100,
     RINGLOAD_RAFT_ELECTION_TICKS: 40,
     RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,

@@ -117,7 +117,7 @@ function useCachedAmong(files: readonly LoadedPath[], occasion: unknown): Loaded
 }
 
 function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
-  const { path, jobId, pathState, reason, isWhole = true, paths, bytes = 0, checkedAtMs } = loaded;
+  const { path, jobId, pathState, reason, isWhole = true, paths, bytes = 0 } = loaded;
   const job = useCell(book).jobs.find((it) => (jobId ? it.id === jobId : it.path === path));
   return (
     <li class="loaded-row">
@@ -135,7 +135,6 @@ function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
       <a class="soft when" href={to(job ? `loads/${job.id}` : 'loads')}>
         {pathState}
         {job && `, ${ago(job.endedAtMs ?? job.createdAtMs)}`}
-        {checkedAtMs !== undefined && `, checked ${ago(checkedAtMs)}`}
       </a>
     </li>
   );

@@ -29,7 +29,7 @@ import { checkFewerCopies } from '../../findings/snapshots/fewer-copies.ts';
 import { checkWrittenSnapshots } from '../../findings/snapshots/written-snapshots.ts';
 import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
-import { checkFollowing } from '../../findings/store-checks.ts';
+import { checkSparedPins } from '../../findings/store-checks.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -116,7 +116,7 @@ export class DoctorService {
   }
 
   async #run(depth: 'light' | null): Promise<ClusterChecks> {
-    const { self, announcement, state, clock, cluster, calls, leader } = this.#options;
+    const { self, announcement, state, clock, cluster, calls } = this.#options;
     const { members } = state.current;
     const addressOf = (peer: PeerId): string => members.get(peer)?.address ?? announcement.address;
     const offsets = new Map<string, number>();
@@ -137,11 +137,10 @@ export class DoctorService {
       );
       return checks;
     };
-    const [{ responses, failed }, view, ofLeader] = await Promise.all([
+    const [{ responses, failed }, view] = await Promise.all([
       // A guest checks itself too.
       gather([...new Set([...presentIds(members), self])], checksOf),
       cluster.view(),
-      calls.checks.askAll([leader() ?? []].flat(), null),
     ]);
     return {
       atMs: clock.wallMs(),
@@ -150,7 +149,7 @@ export class DoctorService {
         ...checkQuorum(view, machines),
         ...checkSchedules(this.#options.schedules()),
         ...checkVersionedPins(state.current),
-        ...checkFollowing([...ofLeader.responses.values()].flat()),
+        ...checkSparedPins(state.current),
         ...checkWrittenSnapshots(state.current, this.#options.rules.live),
         ...checkFewerCopies(state.current),
         ...checkTeams(this.#options.principals(), state.current.pins),

@@ -224,7 +224,6 @@ function mountConfigs(
     clusterBandwidthBps: _all,
     linkLocalHosts: _hosts,
     metadataMaxAgeMs: _age,
-    checksPerSecond: _budget,
     checkIntervalMs: _interval,
     ...shared
   } = ufs;

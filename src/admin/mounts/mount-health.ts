@@ -1,6 +1,7 @@
 /**
  * What operators are told about each mount's store: the outcome of the last call, which may also be a refusal
- * of the credentials. A remote store that got no request for a minute is probed. Readers go by `stores/reach.ts`.
+ * of the credentials. While somebody collects the metrics, a remote store that got no request for a minute is
+ * probed. Otherwise an idle peer asks nothing. Readers go by `stores/reach.ts`.
  *
  * If S3, a web server or a directory denies that probe, it still counts as healthy, because it may forbid
  * listings and allow reads.
@@ -52,6 +53,7 @@ export class MountHealth {
   readonly #reporters = new Map<string, unknown>();
   #stores: UnderStores | undefined;
   #timer: Timer | undefined;
+  #wasCollected = false;
 
   /** @param onAnswer is called for each call that the store has answered, with whatever result */
   constructor(clock: Clock, onAnswer: (mount: string) => void) {
@@ -132,6 +134,12 @@ export class MountHealth {
     });
   }
 
+  /** As {@link states}, for the metrics. */
+  collect(): ReturnType<MountHealth['states']> {
+    this.#wasCollected = true;
+    return this.states();
+  }
+
   /**
    * Resolves when the state of each mount is at most that old, or after `waitMs`. A store whose probe still
    * waits for credentials then has that as its state, until the probe ends.
@@ -164,6 +172,8 @@ export class MountHealth {
   #probeIdle(): void {
     const mounts = this.#stores?.mounts ?? [];
     for (const mount of this.#heard.keys()) if (!mounts.includes(mount)) this.#heard.delete(mount);
+    if (!this.#wasCollected) return;
+    this.#wasCollected = false;
     // One key of a directory may cost a look at all of it.
     const idle = mounts.filter(
       (mount) => !kindOf(mount)?.isDirectory && this.#isOlder(mount, PROBE_INTERVAL_MS),

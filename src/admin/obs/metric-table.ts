@@ -175,7 +175,7 @@ export const METRIC_TABLE = {
   mount_reachable: {
     type: 'gauge',
     merged: 'min',
-    help: '1 if the peer can use the store, else 0. Absent before the first answer of the store. An S3 store that was not used for a minute is asked for one key.',
+    help: '1 if the peer can use the store, else 0. Absent before the first answer of the store. While the metrics are collected, an S3 store that was not used for a minute is asked for one key.',
     labels: { mount: 'path of the store' },
   },
   ufs_requests_total: {
@@ -263,10 +263,6 @@ export const METRIC_TABLE = {
   cut_off: {
     type: 'gauge',
     help: '1 while this peer is cut off: it reaches no majority of the voters, so its files may be out of date. Else 0.',
-  },
-  store_checks_failing: {
-    type: 'gauge',
-    help: 'At the leader: the loaded paths that cannot be compared with their store. Their readers may get old versions.',
   },
   rest_open: {
     type: 'gauge',
@@ -363,11 +359,6 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Lookups of files that went to the store, because members that may have their metadata did not respond.',
   },
-  store_checks_total: {
-    type: 'counter',
-    help: 'Steps in which this peer, as the leader, has compared loaded files with their store. A step is about one request.',
-    labels: { result: 'ok, failed' },
-  },
   store_changes_total: {
     type: 'counter',
     help: 'Loaded files that this peer has found replaced or deleted in their store. They are read through until the next load.',
@@ -444,7 +435,6 @@ export const COUNTED = [
   'mixed_listings_total',
   'main_thread_lookups_total',
   'unsure_responses_total',
-  'store_checks_total',
   'store_changes_total',
   'reads_without_lease_total',
   'writes_unordered_total',
@@ -467,7 +457,6 @@ export const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
   fill_fallbacks_total: ['ufs', 'peer'],
   fills_followed_bytes_total: ['memory', 'disk'],
   read_troubles_total: ['hedge', 'stall', 'failure'],
-  store_checks_total: ['ok', 'failed'],
   store_changes_total: ['write', 'delete'],
   reads_without_lease_total: ['store', 'cache'],
   load_bytes_total: ['ufs', 'peer'],

@@ -92,7 +92,6 @@ export interface MetricSources {
   readonly readers: () => readonly MeasuredReader[];
   readonly isRestOpen: () => boolean;
   readonly isCutOff: () => boolean;
-  readonly failingCheckCount: () => number;
   readonly log: () => { readonly droppedLineCount: number };
 }
 
@@ -330,7 +329,6 @@ export class Metrics {
       gauge.set((sources.links?.() ?? []).filter(({ connected }) => connected).length),
     );
     this.#gauge('cut_off', (gauge) => gauge.set(Number(sources.isCutOff?.() ?? false)));
-    this.#gauge('store_checks_failing', (gauge) => gauge.set(sources.failingCheckCount?.() ?? 0));
     this.#gauge('rest_open', (gauge) => gauge.set(Number(sources.isRestOpen?.() ?? false)));
     this.#gauge('peer_links_tls', (gauge) => {
       const secure = (sources.links?.() ?? []).filter(({ usesTls }) => usesTls === true);

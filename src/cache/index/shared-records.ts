@@ -16,6 +16,8 @@
  *
  * A record below a root serves for every snapshot that has it, so these take room once (`root-entries.ts`).
  *
+ * The record of an ordinary path also needs a recent word of its store before a client gets it: see `states`.
+ *
  * An entry also has what each read would have to compute: the hash of the first segment, and header lines.
  * `record-table.ts` has the layout.
  */
@@ -27,6 +29,7 @@ import {
   snapshotPlaceOf,
   type SnapshotPlace,
 } from '../../base/model/snapshots/snapshot-path.ts';
+import { StoreStates, type StoreStatesMemory } from '../evidence/store-states.ts';
 import {
   catalogRange,
   type DescribedFile,
@@ -44,12 +47,16 @@ import type { SlotText } from './root-slots.ts';
 /** Memory for 1.2 million records. */
 export const SHARED_RECORDS_MIN_BYTES = 512 * 1024 * 1024;
 
+/** For 20 million names. The states take up to half as much as the records. */
+const STATES_MAX_BYTES = 1024 * 1024 * 1024;
+
 /** Plain, so that it can be sent to a thread. */
 export interface SharedRecordMemory extends RecordTableMemory {
   readonly reads: SharedArrayBuffer;
   readonly marks: SharedArrayBuffer;
   readonly missed: SharedArrayBuffer;
   readonly roots: SharedArrayBuffer;
+  readonly states: StoreStatesMemory;
 }
 
 export interface FoundRecord {
@@ -100,6 +107,7 @@ export class SharedRecords {
   /** Of snapshots, each as `ROOT/.snapshot/ID`. */
   readonly missedOwnPaths: MissedPaths;
   readonly roots: RootEntries;
+  readonly states: StoreStates;
   readonly #nowMs: () => number;
   readonly #table: RecordTable;
   readonly #leaseEnds: Float64Array;
@@ -123,7 +131,11 @@ export class SharedRecords {
     const missed = this.missedOwnPaths.memory;
     this.roots = new RootEntries(this.#table, known?.roots);
     const roots = this.roots.slots.memory;
-    this.shared = { ...this.#table.shared, reads: this.reads.memory, marks, missed, roots };
+    const statesFrom =
+      typeof from === 'number' ? Math.min(from / 2, STATES_MAX_BYTES) : from.states;
+    this.states = new StoreStates(statesFrom, nowMs);
+    const [reads, states] = [this.reads.memory, this.states.memory];
+    this.shared = { ...this.#table.shared, reads, marks, missed, roots, states };
   }
 
   /** As `RecordTable` has it. Only for the main thread. */
@@ -139,12 +151,16 @@ export class SharedRecords {
     });
   }
 
-  /** For every thread. Undefined: the main thread is to be asked. */
+  /** For every thread: the record that a client may get. Undefined: the main thread is to be asked. */
   find(path: string): DescribedFile | undefined {
-    return this.findWhole(path)?.record;
+    const record = this.findWhole(path)?.record;
+    return record && this.states.validMs(record) > 0 ? record : undefined;
   }
 
-  /** @param view that of another peer, which finds nothing in any other view; absent: for this peer */
+  /**
+   * The record is not tested against the store's word.
+   * @param view that of another peer, which finds nothing in any other view; absent: for this peer
+   */
   findWhole(path: string, view?: string): FoundRecord | undefined {
     const found = this.#found(path, view) ?? this.#foundAtRoot(path, view);
     // Afterwards, so that the main thread wakes to what was missed.

@@ -26,6 +26,10 @@ export function isSpared(state: ClusterState, path: string): boolean {
   );
 }
 
+export function sparedPathsOf(state: ClusterState): string[] {
+  return state.sparedPins?.paths.filter((pin) => isSpared(state, pin)) ?? [];
+}
+
 /** The outermost spared paths at and below a loaded one. */
 export function sparedWithin(state: ClusterState, root: string): string[] {
   const below = state.sparedPins?.paths.filter((pin) => isAtOrBelow(root, pin)) ?? [];

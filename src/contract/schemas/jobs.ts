@@ -109,11 +109,6 @@ export const pathLoads = named('PathLoads', {
       pathState: optional(choice(PATH_STATES), 'whether the caches have what it has asked for'),
       reason: optional(text, 'why that state is not `whole`'),
       hasAllBytes: optional(flag, 'true if each of these bytes is known to be in some cache'),
-      checkedAtMs: optional(
-        count,
-        'when the last whole comparison with the store began, in ms since 1970; absent if this leader has made none',
-      ),
-      checksFailSinceMs: optional(count, 'since when these comparisons fail, in ms since 1970'),
       lack: optional(
         object({ text, remedy: optional(text) }),
         'the finding, for the newest loads that have failed or are short',

@@ -1,18 +1,15 @@
 /** Opens what lets ordinary paths follow their stores. */
 import { catchUp } from '../../services/catch-up.ts';
-import type { PeerId } from '../../base/ids.ts';
 import type { ChangeDraft } from '../../cluster/state/records/changes.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { reachesMajority } from '../../coordination/quorum.ts';
-import { COPY_CALLS } from '../../guests/copy-calls.ts';
-import { listLostRecords } from '../../guests/lost-records.ts';
-import { CheckRounds } from '../../read/engine/checks/check-rounds.ts';
 import { Differences } from '../../read/engine/checks/differences.ts';
-import { MetFiles } from '../../read/engine/checks/met-files.ts';
+import { PageKeeper } from '../../read/engine/checks/page-keeper.ts';
+import { PathBounds } from '../../read/engine/checks/path-bounds.ts';
+import { SharedPages } from '../../read/engine/checks/shared-pages.ts';
 import { parsedLevel } from '../../read/engine/door.ts';
 import type { ListRecords } from '../../read/engine/listing/page-records.ts';
 import { browseStore } from '../../stores/browse.ts';
-import type { RepairParts } from './caches/repair-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 
@@ -20,13 +17,12 @@ interface Context {
   readonly wiring: Wiring;
   readonly order: ChangeParts;
   readonly rules: RulesInForce;
-  readonly repair: Pick<RepairParts, 'ranges'>;
 }
 
 export interface CheckParts {
   readonly differences: Differences;
-  readonly rounds: CheckRounds;
-  readonly met: MetFiles;
+  readonly keeper: PageKeeper;
+  readonly pages: SharedPages;
 }
 
 /** For changes that a reader finds. `order` is false if this peer has not applied them in the end. */
@@ -52,64 +48,57 @@ export function logForReaders({
 
 /** @param list the records of the whole cluster */
 export function openCheckParts(context: Context, list: ListRecords): CheckParts {
-  const { local, cluster, settings, metrics, logger } = context.wiring;
-  const { stores, clock } = local;
-  const { calls, ring } = cluster;
+  const { local, cluster, settings, metrics, closer } = context.wiring;
+  const { stores, reach, clock } = local;
+  const { states } = local.shared;
+  const { rules } = context;
   const { ufs } = settings.config;
   const state = () => cluster.state.current;
   const { hasQuorum, order } = logForReaders(context);
-  const met = new MetFiles({ call: calls.checksMet, leader: cluster.leader });
   const differences = new Differences({
     state,
-    rules: context.rules,
+    rules,
     stores,
     list,
     hasQuorum,
     order,
     timeoutMs: ufs.listTimeoutMs,
     clock,
-    onMet: (path) => met.tell(path),
     onEntered: (changes) => {
       for (const { kind } of changes) metrics.count('store_changes_total', { kind });
     },
   });
-  const isHeard = (member: PeerId): boolean => {
-    const { self, members, isReachable } = ring.readPlacement();
-    return member === self || (members.includes(member) && isReachable(member));
-  };
-  const guests = {
-    self: cluster.self,
-    calls: cluster.bindCalls(COPY_CALLS),
-    state: cluster.state,
-    placement: () => ring.readPlacement(),
-  };
-  const rounds = new CheckRounds({
-    ranges: context.repair.ranges,
-    digests: calls.digests,
-    placement: () => ring.placement(true),
-    heard: () => {
-      const heard = ring.readPlacement().members.filter(isHeard);
-      return heard.some((member) => ring.isSlow(member)) ? undefined : heard;
-    },
-    state,
+  const intervalMs = ufs.checkIntervalMs;
+  const bounds = new PathBounds({ state, rules, stores, states, intervalMs });
+  const keeper = new PageKeeper({
     stores,
-    list,
-    listAtGuests: (request) => listLostRecords(guests, request),
-    differences,
     browse: async (mount, request) =>
       parsedLevel(
         await (local.movers.browse(mount, request) ?? browseStore(stores.storeOf(mount), request)),
       ),
-    lastChange: () => state().changes.last,
-    isHeard,
-    requestsPerSecond: ufs.checksPerSecond,
-    intervalMs: ufs.checkIntervalMs,
-    onStep: (result) => metrics.count('store_checks_total', { result }),
-    random: local.random(),
+    reach,
+    bounds,
+    intervalMs,
     clock,
-    logger,
   });
-  calls.checksMet.handle((files) => rounds.met(files));
-  calls.checks.handle(() => rounds.report() ?? []);
-  return { differences, rounds, met };
+  const call = cluster.calls.storePage;
+  call.handle((request) => keeper.pageFor(request));
+  bounds.follow();
+  cluster.state.onChange(() => bounds.follow());
+  local.mounted.onChange(() => {
+    states.clear();
+    keeper.clear();
+    bounds.follow();
+  });
+  closer.add('pages of the stores', () => keeper.clear());
+  const patienceMs = local.timers.reportMs;
+  const pages = new SharedPages({
+    states,
+    own: keeper,
+    call,
+    leader: cluster.leader,
+    patienceMs,
+    clock,
+  });
+  return { differences, keeper, pages };
 }

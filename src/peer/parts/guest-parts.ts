@@ -91,8 +91,6 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     catalog,
     cache,
     names,
-    ownCopy,
-    ring,
     changes,
     self: cluster.self,
     endpoint,

@@ -100,6 +100,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
   const coordinator = new Coordinator({
     ranges: repair.ranges,
     splits,
+    keeper: reads.checks.keeper,
     lockFiles,
     stores: local.stores,
     caches,
@@ -159,10 +160,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     stopping: cluster.stopping,
     coordinator,
     duties,
-    loops: [
-      new FormatSwitch({ state: () => state.current, proposer: cluster.proposer, clock }),
-      reads.checks.rounds,
-    ],
+    loops: [new FormatSwitch({ state: () => state.current, proposer: cluster.proposer, clock })],
     commit,
     raiseFormat: () => cluster.proposer.raiseFormat(),
     clusterId: cluster.membership.clusterId,

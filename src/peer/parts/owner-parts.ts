@@ -51,7 +51,6 @@ export function openExecutor(
     leader: link,
     deadVersions,
     copiesOfChanged: (path) => copiesOfChanged(state.current, changes, path),
-    onReplaced: (path) => reads.checks.met.tell(path),
     surplus: new SurplusLeases({
       cache: local.cache,
       state: () => state.current,

@@ -175,6 +175,7 @@ const files: ThreadFiles = new ThreadFiles({
   openSegment: (key, hash) => segments.open(key, hash),
   pendingRecord: (key) => segments.pendingRecord(key),
   reads: records.reads,
+  states: records.states,
   main,
   ranges,
   waits,
@@ -322,7 +323,10 @@ async function warmUp(paths: readonly string[]): Promise<void> {
   const door = new ObjectDoor({ buckets: () => buckets, authenticator: anyone, logger });
   const planOf = (head: RequestHead): ReadPlan | undefined => {
     const request = door.match(head);
-    const plan = request && 'path' in request ? files.plan(request) : undefined;
+    const plan =
+      request && 'path' in request
+        ? files.plan(Object.assign(request, { isTrial: true }))
+        : undefined;
     return plan && !('peer' in plan) && plan.body?.first ? plan : undefined;
   };
   warmUpPaths = paths;
@@ -337,7 +341,7 @@ async function warmUp(paths: readonly string[]): Promise<void> {
 }
 
 function isOneSegmentHere(path: string): boolean {
-  const record = records.find(path);
+  const record = records.findWhole(path)?.record;
   if (!record || record.sizeBytes > record.segmentSizeBytes) return false;
   const segment = segments.open(keyOf({ record, index: 0 }));
   segment?.close();

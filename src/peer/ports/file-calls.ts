@@ -61,8 +61,8 @@ export function fileHandlers(
       lists.run(() => files.list(request), by).then(textOf),
     );
     thread.handle(BROWSE, (request) => files.browse(request).then(textOf));
-    thread.handle(FIND, async ([path, opened, lookupBy, needsAttributes]) => {
-      const found = await (opened ? files.findOpened(path, opened) : files.find(path, lookupBy));
+    thread.handle(FIND, async ([path, opened, wanted, needsAttributes]) => {
+      const found = await (opened ? files.findOpened(path, opened) : files.find(path, wanted));
       const file = { found, skipsCaches: files.skipsCaches(found) };
       if (needsAttributes !== true || found.attributes) return file;
       return { ...file, atStore: { attributes: await files.attributesAtStore(found) } };

@@ -64,8 +64,8 @@ export class LiveFiles {
     this.#heads = new HeadRequests(limits, clock);
   }
 
-  readonly find: MainThreadFiles['find'] = (path, opened, lookupBy, needsAttributes) => {
-    const atMain = () => this.#options.main.find(path, opened, lookupBy, needsAttributes);
+  readonly find: MainThreadFiles['find'] = (path, opened, wanted, needsAttributes) => {
+    const atMain = () => this.#options.main.find(path, opened, wanted, needsAttributes);
     const record = this.recordOf(path);
     if (!record) return atMain();
     if (!opened) return this.#confirm(record, atMain);

@@ -24,6 +24,7 @@ import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/unde
 import type { FixedFields, PlannedHead } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './records/file-finder.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
+import type { Wanted } from './records/wanted.ts';
 import type { LookupBy } from '../../base/http/lookup-by.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -50,6 +51,8 @@ export interface FileRequest {
   /** The client wants this version, even if it was replaced. @throws invalid_argument */
   readonly opened?: OpenedVersion | undefined;
   readonly lookupBy?: LookupBy | undefined;
+  /** No client gets the response, so the record needs no word of its store. */
+  readonly isTrial?: boolean;
   /** Only the record is needed. */
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
@@ -96,7 +99,7 @@ export interface MainThreadFiles extends StoreFacts {
   find(
     path: string,
     opened?: OpenedVersion,
-    lookupBy?: LookupBy,
+    wanted?: Wanted,
     needsAttributes?: boolean,
   ): Promise<FoundForThread>;
   /** As `find` with the bytes, for a small file of a live store. Undefined: the store cannot do that. */
@@ -238,6 +241,18 @@ export function versionGone(
   message = `the caches lack this range of ${path}, and the store has another version: open the file again`,
 ): RingloadError {
   return new RingloadError('ufs_changed', message, { details: { final: true } });
+}
+
+/** A range that begins inside a file is not the first request of its client. */
+export function wantedBy({
+  isHead,
+  range,
+  isBareRange,
+  lookupBy: by,
+  opened,
+}: FileRequest): Wanted {
+  const isFirstRange = isBareRange === true && !(range?.kind === 'from' && range.first > 0);
+  return { by, opened: opened?.version, opens: isHead ? by === undefined : isFirstRange };
 }
 
 /** Whether a read that has failed before its first byte looks the file up again. */

@@ -24,7 +24,7 @@ import {
   type LevelRequest,
   type OpenRange,
 } from './door.ts';
-import type { LookupBy } from '../../base/http/lookup-by.ts';
+import type { Wanted } from './records/wanted.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
 import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
@@ -39,7 +39,8 @@ import { type EvictionsAt, withEvictions } from './evicted-segments.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 
-export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
+export interface FileReaderOptions
+  extends FileFinderOptions, RangeWatch, Omit<ListerParts, 'differences'> {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
   readonly openStoreRange: OpenStoreRange;
@@ -68,6 +69,8 @@ export class FileReader extends FileFinder implements FileService {
     this.#lister = new Lister({
       ...options,
       reach: this.reach,
+      states: options.shared.states,
+      hasRecentLookups: () => this.hasRecentLookups(),
       list: (...asked) => listFiles(options, ...asked),
       find: (path) => super.find(path),
       decisionOf: (...facts) => this.decisionOf(...facts),
@@ -133,9 +136,9 @@ export class FileReader extends FileFinder implements FileService {
     this.#lister.forget(root);
   }
 
-  override async find(path: string, by?: LookupBy): Promise<MarkedFile> {
+  override async find(path: string, wanted?: Wanted): Promise<MarkedFile> {
     const { renames, onFound } = this.#options;
-    const find = () => super.find(path, by);
+    const find = () => super.find(path, wanted);
     const found = await renames.find(path, find);
     onFound(found);
     return found;
@@ -201,7 +204,9 @@ export class FileReader extends FileFinder implements FileService {
       return toWireError(versionGone(path));
     if (kept?.version !== version) return error;
     const givingUp =
-      kept.source === 'catalog' ? this.#giveUp(kept, index) : this.dropKeptVersion(kept);
+      kept.source === 'catalog'
+        ? this.#giveUp(kept, index, isBareRange)
+        : this.dropKeptVersion(kept);
     const obstacle = await givingUp.then(() => undefined, toWireError);
     if (!isBareRange) return obstacle ?? error;
     return toWireError(versionGone(path, obstacle?.message));
@@ -214,8 +219,10 @@ export class FileReader extends FileFinder implements FileService {
     return this.#giveUp(kept, index).then(() => error, toWireError);
   }
 
-  async #giveUp(record: FileRecord, index: number): Promise<void> {
+  /** The client of a bare range would repeat it, and get new bytes, although the old ones may come back. */
+  async #giveUp(record: FileRecord, index: number, isBareRange = false): Promise<void> {
     const { differences, lost } = this.#options;
+    if (isBareRange) await lost.checkHolders(record, index);
     if (!(await differences.inRead(record))) await lost.giveUp(record, index);
   }
 

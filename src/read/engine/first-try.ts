@@ -25,7 +25,7 @@ import type {
   RemoteReads,
 } from '../read-plan.ts';
 import { plannedHead, type FileRequest } from './door.ts';
-import { responseOf, withinOf, type ServedFile, type Within } from './served-file.ts';
+import { responseOf, withinOf, type ServedFile, type Tests, type Within } from './served-file.ts';
 import { keyOf } from './sources/segment-slice.ts';
 import type { SourceChoice } from '../../base/calls/source-choice.ts';
 
@@ -44,6 +44,7 @@ export interface FirstTryOptions {
   readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
   /** By data endpoints. That of the other ways is another one: they wait far longer for a peer. */
   readonly choice: SourceChoice<string>;
+  readonly states: Tests;
   readonly nowMs: () => number;
 }
 
@@ -163,7 +164,7 @@ export class FirstTry {
         const record = recordIn(path, text);
         if (!record) return undefined;
         learn?.(record.replicaCount);
-        const response = responseOf({ record }, request);
+        const response = responseOf({ record }, request, this.#options.states);
         const { offset = 0, length = 0 } = response.range ?? {};
         if (length !== bodyBytes) return undefined;
         if (length > 0) sent = { record, within: withinOf(record, offset, length) };

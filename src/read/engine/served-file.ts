@@ -5,7 +5,10 @@ import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { FoundRecord } from '../../cache/index/shared-records.ts';
 import type { PieceFlow } from '../../load/fill/pieces.ts';
 import type { LocalPart, PlannedBody, RemotePart } from '../read-plan.ts';
-import type { FileRequest, FileResponse } from './door.ts';
+import { UNTESTED_FIELD } from '../../base/http/untested.ts';
+import type { StoreStates } from '../../cache/evidence/store-states.ts';
+import { wantedBy, type FileRequest, type FileResponse } from './door.ts';
+import { shareFor } from './records/wanted.ts';
 import { staysWithin } from '../rights/link-rights.ts';
 import type { WantedRange } from './range-reader.ts';
 
@@ -28,11 +31,31 @@ export interface ServedFile<Record extends FileRecord = FileRecord> extends Part
   readonly record: Record;
 }
 
-/** @throws as `respond` does, and if a link may lead the file outside the paths of the principal */
-export function responseOf(file: ServedFile<DescribedFile>, request: FileRequest): FileResponse {
-  if (!staysWithin(request.principal, file.record))
-    throw new Error('the links have to be resolved');
-  return request.respond(file.record, file.lines ?? '');
+export type Tests = Pick<StoreStates, 'confirmedMs' | 'untestedMs'>;
+
+/**
+ * Each record that a thread finds by itself passes here.
+ * @throws as `respond` does, if a link may lead the file outside the paths of the principal, and if the store has
+ *   to be asked first
+ */
+export function responseOf(
+  file: ServedFile<DescribedFile>,
+  request: FileRequest,
+  states: Tests,
+): FileResponse {
+  const { record } = file;
+  if (!staysWithin(request.principal, record)) throw new Error('the links have to be resolved');
+  const wanted = wantedBy(request);
+  const isExempt = wanted.opened === record.version || request.isTrial === true;
+  const isConfirmed = isExempt || states.confirmedMs(record, shareFor(record, wanted)) > 0;
+  if (!isConfirmed && states.untestedMs(record) === 0)
+    throw new Error('the store has to confirm the record');
+  const response = request.respond(record, file.lines ?? '');
+  return isConfirmed ? response : asUntested(response);
+}
+
+export function asUntested(response: FileResponse): FileResponse {
+  return { ...response, headers: [...response.headers, UNTESTED_FIELD] };
 }
 
 /** The sources that a serving thread may use for a body. */

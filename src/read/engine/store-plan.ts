@@ -10,13 +10,14 @@ import { isInPart } from '../../base/model/part.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type { PieceFlow } from '../../load/fill/pieces.ts';
 import type { FixedFields, StreamedPlan } from '../read-plan.ts';
-import { plannedHead, type FileRequest, type FileResponse, type MainThreadFiles } from './door.ts';
-import { FileBody, responseOf, withinOf, type BodySources } from './served-file.ts';
+import { plannedHead, type FileRequest, type MainThreadFiles } from './door.ts';
+import { FileBody, responseOf, withinOf, type BodySources, type Tests } from './served-file.ts';
 
 interface StoreRead {
   readonly record: DescribedFile;
   readonly request: FileRequest;
   readonly main: Pick<MainThreadFiles, 'find'>;
+  readonly states: Tests;
 }
 
 /**
@@ -24,17 +25,21 @@ interface StoreRead {
  * @throws as `responseOf` does
  */
 export function storePlanOf(read: StoreRead, sources: BodySources): StreamedPlan | undefined {
-  const { record, request } = read;
-  const responseWith = (attributes: ObjectAttributes): FileResponse =>
-    responseOf({ record: { ...record, attributes, lacksAttributes: false } }, request);
-  const response = responseWith([]);
+  const { record, request, states } = read;
+  const having = (attributes: ObjectAttributes): DescribedFile => ({
+    ...record,
+    attributes,
+    lacksAttributes: false,
+  });
+  const response = responseOf({ record: having([]) }, request, states);
   const { range } = response;
   if (!range || !beginsAtStore(record, range)) return undefined;
   let fixed: FixedFields | undefined;
   const open: BodySources['open'] = async (wanted) => {
     const flow = await sources.open(wanted);
     try {
-      if (wanted.hasBegun !== true) ({ fixed } = responseWith(await attributesOf(read, flow)));
+      if (wanted.hasBegun !== true)
+        ({ fixed } = request.respond(having(await attributesOf(read, flow)), ''));
       return flow;
     } catch (thrown) {
       await flow.return();

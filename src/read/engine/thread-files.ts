@@ -3,6 +3,7 @@
  *
  * - This peer is a home of the file: its record and the places of its segments are in shared memory.
  * - One other peer is asked for what this peer lacks (`first-try.ts`).
+ * - Either record also needs a recent word of its store (`served-file.ts`).
  * - Where none of that works, the main thread finds the record: it may ask every peer and the under store.
  * - Bytes that neither this cache nor the chosen owner gives at once come by `range-reader.ts`.
  *
@@ -38,6 +39,7 @@ import {
   ATTEMPT_MAX_COUNT,
   plannedHead,
   takesOtherVersion,
+  wantedBy,
   type FileRequest,
   type FoundForThread,
   type FoundResponder,
@@ -48,6 +50,7 @@ import { FirstTry, type FirstTryOptions } from './first-try.ts';
 import type { RangeReader } from './range-reader.ts';
 import type { MarkedFile } from './records/file-finder.ts';
 import {
+  asUntested,
   FileBody,
   responseOf,
   withinOf,
@@ -194,7 +197,9 @@ export class ThreadFiles {
             attributesAtStore: () => Promise.resolve(atStore.attributes),
           }
         : main;
-      const response = await door.respondFound(found, store);
+      const isUntested = !request.opened && this.#options.states.confirmedMs(found) === 0;
+      const made = await door.respondFound(found, store);
+      const response = isUntested && !found.isLive ? asUntested(made) : made;
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
       if (bytes) {
@@ -220,9 +225,10 @@ export class ThreadFiles {
     deferred?: DeferredPlan[],
   ): ReadPlan | undefined {
     const { record } = file;
+    const { main, states } = this.#options;
     if (record.lacksAttributes === true && request.needsAttributes === true)
-      return storePlanOf({ record, request, main: this.#options.main }, this.#sources.all);
-    const response = responseOf(file, request);
+      return storePlanOf({ record, request, main, states }, this.#sources.all);
+    const response = responseOf(file, request, states);
     const head = plannedHead(response);
     const { range } = response;
     if (!range || range.length === 0) return head;
@@ -274,15 +280,16 @@ export class ThreadFiles {
 
 /** @param lost the version that an earlier attempt could not read @throws forbidden, and as `find` does */
 async function findFor(
-  { principal, path, opened, lookupBy, needsAttributes }: FileRequest,
+  request: FileRequest,
   main: MainThreadFiles,
   lost: MarkedFile | undefined,
 ): ReturnType<MainThreadFiles['find']> {
+  const { principal, path, opened, needsAttributes } = request;
   requireUse(principal, path);
   const links = new LinkRights(principal, main.resolveLinks);
   // Nobody knows where symbolic links led a version that was replaced.
   const find = () =>
-    main.find(path, links.concern(path) ? undefined : opened, lookupBy, needsAttributes);
+    main.find(path, links.concern(path) ? undefined : opened, wantedBy(request), needsAttributes);
   const wantsLatest = lost?.isLive && lost.sizeBytes <= SMALL_FILE_MAX_BYTES && !opened;
   const finding = wantsLatest ? main.readLatest(path).then((whole) => whole ?? find()) : find();
   await links.found(path, async () => (await finding).found);

@@ -42,7 +42,7 @@ import {
   type LevelRequest,
   type NameLevel,
 } from '../engine/door.ts';
-import type { LookupBy } from '../../base/http/lookup-by.ts';
+import type { Wanted } from '../engine/records/wanted.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
@@ -115,11 +115,11 @@ export class SnapshotReader extends FileReader {
     });
   }
 
-  override find(path: string, by?: LookupBy): Promise<MarkedFile> {
+  override find(path: string, wanted?: Wanted): Promise<MarkedFile> {
     this.#parts.onFind();
     return this.#read(path, {
       isPlain: () => !this.#shownSetAt(path),
-      plain: () => super.find(path, by),
+      plain: () => super.find(path, wanted),
       withSnapshots: () => this.#find(path),
     });
   }

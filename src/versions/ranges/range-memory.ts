@@ -1,5 +1,5 @@
 /**
- * The one comparison of a listing that loads, snapshots, schedules and checks share. They cut it into the same
+ * The one comparison of a listing that loads, snapshots and schedules share. They cut it into the same
  * ranges (`range-cutter.ts`), and the leader remembers the sums of each (`range-summary.ts`). So an unchanged
  * range costs one hash, and not three for each file.
  *
@@ -47,15 +47,6 @@ export class RangeMemory {
     const summary = summaryOf(range.objects, rules);
     this.#known.set(key, JSON.stringify(summary));
     return summary;
-  }
-
-  /** Whether records with these sums were compared by name with the files of the key, and agreed. */
-  hasAgreed(key: string, sums: string): boolean {
-    return this.#known.use(`=${key}`) === sums;
-  }
-
-  noteAgreed(key: string, sums: string): void {
-    this.#known.set(`=${key}`, sums);
   }
 }
 

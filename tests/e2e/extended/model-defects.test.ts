@@ -5,7 +5,7 @@ import { ReplicatedState } from '../../../src/cluster/membership/consensus/repli
 import { apply, parseCommand } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../../../src/cluster/state/commands.ts';
-import { CheckRounds } from '../../../src/read/engine/checks/check-rounds.ts';
+import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
 import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
 import { Restorer } from '../../../src/retention/snapshots/restorer.ts';
 import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
@@ -90,10 +90,10 @@ function plantNewestStart(): () => void {
 }
 
 const DEFECTS: Readonly<Record<string, Defect>> = {
-  'checks never run': {
+  'the word of a store holds for ever': {
     breaks: /^1 a reader gets the promised version/,
     needs: [(step) => step.kind === 'wait' && step.seconds > 60],
-    plant: replaced(CheckRounds.prototype, 'lead', () => () => undefined),
+    plant: replaced(StoreStates.prototype, 'confirmedMs', () => () => Infinity),
   },
   'a start names the newest snapshot after a rollback': {
     breaks: /^3 a start names the current snapshot/,

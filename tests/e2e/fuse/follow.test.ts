@@ -52,7 +52,7 @@ requires(MISSING)(
     await using cluster = await Cluster.start({
       peers: 2,
       mounts: [bucket.mount, web.mount, directory.root],
-      env: { RINGLOAD_UFS_CHECKS_PER_SECOND: 100, RINGLOAD_UFS_CHECK_INTERVAL_MS: 300 },
+      env: { RINGLOAD_UFS_CHECK_INTERVAL_MS: 300 },
     });
     const guest = await cluster.addGuest();
     const leader = await cluster.waitForLeader();
@@ -68,13 +68,15 @@ requires(MISSING)(
     await cluster.waitFor(probe, 'the copy at the guest');
     await using folder = await Folder.mount(guest.restUrl, path, ['--refresh', '1s']);
     t.is(await folder.sh('cat "$M"/*'), 'oldoldold');
-    const untilSaid = (command: string[], text: RegExp) =>
-      cluster.waitFor(async () => text.test((await ringload(guest, ...command)).text), text.source);
-    await untilSaid(['cluster', 'status'], /^checked +3 plain paths, the earliest at 20/m);
 
     await bucket.stop();
-    await untilSaid(['doctor'], /cannot be checked against its store since/);
-    t.regex(await leader.api.metrics(), /^ringload_store_checks_failing\S* 1$/m);
+    const isUnchecked = async () =>
+      (
+        await fetch(`${guest.restUrl}/v1/files/content?path=${path}/deleted`, {
+          headers: { authorization: `Bearer ${SUITE_CLIENT['RINGLOAD_TOKEN']}` },
+        })
+      ).headers.has('x-ringload-unchecked');
+    await cluster.waitFor(isUnchecked, 'a response that says so');
     for (const peer of readers) t.deepEqual(await readAt(peer, bucket), ['old', 'old', 'old']);
     await bucket.start();
 

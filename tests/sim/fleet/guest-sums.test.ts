@@ -14,7 +14,7 @@ const fileAt = (at: number): string => `${path}/${at % 2 ? 'odd' : 'even'}/${10_
 
 async function openMany(t: ExecutionContext, count: number) {
   // The counts are those of loads, so no round of checks may add to them.
-  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, checksPerSecond: 0 } });
+  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, checkIntervalMs: 0 } });
   const put = (at: number, fill: number) => scene.world.ufs.put(fileAt(at), Buffer.alloc(1, fill));
   for (let at = 0; at < count; at++) put(at, 1);
   return { scene, put, guest: await scene.guest() };

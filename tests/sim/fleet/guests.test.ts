@@ -296,7 +296,7 @@ test.serial(
 
 test.serial('guests: during a pass one lists old and new files as it serves them', async (t) => {
   // A round would change the new file between the listing and the read.
-  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, checksPerSecond: 0 } });
+  const scene = await open(t, { ...CONFIG, ufs: { ...CONFIG.ufs, checkIntervalMs: 0 } });
   const guest = await scene.guest();
   await scene.load({ on: POOL });
   const { ufs } = scene.world;

@@ -1,7 +1,7 @@
 /** The stories of reloads and of undone changes hold, and find each of these defects with every seed. */
 import test from 'ava';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
-import { CheckRounds } from '../../../src/read/engine/checks/check-rounds.ts';
+import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
 import { Differences } from '../../../src/read/engine/checks/differences.ts';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
@@ -83,10 +83,10 @@ function plantListing(
 
 const DEFECTS: readonly Defect[] = [
   {
-    name: 'checks never run',
+    name: 'the word of a store holds for ever',
     stories: ['the store changes in an outage, and nobody lists'],
     breaks: 'a little late',
-    plant: replaced(CheckRounds.prototype, 'lead', () => () => undefined),
+    plant: replaced(StoreStates.prototype, 'confirmedMs', () => () => Infinity),
   },
   {
     name: 'a page that is older than a record undoes a load',

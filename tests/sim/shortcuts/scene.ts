@@ -1,9 +1,9 @@
 /** Plays steps on simulated peers, and tells after each one all that users could find out. */
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { CheckRounds } from '../../../src/read/engine/checks/check-rounds.ts';
+import { parsedLevel } from '../../../src/read/engine/door.ts';
+import { cursorOf } from '../../../src/read/engine/permitted-files.ts';
 import { browseByList } from '../../../src/stores/browse.ts';
-import { replaced } from '../cluster/planted-bugs.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { statAsThread } from '../cluster/thread-reads.ts';
 import { CONFIG, type FleetPeer } from '../fleet/fleet-peer.ts';
@@ -23,20 +23,13 @@ const SNAPSHOT = { path: PUBLISHED, snapshot: true, keepSnapshots: 3, replicaCou
 const pathOf = (directory: Directory, file: number): string =>
   `${MOUNT}/${directory}/${file % 3}/${file}.${file % 4 ? 'txt' : 'bin'}`;
 
-/** A reader that meets a replaced file begins no round, which would race with the load of its step. */
-export const ROUNDS_BY_STEPS = replaced(CheckRounds.prototype, 'met', (original) => {
-  return function (this: CheckRounds, files) {
-    if (files.includes(PLAIN)) original.call(this, files);
-  };
-});
-
 export class Scene {
   readonly fleet: Fleet;
   #editCount = 0;
 
   private constructor(seed: number) {
-    // Rounds come only when a step asks for one.
-    const ufs = { ...CONFIG.ufs, checkIntervalMs: 0, checksPerSecond: 100 };
+    // Changes of the store are found only when a step lists it.
+    const ufs = { ...CONFIG.ufs, checkIntervalMs: 0 };
     this.fleet = new Fleet(seed, { ...CONFIG, ufs });
     const bucket = this.fleet.world.ufs;
     const storesFor = bucket.storesFor.bind(bucket);
@@ -96,8 +89,7 @@ export class Scene {
       case 'schedule':
         return this.#schedule();
       case 'check':
-        services.checks.rounds.met([PLAIN]);
-        return undefined;
+        return fleet.settle('a listing', this.#listPlain());
       case 'rollback': {
         const { snapshots, current } = this.state.snapshots.get(PUBLISHED)!;
         const { id } = snapshots.find((it) => it.id !== current)!;
@@ -114,6 +106,14 @@ export class Scene {
         return this.#lose(peer);
       case 'evict':
         return fleet.settle('evictions', this.#evict(peer));
+    }
+  }
+
+  async #listPlain(): Promise<void> {
+    const request = { prefix: `${PLAIN}/`, delimiter: '', limit: PAGE_COUNT };
+    for (let after: string | undefined, done = false; !done;) {
+      const page = parsedLevel(await this.services.reader.browse({ ...request, after }));
+      [after, done] = [cursorOf(page), page.done];
     }
   }
 

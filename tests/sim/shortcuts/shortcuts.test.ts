@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { IS_CAMPAIGN, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
-import { ROUNDS_BY_STEPS, Scene } from './scene.ts';
+import { Scene } from './scene.ts';
 import { SHORTCUTS, SMALL_RANGES, type Patch } from './shortcuts.ts';
 import { stepsOf } from './steps.ts';
 
@@ -15,7 +15,7 @@ const fullRuns = new Map<number, Promise<object[]>>();
 
 /** What each step has shown. */
 async function play(seed: number, patches: readonly Patch[]): Promise<object[]> {
-  const undos = [SMALL_RANGES, ROUNDS_BY_STEPS, ...patches].map((patch) => patch());
+  const undos = [SMALL_RANGES, ...patches].map((patch) => patch());
   const scene = await Scene.open(seed);
   try {
     const seen = [];

@@ -1,7 +1,6 @@
 /** The ways in which a peer avoids work on what has not changed. A new one gets a row here. */
 import { Differences } from '../../../src/load/job/leader/unchanged/differences.ts';
 import { WholePass } from '../../../src/load/job/snapshots/whole-pass.ts';
-import { QuietRanges } from '../../../src/read/engine/checks/quiet-ranges.ts';
 import { RangeMemory } from '../../../src/versions/ranges/range-memory.ts';
 import { summaryOf } from '../../../src/versions/ranges/range-summary.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
@@ -90,23 +89,5 @@ export const SHORTCUTS: readonly Shortcut[] = [
         return original.call(this, { ...snapshot, digest: stored.recordDigest! }, stored);
       };
     }),
-  },
-  {
-    name: 'checks compare sums',
-    off: replaced(QuietRanges.prototype, 'take', () => async () => false),
-    watch: watching(QuietRanges.prototype, 'take', (goesOn) => goesOn),
-    defect: replaced(QuietRanges.prototype, 'take', (original) => {
-      return async function (this: QuietRanges, page) {
-        const goesOn = await original.call(this, page);
-        this.after = this.cursor;
-        return goesOn;
-      };
-    }),
-  },
-  {
-    name: 'checks remember the sums that agreed by name',
-    off: replaced(RangeMemory.prototype, 'hasAgreed', () => () => false),
-    watch: watching(RangeMemory.prototype, 'hasAgreed', (hasAgreed) => hasAgreed),
-    defect: replaced(RangeMemory.prototype, 'hasAgreed', () => () => true),
   },
 ];

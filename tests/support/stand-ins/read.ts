@@ -4,6 +4,7 @@ import type { HungMembers } from '../../../src/base/calls/source-choice.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { WaitMeter } from '../../../src/base/waits/wait-meter.ts';
+import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
 import { OpenReads } from '../../../src/cache/index/open-reads.ts';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
@@ -43,7 +44,15 @@ export const LISTER_STAND_INS = {
   stat: <T>(_path: string, statHere: () => T): T => statHere(),
   onUnanswered: ignore,
   onMixed: ignore,
-  differences: { horizonAt: () => 0, inPage: async () => [], inRead: async () => false },
+  pages: { fetch: async () => undefined },
+  differences: {
+    follows: () => false,
+    horizonAt: () => 0,
+    inPage: async () => [],
+    inRead: async () => false,
+    inLookup: async () => undefined,
+    evidence: { meaningOf: async () => 'absent' as const },
+  },
 } satisfies Partial<FileReaderOptions>;
 
 /** A cluster without loads in its state, and without rules, writes and renames. */
@@ -95,6 +104,7 @@ export function threadFilesStandIns() {
     pendingRecord: ignore,
     waits: new WaitMeter(() => 0),
     reads: new OpenReads(),
+    states: new StoreStates(MIB, () => 0),
   } satisfies Partial<ThreadFilesOptions>;
 }
 

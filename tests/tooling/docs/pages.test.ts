@@ -161,7 +161,9 @@ test('pages: every setting, variable, metric and flag that is named exists', asy
     await textBelow('scripts', /\.mjs$/),
   ].join('\n');
   const faults: string[] = [];
-  for (const { name, text } of await writtenPages()) {
+  for (const { name, text: whole } of await writtenPages()) {
+    // The first column of a table of upgrade steps names what the release before had.
+    const text = name === 'CHANGELOG.md' ? whole.replace(/^\|[^|\n]*/gm, '') : whole;
     for (const line of codeLines(text)) {
       for (const [variable] of line.matchAll(/\bRINGLOAD_[A-Z0-9_]+[A-Z0-9]\b/g)) {
         const isKnown = variables.has(variable) || cluster.includes(variable);

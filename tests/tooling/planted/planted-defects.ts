@@ -743,8 +743,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'read: with always, what was asked a moment ago is believed',
     breaks: 'rules',
     file: 'read/engine/records/head-cache.ts',
-    find: 'nowMs - entry.askedMs < maxAgeMs',
-    replace: 'nowMs - entry.askedMs < maxAgeMs + 1000',
+    find: 'entry.askedMs >= maxAgeMs',
+    replace: 'entry.askedMs >= maxAgeMs + 1000',
     tests: ['unit/read/engine/records/freshness.test.js'],
   },
   {

@@ -16,10 +16,10 @@ import { FakeNetwork } from '../peer/support/fakes.ts';
 const RELEASED_CALLS = `
   audit.entries bandwidth.lease bench.copy bench.disks bench.end bench.fetch bench.firstByte
   bench.hold bench.keep bench.list bench.offer bench.watch cache.freeStatus cache.freeSteps
-  cache.freed catalog.digests catalog.get catalog.getAll catalog.life
+  cache.freed catalog.get catalog.getAll catalog.life
   catalog.lostUpTo catalog.narrowed catalog.readThrough catalog.scan catalog.sums
   catalog.sumsOfMany catalog.witness catalog.witnessed changes.add changes.appended
-  changes.applied changes.flush changes.lease changes.tell checks.met checks.report
+  changes.applied changes.flush changes.lease changes.tell
   cluster.alive cluster.belong cluster.date cluster.forceOut cluster.hello cluster.join
   cluster.logReport cluster.meet cluster.places cluster.propose cluster.proposeInFormat
   cluster.readIndex cluster.recover cluster.stopping cluster.transfer copy.items copy.sums
@@ -53,7 +53,10 @@ const TABLES: Record<string, { readonly name: string }>[] = [
   USE_CALLS,
 ];
 const RETIRED_NAMES = [
+  'catalog.digests',
   'changes.order',
+  'checks.met',
+  'checks.report',
   'cluster.announceAgain',
   'doctor.guestListings',
   'raft.snapshot',

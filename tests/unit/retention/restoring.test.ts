@@ -131,13 +131,18 @@ test('restoring: the state of a plain load tells lost copies from lost bytes', a
   t.deepEqual(await scene.cached(), []);
 });
 
-test('restoring: a load is short once the store has replaced a file, until that is loaded', async (t) => {
+test('restoring: a load is short once a reader has met a replaced file, until that is loaded', async (t) => {
   const { story, fleet, ...scene } = await loaded(t);
+  const readLater = async () => {
+    await fleet.pass(61_000);
+    await story.read(story.second);
+    await fleet.pass(69_000);
+  };
   story.ufs.delete(PATHS[0]!);
-  await fleet.pass(130_000);
+  await readLater();
   t.like(await scene.loads(), [{ pathState: 'whole' }]);
   story.ufs.put(PATHS[1]!, Buffer.from('newer'));
-  await fleet.pass(130_000);
+  await readLater();
   const reason = `the store has replaced files such as ${PATHS[1]}`;
   t.like(await scene.loads(), [{ pathState: 'short', reason }]);
   await story.load({ path: PATHS[1]! });

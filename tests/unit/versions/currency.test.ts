@@ -17,7 +17,8 @@ const SLOW_ELECTIONS = { ...CONFIG, raft: { ...CONFIG.raft, electionTicks: 200 }
 
 /** Three voters, each with a copy of the file. */
 async function open(t: ExecutionContext, config = CONFIG) {
-  const fleet = new Fleet(1, config);
+  // Only the log tells a peer of a change.
+  const fleet = new Fleet(1, { ...config, ufs: { ...config.ufs, checkIntervalMs: 0 } });
   t.teardown(() => fleet.close());
   const { ufs, time } = fleet.world;
   await fleet.startFormed(3);

@@ -71,7 +71,7 @@ test.serial('reload: deleted files stay deleted after the job has left the list'
 test.serial(
   'reload: a member keeps what the load that it missed has filtered out or kept',
   async (t) => {
-    const story = await Story.open(t, { checksPerSecond: 0 });
+    const story = await Story.open(t, { checkIntervalMs: 0 });
     await story.load();
     const old = story.stored;
     story.third.powerOff();

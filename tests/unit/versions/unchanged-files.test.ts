@@ -23,7 +23,7 @@ async function recordsOf({ fleet }: Story, path: string) {
 }
 
 test.serial('unchanged files: a load costs the same beside ten times as many', async (t) => {
-  const story = await Story.open(t, { checksPerSecond: 0 });
+  const story = await Story.open(t, { checkIntervalMs: 0 });
   const costs = [];
   for (const count of [150, 1500]) {
     const spec = { ...TWO, path: `${ROOT}-${count}` };

@@ -18,7 +18,6 @@ import {
   choice,
   DAY_MS,
   durationMs,
-  fraction,
   HOUR_MS,
   integer,
   list,
@@ -167,20 +166,12 @@ export const ufs = z.strictObject({
     formatItem: String,
     advanced: true,
   }),
-  checksPerSecond: fraction({
-    description:
-      'The budget of listings with which the leader compares loaded paths with a store, for each store. One listing covers up to 1,000 files. 0: only the listings and reads of clients find changes.',
-    default: 1,
-    min: 0,
-    max: 10_000,
-  }),
   checkIntervalMs: durationMs({
     description:
-      'The shortest time between the starts of two checks of a loaded path. 0: a path is checked only after a replaced file was met there.',
+      'A reader of a loaded file gets a state that the store had at most so long before. In a large path it is 1 ms for each file of the load, if that is longer. 0: reads never ask the store about a loaded file, and only listings and loads find its changes.',
     default: MINUTE_MS,
     min: 0,
     max: 24 * HOUR_MS,
-    advanced: true,
   }),
   metadataMaxAgeMs: durationMs({
     description:

@@ -22,7 +22,7 @@ import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quoru
 import { MORE_ROOM } from '../../../findings/check.ts';
 import { findingsOf, isUrgent } from '../../../findings/findings.ts';
 import { findingLines, workOf } from '../../findings.ts';
-import { isAbsent, isDead, checkedField, pathsField, standingLines } from './standing.ts';
+import { isAbsent, isDead, pathsField, standingLines } from './standing.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -33,7 +33,6 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     findingLines(findings, context.peerFlag),
     fieldLines([
       pathsField(view, work),
-      checkedField(work),
       (context.hasDetails || hasRepairNews(view)) && ['repair', repairText(view)],
     ]),
     peerTable(view, context.hasDetails),

@@ -7,7 +7,7 @@ import type { ClusterView, MemberView } from '../../../contract/values.ts';
 import { startOrRemove } from '../../../findings/check.ts';
 import type { Facts, Finding } from '../../../findings/findings.ts';
 import { findingCountsText, withPeer } from '../../findings.ts';
-import { type Field, formatCount, formatTime, plural, printable } from '../../text/format.ts';
+import { type Field, formatCount, plural, printable } from '../../text/format.ts';
 
 export function isDead({ state, reachable }: MemberView): boolean {
   return state === 'down' || reachable === false;
@@ -92,12 +92,4 @@ export function pathsField(view: ClusterView, { loads = [] }: Facts): Field | fa
       : [],
   ].flat();
   return parts.length > 0 && ['loaded', parts.join('; ')];
-}
-
-/** When the plain paths were last compared with their stores. */
-export function checkedField({ loads = [] }: Facts): Field | false {
-  const times = loads.flatMap(({ checkedAtMs }) => checkedAtMs ?? []);
-  if (times.length === 0) return false;
-  const earliest = `${times.length > 1 ? ', the earliest' : ''} at ${formatTime(Math.min(...times))}`;
-  return ['checked', plural(times.length, 'plain path') + earliest];
 }

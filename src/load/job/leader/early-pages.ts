@@ -67,7 +67,7 @@ export class EarlyPages {
     // Other stores walk their directories for a page, and keep that walk for the listing that has begun it.
     if (store.listsByKey !== true || isOvertaken(job, state, state)) return;
     if (isScheduled(spec, state) || this.#all.some((it) => isSameLoad(it.spec, spec))) return;
-    const signals = new TaskSignals();
+    const [signals, askedMs] = [new TaskSignals(), clock.nowMs()];
     const page = signals.runAbortable((signal) =>
       store.list(listRequestOf(spec, { root: spec.path, limit }), signal),
     );
@@ -75,7 +75,13 @@ export class EarlyPages {
     page.catch(() => undefined);
     const cancel = (): void => signals.abort(new Error('no pass waits for the early page'));
     const timer = clock.setTimer(KEPT_MS, () => this.#drop(id));
-    this.#requested.set(id, { id, spec, before: state, early: { page, limit, cancel }, timer });
+    this.#requested.set(id, {
+      id,
+      spec,
+      before: state,
+      early: { page, limit, askedMs, cancel },
+      timer,
+    });
   }
 
   /** Gives the page away, once. @param state has the number of the pass */

@@ -72,6 +72,7 @@ export class JobDriver {
           : options.isCached,
       lockFiles: options.lockFiles,
       splits: options.splits,
+      keeper: options.keeper,
     });
     this.#context = {
       options,

@@ -10,7 +10,7 @@ import { failpoint, pausePoint } from '../../../base/failpoint.ts';
 import { invariant } from '../../../base/invariant.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { mountOf } from '../../../stores/path.ts';
-import type { ListPage, ListRequest, UnderStores } from '../../../stores/under-store.ts';
+import type { ListPage, ListRequest, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
 import type { ListedSplits } from '../listing/listed-splits.ts';
 import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
@@ -44,12 +44,21 @@ export interface JobListerOptions {
   readonly lockFiles?: LockPagesOptions['files'];
   /** Absent: splits are only guessed. */
   readonly splits?: ListedSplits;
+  /** Absent: the pages confirm no file for readers. */
+  readonly keeper?: ListingKeeper | undefined;
+}
+
+/** Keeps the pages of a load, so that its first readers need no request to the store. */
+export interface ListingKeeper {
+  /** For one listing. The result takes each page, with the time of its request. */
+  ofLoad(): (files: readonly UfsObject[], after: string | undefined, askedMs: number) => void;
 }
 
 /** The first request of a listing, which was sent before its pass began. */
 export interface EarlyPage {
   readonly page: Promise<ListPage>;
   readonly limit: number;
+  readonly askedMs: number;
   readonly cancel: () => void;
 }
 
@@ -82,6 +91,7 @@ export class JobLister {
   #filtered: ((page: ListPage) => ListPage) | undefined;
   /** See {@link ListRequest.listing}. Each pass has its own. */
   #listing = {};
+  #keep: ReturnType<ListingKeeper['ofLoad']> | undefined;
   #kept: KeptPages['pages'] = [];
   #early: EarlyPage | undefined;
 
@@ -157,7 +167,7 @@ export class JobLister {
    * exists at or below the only path.
    */
   async next(after: string | undefined, limit: number): Promise<ListPage> {
-    if (after === undefined) this.#listing = {};
+    if (after === undefined) [this.#listing, this.#keep] = [{}, undefined];
     this.#pages ??= this.#pagesOfRoots(await this.roots());
     if (this.#kept[0]?.after !== after) this.#kept = [];
     const kept = this.#kept.shift();
@@ -253,15 +263,19 @@ export class JobLister {
     );
   }
 
-  #listStore(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
-    const early = this.#early;
+  async #listStore(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
+    const { stores, spec, keeper, clock } = this.#options;
+    const given = this.#early;
     this.#early = undefined;
-    if (early?.limit === request.limit && request.after === undefined && !signal.aborted) {
-      signal.addEventListener('abort', early.cancel);
-      return early.page;
-    }
-    early?.cancel();
-    return this.#options.stores.storeOf(request.root).list(request, signal);
+    const fits = given?.limit === request.limit && request.after === undefined && !signal.aborted;
+    const early = fits ? given : undefined;
+    if (early) signal.addEventListener('abort', early.cancel);
+    else given?.cancel();
+    const askedMs = early?.askedMs ?? clock.nowMs();
+    const page = await (early?.page ?? stores.storeOf(request.root).list(request, signal));
+    if (!spec.snapshot && !page.repository)
+      (this.#keep ??= keeper?.ofLoad())?.(page.objects, request.after, askedMs);
+    return page;
   }
 
   /**

@@ -14,8 +14,6 @@ export interface OldVersionsOptions {
   readonly recordAt: (peer: PeerId, path: string) => Promise<FileRecord | undefined>;
   /** Whether readers get a loaded file without a question to the store. */
   readonly mayTrustCaches: (path: string) => boolean;
-  /** The store has replaced a loaded file, and so perhaps others. */
-  readonly onReplaced: (path: string) => void;
   /** Drops replaced versions. */
   readonly deadVersions: {
     /** Resolves when the other peers know what this catalogue has replaced. */
@@ -45,7 +43,6 @@ export class OldVersions {
       (await catalog.get(record.path)) ??
       (source && (await recordAt(source, record.path).catch(() => undefined)));
     if (known && isSameContent(known, record)) return false;
-    if (known && known.version !== record.version) this.#options.onReplaced(record.path);
     await deadVersions.loading(record, known);
     return known !== undefined && !isCorrupt(known);
   }

@@ -39,8 +39,6 @@ interface Waiting extends Rules {
 export class RecordWriter {
   /** Gets a stored record that has more copies than its task stores. */
   onThin: ((record: FileRecord) => void) | undefined;
-  /** Gets one of the files whose record had another version. */
-  onReplaced: ((path: string) => void) | undefined;
   /** As `loaded-copies.ts` has it. */
   copiesOfChanged: ((path: string) => Copies | undefined) | undefined;
   /** `put` resolves only after this. Never rejects. */
@@ -109,7 +107,6 @@ export class RecordWriter {
     const narrowed: Narrowed[] = [];
     const brought: FileRecord[] = [];
     let thin: FileRecord | undefined;
-    let replaced: FileRecord | undefined;
     for (const { records, reload, holder, overlapsFrom, keepsCopies } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -126,7 +123,6 @@ export class RecordWriter {
         stored.push(record);
         const isBrought = !before || !isSameContent(before, record);
         if (isBrought) brought.push(record);
-        if (before && before.version !== record.version) replaced ??= record;
         if (before && isBrought && withCopiesOf(wanted, before) !== wanted)
           narrowed.push({ old: before, record, written: wanted });
         if (!isSameCopies(record, wanted)) thin ??= record;
@@ -135,7 +131,6 @@ export class RecordWriter {
     }
     await this.#catalog.hold(held);
     if (thin) this.onThin?.(thin);
-    if (replaced) this.onReplaced?.(replaced.path);
     if (brought.length > 0) await this.onNew?.(brought);
     if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;

@@ -46,7 +46,6 @@ export class TaskRecords {
     this.writer = new RecordWriter(options.catalog);
     this.writer.copiesOfChanged = options.copiesOfChanged;
     this.writer.onThin = options.onThin;
-    this.writer.onReplaced = options.onReplaced;
     this.writer.onNarrowed = options.onNarrowed;
     this.writer.onNew = options.onNew;
     this.old = new OldVersions(options);

@@ -12,8 +12,6 @@ import {
 import type { JobState } from './job-status.ts';
 import { commonDirectoryOf, isWithin, reachOf } from '../../../cluster/state/records/guests.ts';
 import type { PathCondition } from '../../../base/model/reports/path-state.ts';
-import type { PathCheck } from '../../../base/model/reports/path-check.ts';
-import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 
 export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly jobId: JobId;
@@ -23,10 +21,6 @@ export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly bytes: number;
   /** The load has cached the bytes of all files at its paths, and no free has touched them since. */
   readonly isWhole: boolean;
-  /** When the last whole comparison with the store began. */
-  readonly checkedAtMs?: number;
-  /** Since when these comparisons fail. The cause may name files of others, so only `doctor` has it. */
-  readonly checksFailSinceMs?: number;
   readonly lack?: { readonly text: string; readonly remedy?: string };
 }
 
@@ -34,29 +28,6 @@ export function pathLoadOf(record: PathRecord, condition: PathCondition): PathLo
   const { jobId, state, paths, fileCount, bytes, proof, metadataOnly } = record;
   const isWhole = proof?.lastFree === 0 && takesAllFiles(record) && !metadataOnly;
   return { jobId, state, paths, fileCount, bytes, ...copiesOf(record), isWhole, ...condition };
-}
-
-const checksByPath = new WeakMap<readonly PathCheck[], ReadonlyMap<string, PathCheck>>();
-
-/** A load of several paths is as late as the least recently checked of them. */
-export function lastCheckOf(
-  paths: readonly string[],
-  checks: readonly PathCheck[],
-): Pick<PathLoad, 'checkedAtMs' | 'checksFailSinceMs'> {
-  const byPath = checksByPath.getOrInsertComputed(
-    checks,
-    () => new Map(checks.map((check) => [check.path, check])),
-  );
-  let [checkedAtMs, checksFailSinceMs] = [Infinity, Infinity];
-  for (const path of paths) {
-    const check = byPath.get(pathsUpwards(path).find((above) => byPath.has(above)) ?? path);
-    checkedAtMs = Math.min(checkedAtMs, check?.checkedAtMs ?? 0);
-    checksFailSinceMs = Math.min(checksFailSinceMs, check?.failure?.sinceMs ?? Infinity);
-  }
-  return {
-    ...(checkedAtMs > 0 && paths.length > 0 && { checkedAtMs }),
-    ...(checksFailSinceMs < Infinity && { checksFailSinceMs }),
-  };
 }
 
 /** It names nothing outside the path that was asked for. */

@@ -14,7 +14,6 @@ import {
   type SnapshotCare,
 } from '../snapshots/snapshot-care.ts';
 import { RangeMemory } from '../../../versions/ranges/range-memory.ts';
-import { digestsOf } from '../../../versions/ranges/span-digests.ts';
 import { sumsOfBatch } from '../../../versions/sums/batched-sums.ts';
 import type { MemberSum, SumsRequest } from '../../../versions/sums/ring-sums.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
@@ -100,7 +99,6 @@ export function openRepairParts(context: Context): RepairParts {
       ring,
     }),
   );
-  calls.digests.handle((request) => digestsOf(sums.shelves, request));
   calls.expectRanges.handle((spans) => sums.shelves.expect(spans));
   const sumsFor = async (request: SumsRequest, from: PeerId): Promise<MemberSum[]> => {
     const respond = () => sums.respond(request);

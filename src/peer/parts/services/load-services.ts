@@ -31,7 +31,7 @@ interface Context {
   readonly readLink: ReadLink;
   readonly repair: Pick<RepairParts, 'risks' | 'ranges'>;
   readonly rules: RulesInForce;
-  readonly reads: Pick<ReadParts, 'files'>;
+  readonly reads: Pick<ReadParts, 'files' | 'checks'>;
   readonly jobs: JobParts;
   readonly cacheService: CacheService;
 }
@@ -163,6 +163,7 @@ export function openLoadServices(context: Context): LoadServices {
   const schedules = new ScheduleService({
     ranges: repair.ranges,
     splits: jobs.splits,
+    keeper: context.reads.checks.keeper,
     ring,
     limits,
     untilNumbered,

@@ -168,7 +168,6 @@ export function openServices(context: Context): ServiceParts {
     repair,
     coordinator,
     schedules,
-    rounds: context.reads.checks.rounds,
   });
   return {
     services,

@@ -8,7 +8,6 @@ import type { RepairParts } from '../caches/repair-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import { isSpace } from '../../../base/model/snapshots/snapshot-path.ts';
-import type { CheckRounds } from '../../../read/engine/checks/check-rounds.ts';
 
 interface Context {
   readonly wiring: Wiring;
@@ -16,7 +15,6 @@ interface Context {
   readonly repair: RepairParts;
   readonly coordinator: Coordinator;
   readonly schedules: ScheduleService;
-  readonly rounds: CheckRounds;
 }
 
 export function watchMetrics({
@@ -25,7 +23,6 @@ export function watchMetrics({
   repair,
   coordinator,
   schedules,
-  rounds,
 }: Context): void {
   const { settings, local, cluster, metrics } = wiring;
   const { self, state, ring, network, consensus } = cluster;
@@ -46,7 +43,7 @@ export function watchMetrics({
       resolve(dataDir),
       ...local.cache.usage().directories.map(({ path }) => path),
     ],
-    mounts: () => local.health.states(),
+    mounts: () => local.health.collect(),
     raft: () => consensus.status(),
     voters: () => votersSeen(localView()),
     members: () => membersSeen(localView()),
@@ -65,7 +62,6 @@ export function watchMetrics({
     }),
     snapshotStates: () => repair.watch.report().keptPaths ?? [],
     snapshotsAtRisk: () => repair.risks.all(),
-    failingCheckCount: () => rounds.report()?.filter(({ failure }) => failure).length ?? 0,
     isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,
   });

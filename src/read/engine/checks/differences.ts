@@ -3,8 +3,8 @@
  * changes as the write that it was. So it changes at all members, guests and mounts, and is read through until the
  * next load. An added file has no record, and needs no entry.
  *
- * Listings, reads and the leader's rounds (`check-rounds.ts`) find the differences, and `store-evidence.ts` proves
- * them. Without a quorum nothing is entered, and nobody waits.
+ * Listings and reads find the differences, and `store-evidence.ts` proves them. Without a quorum nothing is
+ * entered, and nobody waits. Which version a reader gets does not depend on that (`record-test.ts`).
  */
 import { within } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
@@ -37,8 +37,6 @@ export interface DifferencesOptions extends StoreEvidenceOptions {
   readonly hasQuorum: () => boolean;
   /** Resolves when this peer and all current ones have applied the changes. False: no leader has taken them. */
   readonly order: (changes: readonly ChangeDraft[]) => Promise<boolean>;
-  /** Anybody but a round has met a replaced or deleted file. */
-  readonly onMet: (path: string) => void;
   readonly onEntered: (changes: readonly ChangeDraft[]) => void;
 }
 
@@ -48,6 +46,8 @@ export interface ListedPage extends LinkLimit {
   readonly mount: string;
   /** As {@link Differences.horizonAt} gave it before the request. */
   readonly horizon: number;
+  /** As `StoreStates.stamp` gave it then. */
+  readonly askedMs: number;
 }
 
 export class Differences {
@@ -65,13 +65,10 @@ export class Differences {
 
   /** Whether the loaded files at the path follow the store. Live stores have a freshness. */
   follows(path: string): boolean {
-    const state = this.#options.state();
-    return state.format >= CHECKS_FORMAT && this.isOrdinary(path) && !isSpared(state, path);
-  }
-
-  isOrdinary(path: string): boolean {
     const { state, rules } = this.#options;
     return (
+      state().format >= CHECKS_FORMAT &&
+      !isSpared(state(), path) &&
       kindOf(path)?.revisionOf === undefined &&
       !isOwnFile(path) &&
       rules.explicitFreshnessOf(path) === undefined &&
@@ -106,7 +103,7 @@ export class Differences {
     if (replaced.length + files.length + groups.length === 0) return [];
     const entered: string[] = [];
     const enter = async (shown: readonly Difference[]): Promise<Difference[]> =>
-      this.#met(await this.evidence.ofPage(shown), horizon);
+      this.#enter(await this.evidence.ofPage(shown), horizon);
     await this.#forClient(async () => {
       entered.push(...(await enter(replaced)).map(({ record }) => record.path));
       await enter(files);
@@ -123,13 +120,18 @@ export class Differences {
     const { last } = this.#options.state().changes;
     if (!this.follows(record.path)) return false;
     await this.#forClient(async () => {
-      isEntered = (await this.#met(await this.evidence.byName([record]), last)).length > 0;
+      isEntered = (await this.#enter(await this.evidence.byName([record]), last)).length > 0;
     });
     return isEntered;
   }
 
-  /** @param afterChange the log had this change before the store was asked. @throws no_leader */
-  async enter(proved: readonly Difference[], afterChange: number): Promise<void> {
+  /** A lookup has found other bytes. Never rejects. @param afterChange the log had this change before it */
+  inLookup(difference: Difference, afterChange: number): Promise<void> {
+    return this.#forClient(async () => void (await this.#enter([difference], afterChange)));
+  }
+
+  /** @throws no_leader */
+  async #enter(proved: Difference[], afterChange: number): Promise<Difference[]> {
     const { order, onEntered } = this.#options;
     const drafts = proved
       .filter(({ record: { path } }) => !this.#entering.has(path) && this.follows(path))
@@ -144,12 +146,6 @@ export class Differences {
     const awaited = new Set(proved.flatMap(({ record }) => this.#entering.get(record.path) ?? []));
     if ((await Promise.all(awaited)).includes(false))
       throw new RingloadError('no_leader', 'no leader has taken the changes of the store');
-  }
-
-  async #met(proved: Difference[], afterChange: number): Promise<Difference[]> {
-    await this.enter(proved, afterChange);
-    const ends = new Set([proved[0], proved.at(-1)]);
-    for (const end of ends) if (end) this.#options.onMet(end.record.path);
     return proved;
   }
 

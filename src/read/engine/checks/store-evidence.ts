@@ -1,12 +1,11 @@
 /**
  * Decides what a store has to show before a loaded file counts as replaced or deleted.
  *
- * - A page of a bucket proves that a file was replaced.
- * - It proves deletions if the store also denies the first and the last of them by name. A store that sorts
- *   names in its own way has its misplaced ones there.
+ * - A page of a bucket proves its replacements, and its deletions, if the store confirms the first and the last of
+ *   them by name. A listing may lag, and a store that sorts names in its own way has its misplaced ones there.
  * - Other stores may list from memory, or with gaps. They are asked for each name.
  * - No deletion is proved while the store shows no other file: a wrong endpoint or an empty mount point looks
- *   the same.
+ *   the same. Readers still get "not found" then, except in a directory.
  */
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -57,12 +56,38 @@ export class StoreEvidence {
     if (!first) return [];
     if (this.#options.stores.storeOf(first.record.path).listsByKey !== true)
       return this.byName(shown.map(({ record }) => record));
-    const replaced = shown.filter(({ object }) => object);
-    const absent = shown.flatMap(({ record, object }) => (object ? [] : record));
-    const ends = absent.filter((_, at) => at === 0 || at === absent.length - 1);
-    const denied = await this.byName(ends, replaced.length > 0);
-    if (denied.filter(({ object }) => !object).length === ends.length) return [...shown];
-    return [...replaced, ...denied, ...(await this.byName(absent.slice(1, -1)))];
+    const replaced = await this.#byEnds(shown.filter(({ object }) => object));
+    const absent = shown.filter(({ object }) => !object);
+    return [...replaced, ...(await this.#byEnds(absent, replaced.length > 0))];
+  }
+
+  /**
+   * What it means that the store has given no object for a loaded file. `refused`: only this name is. `out`: the
+   * key is. `unmounted`: the store is an empty directory. @throws if the store gives no answer
+   */
+  async meaningOf(
+    path: string,
+    code: 'ufs_not_found' | 'ufs_forbidden',
+  ): Promise<'absent' | 'present' | 'refused' | 'out' | 'unmounted'> {
+    const kind = kindOf(path);
+    if (code === 'ufs_not_found')
+      return kind?.isDirectory && !(await this.#hasOtherFiles(path)) ? 'unmounted' : 'absent';
+    const listed = kind?.listsPartly ? 'unproved' : await lookUp((it) => this.#list(it), path);
+    if (listed !== 'unproved') return listed;
+    return (await this.#hasOtherFiles(path)) ? 'refused' : 'out';
+  }
+
+  /** @param shown all are replacements, or all are deletions */
+  async #byEnds(shown: readonly Difference[], hasFiles = false): Promise<Difference[]> {
+    const records = shown.map(({ record }) => record);
+    const ends = records.filter((_, at) => at === 0 || at === records.length - 1);
+    const asked = await this.byName(ends, hasFiles);
+    const inner = shown.slice(1, -1);
+    const isAsShown = ({ record, object }: Difference): boolean =>
+      shown.some((it) => it.record === record && it.object?.version === object?.version);
+    const isProved = asked.filter(isAsShown).length === ends.length;
+    const rest = isProved ? inner : await this.byName(records.slice(1, -1), hasFiles);
+    return [...asked, ...rest];
   }
 
   /**
@@ -137,7 +162,7 @@ export class StoreEvidence {
 }
 
 /** Turns the refusal of a store into a result. @throws if the store has given no answer */
-export function unlessUnreachable(thrown: unknown): undefined {
+function unlessUnreachable(thrown: unknown): undefined {
   if (isUnreachable(thrown)) throw thrown;
   return undefined;
 }

@@ -70,6 +70,7 @@ export class AbsentNames {
         if (account) account.credit = 0;
         return found;
       }
+      this.#options.states.noteAbsent(path);
       const details = { isDirectory: path === name && names.has(`${name}/`) };
       throw new RingloadError('ufs_not_found', `the store has no object ${path}`, {
         details,

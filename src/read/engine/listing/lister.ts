@@ -5,6 +5,7 @@
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { WorkLimit } from '../../../base/limits/work-limit.ts';
+import { statePageOf } from '../../../cache/evidence/state-page.ts';
 import { browseStore, directoryIn } from '../../../stores/browse.ts';
 import { mountOf } from '../../../stores/path.ts';
 import { isUnreachable, type StoreReach } from '../../../stores/reach.ts';
@@ -37,9 +38,11 @@ interface ListerOptions
   extends
     ListerParts,
     ServedLevelsOptions,
-    Omit<WalksOptions, 'browse' | 'loaded' | 'differences'> {
+    Omit<WalksOptions, 'browse' | 'loaded' | 'differences' | 'states'> {
   readonly reach: StoreReach;
   readonly rules: KnowsLive;
+  /** As `FileFinder` has it. */
+  readonly hasRecentLookups: () => boolean;
 }
 
 export class Lister {
@@ -67,7 +70,7 @@ export class Lister {
     by,
     ...request
   }: LevelRequest): Promise<NameLevel | string> {
-    const { stores, reach, names, inThread, rules, loaded, differences } = this.#options;
+    const { stores, reach, names, inThread, rules, loaded, differences, states } = this.#options;
     const directory = directoryIn(request.prefix);
     const mount = given ?? mountOf(directory, stores.mounts) ?? directory;
     const store = stores.storeOf(mount);
@@ -80,13 +83,13 @@ export class Lister {
     const hasLiveFiles =
       live !== 'none' && (request.delimiter !== '/' || rules.live.has(directory));
     return this.#limit.run(async () => {
-      let horizon = differences.horizonAt(directory);
+      let asked = { horizon: differences.horizonAt(directory), askedMs: states.stamp() };
       const fromStore = async (): Promise<NameLevel | string> => {
         const absent = this.absent.browse(request);
         const ahead = absent
-          ? { page: absent, horizon: -1 }
+          ? { page: absent, horizon: -1, askedMs: -Infinity }
           : await this.#walks.browse(mount, request);
-        horizon = ahead?.horizon ?? horizon;
+        if (ahead) asked = { horizon: ahead.horizon, askedMs: ahead.askedMs };
         return ahead?.page ?? ask();
       };
       const known = async (): Promise<NameLevel | undefined> =>
@@ -99,9 +102,11 @@ export class Lister {
       const isFinal =
         typeof page !== 'string' &&
         (page.isCached ?? (page.objects.length === 0 && !isTouchedByLoad(loaded(), directory)));
-      if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
-      const listing = { ...request, mount, horizon };
-      return this.#served.of(parsedLevel(page), listing);
+      const mayHaveLoaded = !isFinal && (await this.#served.mayHaveLoaded(directory));
+      if (isFinal || (!mayHaveLoaded && !this.#options.hasRecentLookups())) return page;
+      const level = parsedLevel(page);
+      states.notePage(statePageOf(level.objects), asked.askedMs, 'shown', directory);
+      return mayHaveLoaded ? this.#served.of(level, { ...request, mount, ...asked }) : page;
     }, by);
   }
 

@@ -10,6 +10,7 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
+import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { activeJobsAround, isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
@@ -40,7 +41,8 @@ const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_f
 
 export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> {
   readonly loaded: () => ClusterState;
-  readonly differences: Pick<Differences, 'horizonAt' | 'inPage' | 'inRead'>;
+  readonly differences: Pick<Differences, 'horizonAt' | 'inPage'>;
+  readonly states: StoreStates;
   /** A client gets a page that contradicts a loaded file. */
   readonly onMixed: () => void;
   readonly list: ListRecords;
@@ -81,7 +83,7 @@ export class ServedLevels {
 
   async of(
     page: NameLevel,
-    request: BrowseRequest & Pick<ListedPage, 'mount' | 'horizon'>,
+    request: BrowseRequest & Pick<ListedPage, 'mount' | 'horizon' | 'askedMs'>,
   ): Promise<NameLevel> {
     const { loaded, guest, list, differences, decisionOf, onMixed } = this.#options;
     const isServed = (record: FileRecord): boolean =>
@@ -99,6 +101,7 @@ export class ServedLevels {
     if (found.dropped.size === 0 && !page.objects.some(isReplaced))
       return this.#asRead(page, found);
     onMixed();
+    for (const { path } of found.dropped.values()) this.#options.states.noteAbsent(path);
     for (const path of await differences.inPage({ ...request, page }, found)) {
       found.records.delete(path);
       found.disputed.delete(path);

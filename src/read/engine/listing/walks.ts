@@ -10,6 +10,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import {
   recordsThatMayCover,
   type LoadedState,
@@ -35,6 +36,7 @@ export interface WalksOptions {
   readonly stores: UnderStores;
   readonly loaded: () => LoadedState;
   readonly differences: Pick<Differences, 'horizonAt'>;
+  readonly states: StoreStates;
   readonly browse: (mount: string, request: BrowseRequest) => Promise<BrowsePage>;
   /** Whether a remembered answer may be given for all paths with this prefix. */
   readonly mayRemember: (prefix: string) => boolean;
@@ -43,7 +45,7 @@ export interface WalksOptions {
   readonly clock: Clock;
 }
 
-type PageAhead = Pick<ListedPage, 'page' | 'horizon'>;
+type PageAhead = Pick<ListedPage, 'page' | 'horizon' | 'askedMs'>;
 
 interface Walk {
   readonly mount: string;
@@ -63,6 +65,7 @@ interface Window {
   readonly after: string;
   readonly withOwner: boolean;
   readonly horizon: number;
+  readonly askedMs: number;
   /** Absent while it is fetched. */
   listed?: BrowsePage & { readonly end: string; readonly atMs: number };
   isForgotten?: true;
@@ -152,19 +155,22 @@ export class Walks {
    */
   async #inWindows(walk: Walk, request: BrowseRequest): Promise<PageAhead | string | undefined> {
     let missing: string | undefined;
-    let horizon = Infinity;
+    let [horizon, askedMs] = [Infinity, Infinity];
     const level = await browseByList(({ after = '' }) => {
       const window = this.#windowAt(walk, request.prefix, after);
       const isEnough = window && (window.withOwner || request.withOwner !== true);
       const page = isEnough ? this.#pageOf(window, this.#options.maxAgeMs) : undefined;
       if (!page) missing = after;
       horizon = Math.min(horizon, window?.horizon ?? horizon);
+      askedMs = Math.min(askedMs, window?.askedMs ?? askedMs);
       const objects = page?.objects.filter(({ path }) => comparePaths(path, after) > 0) ?? [];
       return Promise.resolve({ objects, done: page?.done ?? true });
     }, request);
     return (
       missing ??
-      (level.objects.length + level.groups.length > 0 ? { page: level, horizon } : undefined)
+      (level.objects.length + level.groups.length > 0
+        ? { page: level, horizon, askedMs }
+        : undefined)
     );
   }
 
@@ -188,7 +194,7 @@ export class Walks {
 
   /** Fetches the window that has the path behind `missing`, or the next one on the way there. */
   async #fetch(walk: Walk, request: BrowseRequest, missing: string): Promise<void> {
-    const { browse, differences, clock } = this.#options;
+    const { browse, differences, states, clock } = this.#options;
     const directory = directoryIn(request.prefix);
     const root =
       pathsUpwards(directory).find((above) =>
@@ -200,7 +206,12 @@ export class Walks {
       old?.after ?? ends.sort(comparePaths).findLast((end) => comparePaths(end, missing) <= 0);
     const after = lastOf(start, root) ?? root;
     const asked = { prefix: `${root}/`, after, withOwner: request.withOwner === true };
-    const window: Window = { walk, ...asked, horizon: differences.horizonAt(root) };
+    const window: Window = {
+      walk,
+      ...asked,
+      horizon: differences.horizonAt(root),
+      askedMs: states.stamp(),
+    };
     this.#windows = [...this.#windows.filter((each) => each !== old), window].slice(
       -WINDOW_MAX_COUNT,
     );

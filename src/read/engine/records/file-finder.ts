@@ -2,7 +2,7 @@
  * Finds files of the whole cluster on any peer: their size, version and attributes.
  *
  * It gathers the facts of a file, and does what `versions/decide.ts` says. `record-search.ts` chooses among
- * the records of several peers.
+ * the records of several peers, and `checks/record-test.ts` tests the chosen one against the store's word.
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
@@ -18,6 +18,9 @@ import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
+import type { Differences } from '../checks/differences.ts';
+import { RecordTest, type RecordTestOptions } from '../checks/record-test.ts';
+import { shareFor, type Wanted } from './wanted.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions, type SearchResult } from './record-search.ts';
@@ -67,7 +70,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly onLookup: (path: string) => void;
   readonly waits: WaitMeter;
   readonly loaded: () => ClusterState;
-  readonly lost: Pick<LostVersions, 'giveUp'>;
+  readonly lost: Pick<LostVersions, 'giveUp' | 'checkHolders'>;
   /** The store has answered for a file of which only members that do not respond may have a record. */
   readonly onUnanswered: () => void;
   /** Where a store with commits has the loaded version of a file. */
@@ -76,6 +79,9 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly partOf: (path: string) => number | undefined;
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared: SharedRecords;
+  readonly pages: RecordTestOptions['pages'];
+  readonly differences: RecordTestOptions['differences'] &
+    Pick<Differences, 'horizonAt' | 'inPage'>;
   readonly missedWrites: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
 
@@ -91,12 +97,13 @@ interface Lookup extends SearchResult {
   readonly path: string;
   readonly facts: FileFacts;
   readonly mark: Mark | undefined;
-  readonly by: LookupBy | undefined;
+  readonly wanted: Wanted;
 }
 
 export abstract class FileFinder {
   readonly #options: FileFinderOptions;
   readonly #heads: HeadCache;
+  readonly #test: RecordTest;
   readonly #records: RecordSearch;
   protected readonly reach: StoreReach;
   protected readonly store: StoreLookups;
@@ -105,17 +112,28 @@ export abstract class FileFinder {
     this.#options = options;
     const { stores, clock, statTimeoutMs } = options;
     this.reach = options.reach;
-    const stat = (path: string): Promise<UfsObject> =>
-      options.stat(path, () =>
-        withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
-      );
-    this.#heads = new HeadCache(clock, (path) =>
+    const { states } = options.shared;
+    const stat = async (path: string): Promise<UfsObject> => {
+      const [askedMs, horizon] = [states.stamp(), options.differences.horizonAt(path)];
+      const answer = await options
+        .stat(path, () =>
+          withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+        )
+        .catch(asAbsence);
+      const isAbsent = answer instanceof RingloadError;
+      states.noteLookup(isAbsent ? path : answer, askedMs, horizon);
+      if (isAbsent) throw answer;
+      return answer;
+    };
+    this.#heads = new HeadCache(clock, states, (path) =>
       this.lookUp(
         path,
         async () => options.waits.checking(path, stat(path)),
         this.#heads.seenVersionOf(path) !== undefined,
       ),
     );
+    const lastChange = (): number => options.loaded().changes.last;
+    this.#test = new RecordTest({ ...options, states, lastChange }, this.#heads);
     this.store = new StoreLookups(this.#heads, options.segmentSizeBytes);
     this.#records = new RecordSearch(
       options,
@@ -131,7 +149,7 @@ export abstract class FileFinder {
   }
 
   /** As `stat`, with marks that tell how long the result stays true. */
-  async find(path: string, by?: LookupBy): Promise<MarkedFile> {
+  async find(path: string, wanted: Wanted = {}): Promise<MarkedFile> {
     // First: a path outside the mounts is refused, even if it is cached.
     this.#options.stores.storeOf(path);
     // Before the search, so that every later change raises the mark.
@@ -139,7 +157,7 @@ export abstract class FileFinder {
     const ofPath = this.#factsOf(path);
     const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
     const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
-    const found = await this.#carryOut({ ...search, path, facts, mark, by });
+    const found = await this.#carryOut({ ...search, path, facts, mark, wanted });
     if (!this.isLive(path)) return found;
     const isShared = search.isOwn && facts.record === 'holds' && found.source === 'catalog';
     return this.#withMark({ ...found, isLive: true }, isShared ? mark : undefined);
@@ -150,11 +168,11 @@ export abstract class FileFinder {
   }
 
   /**
-   * For a client that got this version when it opened the file. A live store is not asked again if the version is
+   * For a client that got this version when it opened the file, so it is not tested. A live store is not asked again if the version is
    * the loaded one, or that of the store's last answer. Otherwise as `find`.
    */
   async findAgain(path: string, version: string): Promise<MarkedFile> {
-    if (!this.isLive(path)) return this.find(path);
+    if (!this.isLive(path)) return this.find(path, { opened: version });
     const { record } = await this.#records.find(path);
     const fact = this.#recordFactOf(path, record);
     if (fact === 'holds' && record?.version === version) return { ...record, source: 'catalog' };
@@ -184,11 +202,10 @@ export abstract class FileFinder {
 
   async #carryOut(lookup: Lookup): Promise<MarkedFile> {
     const { missedWrites, metadataMaxAgeMs = 0, atLoadedCommit } = this.#options;
-    const { path, facts, record, isOwn, mark } = lookup;
+    const { path, facts, record, wanted } = lookup;
     const decision = decide(facts);
     const confirm = (maxAgeMs = 0) => this.store.confirm(path, record, maxAgeMs);
-    if (decision === 'serve' && record)
-      return this.#withMark({ ...record, source: 'catalog' }, isOwn && mark);
+    if (decision === 'serve' && record) return this.#tested(record, lookup);
     if (decision === 'avoid' && record) return this.store.avoid(record);
     if (decision === 'bypass' || decision === 'confirm now') return confirm();
     if (decision === 'revalidate' && typeof facts.freshness === 'object')
@@ -198,7 +215,7 @@ export abstract class FileFinder {
       return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
     }
     if (decision === 'confirm') return confirm(metadataMaxAgeMs);
-    if (lookup.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
+    if (wanted.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
       throw directoryError(path);
     if (lookup.isIncomplete) this.#options.onUnanswered();
     const atCommit = atLoadedCommit(path);
@@ -206,8 +223,19 @@ export abstract class FileFinder {
     return loaded ?? this.#lookUp(lookup, decision === 'remember');
   }
 
+  async #tested(record: FileRecord, { wanted, isOwn, mark }: Lookup): Promise<MarkedFile> {
+    const object =
+      wanted.opened === record.version
+        ? undefined
+        : await this.#test.objectInPlaceOf(record, shareFor(record, wanted));
+    const found = object
+      ? this.store.confirmed(object, record)
+      : { ...record, source: 'catalog' as const };
+    return this.#withMark(found, found.source === 'catalog' ? isOwn && mark : undefined);
+  }
+
   async #lookUp(
-    { path, mark, by, isIncomplete }: Lookup,
+    { path, mark, wanted: { by }, isIncomplete }: Lookup,
     isRemembered: boolean,
   ): Promise<MarkedFile> {
     const { onLookup, partOf } = this.#options;
@@ -228,6 +256,11 @@ export abstract class FileFinder {
     return by === 'writer' || this.#heads.knows(path, metadataMaxAgeMs)
       ? stat()
       : this.unlessAbsent(path, stat);
+  }
+
+  /** Whether a reader may yet get the answer of a lookup that is older than this moment. */
+  protected hasRecentLookups(): boolean {
+    return this.#heads.isInUse(this.#options.metadataMaxAgeMs ?? 0);
   }
 
   /** A change makes the threads forget its own path only, and no link that leads there. */

@@ -1,16 +1,18 @@
 /**
- * The one memory of what the under store has said about files: version and attributes, or that a file
+ * What the under store has said in lookups of files: version and attributes, or that a file
  * does not exist. The age of a response counts from its request, so "not older than" holds however long
  * the response took.
  *
  * `SharedRecords` is the only other memory of metadata, and the two cannot be one. It has records of
  * the catalogue, which hold until the main thread takes them out, so any thread may use them without a
  * check. An entry here is true only for a time that depends on the rule of its path, may say "missing",
- * and is compared with the record: a file can have both, in different versions.
+ * and is compared with the record: a file can have both, in different versions. It counts only while the
+ * store has said nothing else since, as in a listing (`cache/evidence/store-states.ts`).
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
@@ -39,6 +41,7 @@ interface Limits {
 
 export class HeadCache {
   readonly #clock: Clock;
+  readonly #states: Pick<StoreStates, 'differs'>;
   readonly #ask: (path: string) => Promise<UfsObject>;
   readonly #requests = new SharedStat<UfsObject>();
   readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
@@ -47,8 +50,15 @@ export class HeadCache {
   /** When a file of a store with symbolic links was last forgotten. Any link may lead to it. */
   #targetForgotMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock, ask: (path: string) => Promise<UfsObject>) {
+  #answeredMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    clock: Clock,
+    states: Pick<StoreStates, 'differs'>,
+    ask: (path: string) => Promise<UfsObject>,
+  ) {
     this.#clock = clock;
+    this.#states = states;
     this.#ask = ask;
   }
 
@@ -56,11 +66,9 @@ export class HeadCache {
   async get(path: string, maxAgeMs: number, limits: Limits = {}): Promise<UfsObject> {
     const { loadedVersion } = limits;
     const nowMs = this.#clock.nowMs();
-    const entry = this.#entries.get(path);
-    const isFresh = entry !== undefined && nowMs - entry.askedMs < maxAgeMs;
-    if (isFresh && !isOutdated(entry, loadedVersion) && !this.#mayLeadToForgotten(path, entry)) {
-      this.#entries.use(path);
-      if (entry.object) return entry.object;
+    if (this.has(path, maxAgeMs, limits)) {
+      const object = this.#entries.use(path)?.object;
+      if (object) return object;
       throw new RingloadError('ufs_not_found', `the store had no object ${path} a moment ago`);
     }
     try {
@@ -76,6 +84,19 @@ export class HeadCache {
       if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs, loadedVersion });
       throw error;
     }
+  }
+
+  /** Whether {@link get} would respond from memory. */
+  has(path: string, maxAgeMs: number, { loadedVersion }: Limits): boolean {
+    const entry = this.#entries.get(path);
+    if (!entry || this.#clock.nowMs() - entry.askedMs >= maxAgeMs) return false;
+    if (isOutdated(entry, loadedVersion) || this.#mayLeadToForgotten(path, entry)) return false;
+    return !this.#states.differs(entry.object ?? path);
+  }
+
+  /** Whether a lookup is under way, or has ended within that time. */
+  isInUse(withinMs: number): boolean {
+    return !this.#requests.isIdle || this.#clock.nowMs() - this.#answeredMs < withinMs;
   }
 
   /** Whether the store was asked for the file within that time, or has had it at its last answer. */
@@ -126,6 +147,7 @@ export class HeadCache {
 
   #remember(path: string, entry: Entry): void {
     const known = this.#entries.get(path);
+    this.#answeredMs = this.#clock.nowMs();
     if (entry.askedMs < this.#forgotMs) return;
     // The response to a later question arrived first.
     if (known && known.askedMs > entry.askedMs) return;
@@ -152,6 +174,10 @@ interface Line<T> {
  */
 export class SharedStat<T> {
   readonly #lines = new Map<string, Line<T>>();
+
+  get isIdle(): boolean {
+    return this.#lines.size === 0;
+  }
 
   /** The result of `stat`, which the first reader of each look-up calls. */
   run(path: string, stat: () => Promise<T>): Promise<T> {

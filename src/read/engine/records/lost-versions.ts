@@ -43,9 +43,14 @@ export class LostVersions {
    */
   async giveUp(record: FileRecord, index: number): Promise<void> {
     const { path, version } = record;
-    const holder = await this.#possibleHolder(record, index);
-    if (holder !== undefined) throw silentHolder(path, holder);
+    await this.checkHolders(record, index);
     await this.#remove({ kind: 'removal', path, version });
+  }
+
+  /** @throws peer_unreachable if a member may have the segment */
+  async checkHolders(record: FileRecord, index: number): Promise<void> {
+    const holder = await this.#possibleHolder(record, index);
+    if (holder !== undefined) throw silentHolder(record.path, holder);
   }
 
   #remove(change: ChangeDraft): Promise<void> {

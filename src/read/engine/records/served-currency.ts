@@ -9,10 +9,11 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { Currency } from '../../../versions/leases/currency.ts';
 import type { ReadLease } from '../../../versions/leases/read-lease.ts';
+import type { SharedPages } from '../checks/shared-pages.ts';
 import type { ServedRecords } from './served-records.ts';
 import { ServedView } from './served-view.ts';
 
-/** Threads that read wake the main thread no more often than this, to keep the lease and to get records. */
+/** Threads that read wake the main thread no more often than this, to keep the lease, and to get records and pages. */
 const WANT_PAUSE_MS = 1000;
 
 export interface ServedCurrencyOptions {
@@ -30,6 +31,7 @@ export interface ServedCurrencyOptions {
     readonly inForce: Parameters<ServedView['follow']>[1];
     onChange(listener: () => void): void;
   };
+  readonly pages: Pick<SharedPages, 'renewDue'>;
   readonly lease: ReadLease;
   readonly currency: Currency;
   readonly steps: { readonly knownForMs: () => number };
@@ -50,6 +52,7 @@ export class ServedCurrency {
       await shared.untilUsed();
       lease.want();
       served.walkMissed();
+      options.pages.renewDue();
     });
     this.followChanges();
   }

@@ -23,7 +23,7 @@ requires(NO_FUSE ?? missingFor(PREVIOUS))(
   async (t) => {
     t.timeout(900_000);
     const program = releasedProgram(PREVIOUS);
-    const env = { ...PATIENT, RINGLOAD_UFS_CHECKS_PER_SECOND: '' };
+    const env = { ...PATIENT, RINGLOAD_UFS_CHECK_INTERVAL_MS: '' };
     await using world = await SnapshotStage.open({ program, env });
     const { cluster, origin } = world.stage;
     const guest = await cluster.addGuest('--label', 'pool=a');

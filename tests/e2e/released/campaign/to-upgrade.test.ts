@@ -87,7 +87,7 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
       ...PATIENT,
       ...ownStore('writes=through', 'protectHidden=false'),
       RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
-      RINGLOAD_UFS_CHECKS_PER_SECOND: '',
+      RINGLOAD_UFS_CHECK_INTERVAL_MS: '',
       // On a network, the previous release takes writes without a token only with this setting.
       ...(hasTokens
         ? { RINGLOAD_ACCESS_FILE: site.at('access.yaml') }

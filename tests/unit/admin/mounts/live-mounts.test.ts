@@ -89,7 +89,7 @@ test('live mounts: another bucket name keeps the store open', async (t) => {
   t.deepEqual([mounted.named[0]?.bucket, opened.length], ['other', 1]);
 });
 
-test('mount health: every idle store but a directory is probed', async (t) => {
+test('mount health: every idle store but a directory is probed, while the metrics are collected', async (t) => {
   const { mounted, clock } = await world('file:///d', 's3://b', 'gs://b', 'hf://org');
   const probed: string[] = [];
   for (const path of mounted.mounts) {
@@ -101,6 +101,9 @@ test('mount health: every idle store but a directory is probed', async (t) => {
   const health = new MountHealth(clock, () => undefined);
   health.watch(mounted);
   await pass(clock, 60_000);
+  t.deepEqual(probed, []);
+  health.collect();
+  await pass(clock, 120_000);
   health.close();
   t.deepEqual(probed, ['s3://b', 'gs://b', 'hf://org']);
   t.false(health.stateOf('hf://org')?.isReachable);

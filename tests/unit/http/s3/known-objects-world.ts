@@ -149,9 +149,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       ...readerStandIns(stores, clock),
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
-      lost: {
-        giveUp: ({ path }) => catalog.delete(path),
-      },
+      lost: { checkHolders: async () => undefined, giveUp: ({ path }) => catalog.delete(path) },
       onFound: (found, learned) => {
         this.served.found(found, learned);
       },

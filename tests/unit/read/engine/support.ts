@@ -108,6 +108,7 @@ export class ReadWorld {
       ...readerStandIns(stores, this.clock),
       catalog: me.catalog,
       lost: {
+        checkHolders: async () => undefined,
         giveUp: async ({ path }) => {
           for (const { catalog } of this.peers.values()) await catalog.delete(path);
         },

@@ -136,6 +136,7 @@ export class TrialWorld {
       segmentSizeBytes: SEGMENT_BYTES,
       statTimeoutMs: 5000,
       lost: {
+        checkHolders: async () => undefined,
         giveUp: async ({ path }) => {
           for (const peer of this.peers) await peer.catalog.delete(path);
         },

@@ -43,7 +43,7 @@ export class Story {
   readCount = 0;
   #count = 0;
 
-  /** @param settings `checksPerSecond: 0` for a story about what loads do by themselves */
+  /** @param settings `checkIntervalMs: 0` for a story about what loads do by themselves */
   static async open(
     t: ExecutionContext,
     settings: Partial<Fleet['config']['ufs']> = {},
@@ -67,9 +67,8 @@ export class Story {
           ? story.aroundPage(request.root, () => list(request, signal), isEarly(request))
           : story.aroundCheck(() => list(request, signal));
       store.checksum = async ({ path }) => story.checksumOf(path);
-      // The probe of an idle store, once a minute, is not counted.
       store.probe = async (signal) => {
-        await list({ root: MOUNT, limit: 1 }, signal);
+        await store.list({ root: MOUNT, limit: 1 }, signal);
       };
       for (const name of ['list', 'stat', 'readRange'] as const) {
         const ask = store[name].bind(store) as (...given: unknown[]) => never;

@@ -348,6 +348,7 @@ test.serial('order: a mount that has stopped taking writes needs no leader', asy
   await story.replace(C);
   await fleet.setWrites(false);
   await fleet.pass(1000);
+  await story.read(other, A);
   story.cutOff(other);
   await fleet.pass(2 * LEASE_MS);
   const loaded = story.truth(A);

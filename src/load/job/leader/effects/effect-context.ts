@@ -23,7 +23,7 @@ import type { Rooms } from '../../room/rooms.ts';
 import type { TaskSignals } from '../../task-signals.ts';
 import type { Attempts } from '../attempts.ts';
 import type { Caches } from '../deleted-files.ts';
-import type { EarlyPage, JobLister } from '../job-lister.ts';
+import type { ListingKeeper, EarlyPage, JobLister } from '../job-lister.ts';
 import type { JobRun } from '../run/job-run.ts';
 import type { RunStart } from '../run/run-contract.ts';
 import type { RunEffect, RunEvent } from '../run/run-events.ts';
@@ -60,6 +60,7 @@ export interface DriverOptions {
   };
   readonly ranges: RangeMemory;
   readonly splits: ListedSplits;
+  readonly keeper: ListingKeeper;
   /** The current snapshot, unless a file at the path has changed after this number. Absent: there is none. */
   readonly unchangedSince?: (number: number) => Listed | undefined;
   /** @throws stale_term or not_leader when this driver may not change the job any more. */

@@ -37,7 +37,7 @@ import type { RangeMemory } from '../../../../versions/ranges/range-memory.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
 
 export interface RunCheckOptions
-  extends AttemptsOptions, Pick<JobListerOptions, 'stores' | 'logger' | 'splits'> {
+  extends AttemptsOptions, Pick<JobListerOptions, 'stores' | 'logger' | 'splits' | 'keeper'> {
   readonly ranges: RangeMemory;
   readonly ring: Pick<RingView, 'placement'>;
   readonly state: () => ClusterState;

@@ -10,7 +10,7 @@ async function listCountOfRun(
   t: ExecutionContext,
   meanwhile: (story: Story) => Promise<unknown>,
 ): Promise<number> {
-  const story = await Story.open(t, { checksPerSecond: 0 });
+  const story = await Story.open(t, { checkIntervalMs: 0 });
   const { fleet, leader } = story;
   const { schedules } = leader.services!;
   const spec = { ...JOB_DEFAULTS, path: ROOT };

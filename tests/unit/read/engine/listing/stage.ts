@@ -1,4 +1,6 @@
 /** A lister over a store in memory, with the records and the log of changes in the hands of the test. */
+import { MIB } from '../../../../../src/base/units.ts';
+import { StoreStates } from '../../../../../src/cache/evidence/store-states.ts';
 import { DEFAULT_TIMERS } from '../../../../../src/base/short-timers.ts';
 import { RingloadError } from '../../../../../src/base/errors.ts';
 import type { JobId, PeerId } from '../../../../../src/base/ids.ts';
@@ -93,6 +95,8 @@ export class ListingStage {
         Promise.resolve({ ...this.records.find((it) => it.path === path)!, source: 'catalog' }),
       decisionOf: (_path, record) => decide({ record: record && 'holds' }),
       mayRemember: () => true,
+      states: new StoreStates(MIB, () => clock.nowMs()),
+      hasRecentLookups: () => false,
     });
   }
 

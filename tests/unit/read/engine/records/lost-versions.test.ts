@@ -18,7 +18,8 @@ const START = { offset: 0, length: 1 };
 
 /** The caches have the version `o`, and the store has `n`. Only `holder` has the range `far`. */
 async function open(t: ExecutionContext, more: Partial<JobSpec> = {}) {
-  const fleet = new Fleet(1);
+  // Only lost bytes show that the store has changed.
+  const fleet = new Fleet(1, { ...CONFIG, ufs: { ...CONFIG.ufs, checkIntervalMs: 0 } });
   t.teardown(() => fleet.close());
   await fleet.startFormed(3);
   await fleet.until('a leader', () => fleet.peers.every((p) => p.services?.cluster.leader()));
